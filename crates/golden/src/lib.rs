@@ -1,0 +1,1 @@
+//! Golden bytes of stored and transmitted types.

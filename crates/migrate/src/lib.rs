@@ -1,0 +1,1 @@
+//! Converts data directories of earlier formats.
