@@ -26,10 +26,10 @@ export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 .PHONY: run test deb dist soak api-fuzz bench load load-cluster check fmt lint deny fresh proto prerequisites prerequisites-test
 
 prerequisites:
-	@./deploy/run/prerequisites.sh
+	@./tools/ci/prerequisites.sh
 
 prerequisites-test:
-	@./deploy/run/prerequisites.sh test
+	@./tools/ci/prerequisites.sh test
 
 run: prerequisites
 	@echo "Building Farad. The first time takes some 16 minutes on two cores."
@@ -59,11 +59,11 @@ bench: prerequisites
 
 load: prerequisites
 	$(CARGO) build --profile dist -p farad-node
-	./deploy/run/load.sh "$(LOADBENCH)" "$(TARGET)/dist/kapacitord"
+	./tools/bench/load.sh "$(LOADBENCH)" "$(TARGET)/dist/kapacitord"
 
 load-cluster: prerequisites
 	$(CARGO) build --profile dist -p farad-node
-	./deploy/run/load_cluster.sh "$(LOADBENCH)" "$(TARGET)/dist/kapacitord"
+	./tools/bench/load_cluster.sh "$(LOADBENCH)" "$(TARGET)/dist/kapacitord"
 
 fmt:
 	$(CARGO) fmt --all --check
@@ -72,10 +72,10 @@ lint: prerequisites
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 
 deny:
-	@./deploy/run/deny.sh
+	@./tools/ci/deny.sh
 
 fresh:
-	@./deploy/run/fresh.sh $(FRESH)
+	@./tools/ci/fresh.sh $(FRESH)
 
 proto:
 	$(CARGO) run --manifest-path proto/generate/Cargo.toml

@@ -171,7 +171,7 @@ base() {
     codename="$(. /etc/os-release && echo "${VERSION_CODENAME:-}")"
     image="farad-base:$codename"
     if ! docker image inspect "$image" >/dev/null 2>&1; then
-        archive="$("$(dirname "$0")/../run/small-debian.sh" ca-certificates)"
+        archive="$("$(dirname "$0")/../../tools/ci/small-debian.sh" ca-certificates)"
         docker import --change 'CMD ["bash"]' - "$image" <"$archive" >/dev/null
     fi
     echo "$image"

@@ -94,7 +94,7 @@ class Machine:
 class Packages(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        made = subprocess.run([ROOT / "deploy/run/small-debian.sh", "ca-certificates", "systemd"], capture_output=True, text=True)
+        made = subprocess.run([ROOT / "tools/ci/small-debian.sh", "ca-certificates", "systemd"], capture_output=True, text=True)
         if made.returncode == 69 or os.geteuid() != 0:
             raise unittest.SkipTest(f"the packages are not tried: {made.stderr.strip() or 'this needs root'}")
         if subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "true"]).returncode != 0:

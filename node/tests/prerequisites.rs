@@ -1,4 +1,4 @@
-//! `deploy/run/prerequisites.sh` must name the packages that a build lacks, whatever libraries a machine has.
+//! `tools/ci/prerequisites.sh` must name the packages that a build lacks, whatever libraries a machine has.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ fn missing(files: &[&str], environment: &[(&str, &str)]) -> String {
         fs::create_dir_all(path.parent().expect("it lies in a folder")).expect("the folder can be made");
         fs::write(path, "").expect("the file can be written");
     }
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/run/prerequisites.sh");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/ci/prerequisites.sh");
     let mut command = Command::new("/bin/sh");
     command.arg(script).arg("missing").arg(machine.path());
     // Stands in for the compiler, because every machine has it.

@@ -15,7 +15,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# Where deploy/run/prerequisites.sh installs the packages.
+# Where tools/ci/prerequisites.sh installs the packages.
 PACKAGES = os.path.expanduser("~/.cache/farad/python")
 sys.path.append(PACKAGES)
 try:

@@ -86,7 +86,7 @@ enter() { # root, command...
     umount -l /old
     exec env -i "${network[@]}" HOME=/root USER=root LANG=C.UTF-8 TERM="${TERM:-dumb}" \
         PATH=/opt/rust/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        /root/farad/deploy/run/fresh.sh --inside "$@"
+        /root/farad/tools/ci/fresh.sh --inside "$@"
 }
 
 make_machine() { # root
