@@ -5,16 +5,15 @@
 //! `exit`. `$URL` stands for the server. Trailing spaces are shown as `·`.
 //! `UPDATE=1` rewrites what is expected.
 
-mod support;
-
+use crate::support;
+use crate::support::Fake;
+use crate::support::runner::{Program, surroundings};
 use cli::Surroundings;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
-use support::Fake;
-use support::runner::{Program, surroundings};
 
 const PROGRAM: Program = Program { main: cli::kapacitor, cases: "tests/cases" };
 

@@ -4,14 +4,11 @@
 //! Answers that several cases share are in `tests/cases/ctl/*.json`: `answer 200 NAME.json`, and
 //! lines `/POINTER = JSON` in the block change them.
 
-mod support;
-#[path = "../../crates/kapacitor-db/tests/writer/mod.rs"]
-mod writer;
-
+use crate::support::Fake;
+use crate::support::runner::{Program, surroundings};
 use cli::Surroundings;
 use serde_json::Value;
-use support::Fake;
-use support::runner::{Program, surroundings};
+use test_support::kapacitor_db as writer;
 
 const PROGRAM: Program = Program { main: cli::kapacitorctl, cases: "tests/cases/ctl" };
 

@@ -33,7 +33,7 @@ fn a_session_of_an_editor() {
     let ended = python.output().expect("python3");
     let (out, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
     if errors.contains("ModuleNotFoundError") {
-        let text = "pygls is missing; sh deploy/run/prerequisites.sh test installs it";
+        let text = "pygls is missing; sh tools/ci/prerequisites.sh test installs it";
         assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{text}");
         return eprintln!("skipped: {text}");
     }

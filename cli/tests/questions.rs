@@ -1,7 +1,6 @@
 //! What the programs ask on a terminal: whether to go on, and for passwords.
 
-mod support;
-
+use crate::support::Fake;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::mem::zeroed;
@@ -12,7 +11,6 @@ use std::ptr::null_mut;
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use support::Fake;
 
 const LIMIT: Duration = Duration::from_secs(20);
 

@@ -1,13 +1,11 @@
 //! What people see of the progress of a recording: the client on a terminal of its own, and what is on the screen.
 
-mod support;
-
+use crate::support::Fake;
 use std::fs::File;
 use std::io::Read;
 use std::os::fd::{FromRawFd, OwnedFd};
 use std::process::Command;
 use std::ptr::null_mut;
-use support::Fake;
 
 /// The two ends of a terminal with so many columns: the screen, and what programs write to.
 fn terminal(columns: u16) -> (File, OwnedFd) {

@@ -3,10 +3,9 @@
 //!
 //! It takes a minute, or `FARAD_FUZZ_SECONDS`.
 
-mod support;
-
+use crate::support;
+use crate::support::Site;
 use std::process::Command;
-use support::Site;
 
 /// Handlers that would write files or run programs of random names.
 const DISABLED: &str = "exec,log,sideload,post,tcp";
@@ -49,7 +48,7 @@ fn no_request_harms_the_server() {
     let ended = python.output().expect("python3");
     let (out, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
     if errors.contains("ModuleNotFoundError") {
-        let text = "schemathesis is missing; sh deploy/run/prerequisites.sh test installs it";
+        let text = "schemathesis is missing; sh tools/ci/prerequisites.sh test installs it";
         assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{text}");
         return eprintln!("skipped: {text}");
     }

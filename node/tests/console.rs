@@ -1,12 +1,10 @@
 //! The main ways through the console in a real browser: Debian's `chromium` and `chromium-driver`. With
 //! `FARAD_PICTURES=1`, the pictures of the manual are taken again.
 
-mod support;
-
+use crate::support::{LIMIT, Server, Site, free_port, until};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-use support::{LIMIT, Server, Site, free_port, until};
 use thirtyfour::prelude::*;
 
 /// Ends with the test.

@@ -1,11 +1,9 @@
 //! The real server and client. The expected events were recorded from Kapacitor 1.5.7 (`cases/`).
 
-mod support;
-
+use crate::support::{Server, Site, case, lines, until};
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::Path;
-use support::{Server, Site, case, lines, until};
 
 /// The scripts of Kapacitor's getting-started guide, and one with a window and a mean, each with its
 /// endpoint.

@@ -3,27 +3,14 @@
 //! `guides/clock.rs`, those with user-defined functions in `guides/functions.rs`, and those with a real InfluxDB in
 //! `guides/batch.rs` and `guides/continuous_queries.rs`. `guides/manual.rs` follows pages of our own manual.
 
-mod support;
-
-#[path = "guides/batch.rs"]
 mod batch;
-#[path = "guides/clock.rs"]
 mod clock;
-#[path = "guides/continuous_queries.rs"]
 mod continuous_queries;
-#[path = "guides/functions.rs"]
 mod functions;
-#[path = "../../crates/engine/tests/support/influxd.rs"]
-mod influxd;
-#[path = "guides/load_directory.rs"]
 mod load_directory;
-#[path = "guides/manual.rs"]
 mod manual;
-#[path = "guides/receiver.rs"]
-mod receiver;
-#[path = "guides/run.rs"]
+pub mod receiver;
 mod run;
-#[path = "guides/script.rs"]
 mod script;
 
 use std::collections::BTreeSet;

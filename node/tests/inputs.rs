@@ -1,12 +1,10 @@
 //! Data that comes in beside `/write`: over sockets, and from the programs that people use.
 
-mod support;
-
+use crate::support::{Server, Site, free_port, until};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
 use std::process::{Child, Command, Stdio};
-use support::{Server, Site, free_port, until};
 
 /// Shows the last point of each series.
 const SCRIPT: &str =
@@ -343,7 +341,7 @@ fn opentelemetry_itself() {
     let (answers, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
     if errors.contains("ModuleNotFoundError") {
         return skip(
-            "OpenTelemetry's SDK for Python is missing; sh deploy/run/prerequisites.sh test installs it",
+            "OpenTelemetry's SDK for Python is missing; sh tools/ci/prerequisites.sh test installs it",
         );
     }
     let expected = "\

@@ -1,21 +1,17 @@
 //! Moves from Kapacitor to the real server, and from there to another one with a backup.
 
-mod support;
-#[path = "../../crates/kapacitor-db/tests/writer/mod.rs"]
-mod writer;
-
+use crate::support::{Server, Site, lines, until};
 use cli::Surroundings;
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::process::Command;
-use std::sync::Once;
-use support::{Server, Site, lines, until};
+use test_support::kapacitor_db as writer;
 
 /// Runs `kapacitorctl`, and returns its exit code and its output.
 fn kapacitorctl(site: &Site, arguments: &[&str]) -> (i32, String) {
-    static PROVIDER: Once = Once::new();
-    PROVIDER.call_once(|| rustls::crypto::ring::default_provider().install_default().expect("the first one"));
+    // Another test may have installed it.
+    let _ = rustls::crypto::ring::default_provider().install_default();
     let url = format!("http://127.0.0.1:{}", site.port());
     let arguments: Vec<String> =
         ["-url", &url].iter().chain(arguments).map(|argument| (*argument).to_owned()).collect();

@@ -1,13 +1,8 @@
 //! Overrides of the configuration, with the real server: what they reach while tasks run, and how to do without them.
 
-#[path = "guides/receiver.rs"]
-#[allow(dead_code, reason = "guides use the rest")]
-mod receiver;
-mod support;
-
-use receiver::Received;
+use crate::guides::receiver::{self, Received};
+use crate::support::{Server, Site, until};
 use serde_json::{Value, json};
-use support::{Server, Site, until};
 
 const SCRIPT: &str = "dbrp \"d\".\"r\"
 var points = stream|from().measurement('m')

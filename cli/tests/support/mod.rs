@@ -1,5 +1,4 @@
 //! A fake server, and cases read from Markdown.
-#![allow(dead_code)] // Each test file uses its part.
 
 pub mod runner;
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 pub struct Program {
     pub main: fn(&[String], &Surroundings, &mut dyn Write, &mut dyn Write) -> i32,
@@ -24,10 +24,8 @@ struct Outcome {
 }
 
 pub fn surroundings() -> Surroundings {
-    static PROVIDER: Once = Once::new();
-    PROVIDER.call_once(|| {
-        rustls::crypto::ring::default_provider().install_default().unwrap();
-    });
+    // Another test may have installed it.
+    let _ = rustls::crypto::ring::default_provider().install_default();
     Surroundings {
         url: None,
         unsafe_ssl: None,

@@ -1,16 +1,17 @@
 //! Large answers to many clients take little memory. This program counts what is allocated.
 
-#[path = "../../engine/tests/support/counting_allocator.rs"]
-mod counting_allocator;
-
 use api::{LogStreams, Origins, Settings, bind, serve};
 use engine::{Engine, Options};
 use std::sync::Arc;
 use std::time::Duration;
 use store::DataDir;
+use test_support::allocator;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
+
+#[global_allocator]
+static ALLOCATOR: allocator::Counting = allocator::Counting;
 
 struct Log(Arc<LogStreams>);
 
@@ -92,12 +93,12 @@ async fn many_large_answers_take_little_memory() {
         engine.settle().await;
     }
     for path in ["/kapacitor/v1/tasks/t/o", "/kapacitor/v1/alerts/topics/tp/events"] {
-        let before = counting_allocator::reset_peak();
+        let before = allocator::reset_peak();
         let clients = (0..CLIENTS).map(|_| request(address, "GET", path, ""));
         let lengths = futures::future::join_all(clients).await;
         let whole: usize = lengths.iter().sum();
         assert!(whole > CLIENTS * GROUPS * TEXT_BYTES, "{path}: {lengths:?}");
-        let taken = counting_allocator::peak() - before;
+        let taken = allocator::peak() - before;
         assert!(taken < whole as isize / 5, "{path}: {taken} bytes for answers of {whole}");
     }
     stop.send(true).expect("it serves");

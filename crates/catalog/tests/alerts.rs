@@ -1,11 +1,10 @@
 //! Inhibition, handlers that users define on topics, publishing and aggregating, by example. The member
 //! restarts after each step.
 
-mod common;
-
+use crate::common;
+use crate::common::{Member, event, handler};
 use alert::{Delivery, HandlerSpec, Reason, SilenceSpec, Verdict};
 use catalog::{Catalog, Command, OutboxLimits, Outcome, Published, Rejection};
-use common::{Member, event, handler};
 use model::{Event, Inhibitor, Level, Purpose, TagSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;

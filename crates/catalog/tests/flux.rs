@@ -1,9 +1,7 @@
 //! Flux tasks and their runs.
 
-mod common;
-
+use crate::common::Member;
 use catalog::{Command, FluxLog, FluxRun, FluxStatus, FluxTask, Rejection};
-use common::Member;
 
 const SECOND: i64 = 1_000_000_000;
 

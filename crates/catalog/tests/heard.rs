@@ -1,10 +1,8 @@
 //! What receivers are told when a member comes back that was alone, and that has told them of alerts.
 
-mod common;
-
+use crate::common::{Member, event, handler};
 use alert::Heard;
 use catalog::{Command, OutboxLimits, Outcome, Published};
-use common::{Member, event, handler};
 use model::Level::{self, Critical, Ok as Fine, Warning};
 
 const TOPIC: &str = "main:a:alert2";

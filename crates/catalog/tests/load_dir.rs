@@ -1,10 +1,8 @@
 //! Members with load directories of their own agree on what is in force.
 
-mod common;
-
+use crate::common::Member;
 use catalog::load_dir::MISSING;
 use catalog::{Command, Definition, Freshness, LoadedFile};
-use common::Member;
 
 const PATH: &str = "tasks/cpu.tick";
 const MINUTE: i64 = 60_000_000_000;

@@ -1,10 +1,9 @@
 //! Members, placements and runs by example, and the promises that no command breaks.
 
-mod common;
-
+use crate::common;
+use crate::common::cluster::{TASKS, found, join, member};
+use crate::common::{Member, handler, task};
 use catalog::{Catalog, Command, MemberStatus, Outcome, Rejection, Status, TaskPatch};
-use common::cluster::{TASKS, found, join, member};
-use common::{Member, handler, task};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 

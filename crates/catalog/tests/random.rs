@@ -1,14 +1,13 @@
 //! Random commands: the store holds what the catalog holds, and no event is taken twice.
 
-mod common;
-
+use crate::common;
+use crate::common::cluster::TASKS;
+use crate::common::{Member, event, handler, task, template};
 use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use catalog::{
     Catalog, Command, Definition, LoadedFile, OutboxLimits, Outcome, Permission, Status, TaskPatch,
     TemplateUpdate, User, UserPatch, Var, VarKind,
 };
-use common::cluster::TASKS;
-use common::{Member, event, handler, task, template};
 use model::{Inhibitor, Level, Name, Purpose};
 use proptest::prelude::*;
 use std::sync::Arc;

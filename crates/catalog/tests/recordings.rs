@@ -1,10 +1,8 @@
 //! Recordings and replays end, whatever happens to the members that make them.
 
-mod common;
-
+use crate::common::Member;
 use catalog::recordings::{RECORDINGS_MAX, REPLAYS_MAX};
 use catalog::{Command, FoundRecording, JobEnd, JobStatus, Recording, Replay, TaskKind};
-use common::Member;
 use model::Time;
 use std::sync::Arc;
 

@@ -1,10 +1,8 @@
 //! The catalog by example.
 
-mod common;
-
+use crate::common::{Member, event, handler, task};
 use alert::{DeliveryId, DropReason, Reason};
 use catalog::{Command, Error, OutboxLimits, Outcome, Rejection, Status, TaskPatch};
-use common::{Member, event, handler, task};
 use model::Level;
 
 const ANON: &str = "main:a:alert2";

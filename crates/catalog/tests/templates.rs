@@ -1,11 +1,9 @@
 //! Templates and their tasks change together or not at all.
 
-mod common;
-
+use crate::common::{Member, handler, task, template};
 use catalog::{
     Catalog, Command, Dbrp, Rejection, Status, TaskPatch, TaskStart, Template, TemplateTask, TemplateUpdate,
 };
-use common::{Member, handler, task, template};
 use model::{Name, Time};
 use proptest::prelude::*;
 

@@ -1,11 +1,9 @@
 //! `KAPACITOR_*` variables over a file.
 
-mod probe;
-
 use std::path::Path;
 
+use crate::probe::probe;
 use config::{Config, Environment, Error, Loaded, Search, Shape, Table};
-use probe::probe;
 
 /// Loads a file that has these lines after the data directory, with the variables.
 fn load(file: &str, variables: &[(&str, &str)]) -> Result<Loaded, Error> {

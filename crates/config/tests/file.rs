@@ -1,9 +1,7 @@
 //! Reading files: shapes that Kapacitor takes, unknown keys, wrong values, checks.
 
-mod probe;
-
+use crate::probe::probe;
 use config::{Config, Error};
-use probe::probe;
 
 /// Loads a file that needs no more than a data directory to be valid.
 fn load(text: &str) -> Result<(Config, Vec<String>), Vec<String>> {

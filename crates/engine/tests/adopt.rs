@@ -1,14 +1,13 @@
 //! A member alone becomes the first member of a cluster and keeps all it has; there is no way back,
 //! because others may have gone on from there.
 
-mod support;
-
+use crate::support;
+use crate::support::{LIMIT, Member, until};
 use engine::{ClusterOptions, Options};
 use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use store::{DataDir, Family, Log, State};
-use support::{LIMIT, Member, until};
 
 const COUNT: &str = "stream|from().measurement('cpu').groupBy('host')
     |window().period(100s).every(10s)|count('v').as('n')|httpOut('n')";

@@ -1,12 +1,11 @@
 //! Tests user-defined functions with real agents, which are processes of `python3`.
 
-mod support;
-
+use crate::support;
+use crate::support::agent::{function, has_python, kill, runs};
+use crate::support::{Member, lines, until};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use support::agent::{function, has_python, kill, runs};
-use support::{Member, lines, until};
 
 const SCRIPT: &str = "stream|from()@number()|stateCount(lambda: TRUE)|httpOut('n')";
 

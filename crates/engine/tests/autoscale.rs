@@ -1,13 +1,12 @@
 //! Autoscaling by a member that dies and comes back.
 
-mod support;
-
+use crate::support;
+use crate::support::kubernetes::Kubernetes;
+use crate::support::{Member, until};
 use engine::Scalers;
 use pipeline::nodes::autoscale::Platform;
 use scaler::Scaler;
 use std::path::Path;
-use support::kubernetes::Kubernetes;
-use support::{Member, until};
 
 const SCRIPT: &str = "stream|from().measurement('m').groupBy('app')
     |k8sAutoscale().resourceNameTag('app').increaseCooldown(1m).replicas(lambda: int(\"v\"))|httpOut('n')";

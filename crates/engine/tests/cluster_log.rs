@@ -1,7 +1,6 @@
 //! The log of a cluster, as clients of one member follow it.
 
-mod support;
-
+use crate::support;
 use engine::cluster_log::{LogQuery, MemberLog};
 use std::sync::Arc;
 

@@ -1,8 +1,7 @@
 //! A data directory that is not right: the error says what and what to do, and nothing is changed.
 
-mod support;
-
-use support::Member;
+use crate::support;
+use crate::support::Member;
 
 async fn refused(dir: &std::path::Path, change: impl FnOnce(&mut engine::Options)) -> String {
     match Member::try_open(dir, change).await {

@@ -1,17 +1,16 @@
 //! Events on their way to topics and handlers: once into a topic, at least once to a handler, past
 //! receivers that are dead.
 
-mod support;
-
+use crate::support;
+use crate::support::op::Op;
+use crate::support::sink::{SILENT, Sink};
+use crate::support::{LIMIT, Member, lines, until};
 use catalog::{Command, OutboxLimits};
 use model::{Event, Identity, Level};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use support::op::Op;
-use support::sink::{SILENT, Sink};
-use support::{LIMIT, Member, lines, until};
 
 /// Every point above 10 is an event.
 fn alert(rest: &str) -> String {

@@ -1,7 +1,7 @@
 //! Flux tasks: due runs are made once, also when members die, and end up in the history.
 
-mod support;
-
+use crate::support::fake_influxdb::{FakeInfluxdb, State};
+use crate::support::{LIMIT, Member, three, until};
 use catalog::{FluxRun, FluxStatus};
 use config::Config;
 use config::tables::Fluxtask;
@@ -11,9 +11,7 @@ use influx::{Cluster, Credentials, Settings};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use support::fake_influxdb::{FakeInfluxdb, State};
-use support::influxd::Influxd;
-use support::{LIMIT, Member, three, until};
+use test_support::influxd::Influxd;
 
 /// A member whose Flux tasks use the InfluxDB at a URL, with their history at another one or nowhere.
 fn with(url: &str, history: Option<&str>) -> impl Fn(&mut Options) + use<> {

@@ -1,7 +1,7 @@
 //! A real InfluxDB that is killed while points flow to it and from it, and subscriptions over UDP.
 
-mod support;
-
+use crate::support;
+use crate::support::{LIMIT, Member, until};
 use engine::{InfluxClusters, Options, Subscriptions, UdpSettings};
 use influx::{Cluster, Settings};
 use serde_json::Value;
@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, UdpSocket};
 use std::time::{Duration, Instant};
-use support::influxd::Influxd;
-use support::{LIMIT, Member, until};
+use test_support::influxd::Influxd;
 
 /// Counts the points that came to `db.autogen`.
 const COUNT: &str =

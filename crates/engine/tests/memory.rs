@@ -1,10 +1,13 @@
 //! Tasks that come and go leave nothing behind. This program counts what is allocated.
 
-#[path = "support/counting_allocator.rs"]
-mod counting_allocator;
+mod script_memory;
 mod support;
 
 use support::Member;
+use test_support::allocator;
+
+#[global_allocator]
+static ALLOCATOR: allocator::Counting = allocator::Counting;
 
 /// Rounds between two measurements.
 const ROUNDS: usize = 60;
@@ -32,11 +35,12 @@ async fn round(member: &Member, round: usize, file: &std::path::Path) {
 
 async fn live(member: &Member) -> isize {
     member.checkpoint().await;
-    counting_allocator::live()
+    allocator::live()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tasks_that_come_and_go_leave_nothing() {
+    let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("events");
     let member = Member::open(&dir.path().join("data")).await;

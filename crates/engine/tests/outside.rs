@@ -1,13 +1,12 @@
 //! Tests the side effects of tasks: posts, points written back, and sources that are read.
 
-mod support;
-
+use crate::support;
+use crate::support::sink::{SILENT, Sink};
+use crate::support::{Member, until};
 use catalog::Status;
 use engine::{NewTask, TaskError};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
-use support::sink::{SILENT, Sink};
-use support::{Member, until};
 
 /// Counts the points of each measurement.
 const COUNT: &str =

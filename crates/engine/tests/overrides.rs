@@ -1,7 +1,9 @@
 //! Overrides of the configuration: applied while tasks run, agreed on by all members, and kept.
 
-mod support;
-
+use crate::support;
+use crate::support::cluster::{Address, clustered};
+use crate::support::sink::Sink;
+use crate::support::{LIMIT, Member, until};
 use config::Config;
 use config::tables::{Mqtt, Slack};
 use engine::status::ServiceView;
@@ -11,9 +13,6 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
-use support::cluster::{Address, clustered};
-use support::sink::Sink;
-use support::{LIMIT, Member, until};
 
 const SCRIPT: &str = "stream|from().measurement('m')|alert().crit(lambda: TRUE).slack()";
 

@@ -1,13 +1,12 @@
 //! Tasks that do not keep up: writers wait, then are told so, and what was acknowledged is run.
 
-mod support;
-
+use crate::support;
+use crate::support::op::Op;
+use crate::support::{Member, lines, until};
 use engine::{Waiting, WriteError};
 use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::Duration;
-use support::op::Op;
-use support::{Member, lines, until};
 
 const ROOM: usize = 20_000;
 

@@ -1,14 +1,13 @@
 //! Recordings and replays on one member, and what goes wrong with them.
 
-mod support;
-
+use crate::support;
+use crate::support::{LIMIT, Member, lines};
 use catalog::{JobStatus, TaskKind};
 use engine::replays::{NewReplay, ReplayData};
 use engine::{NewTask, TaskError, TrialData};
 use recording::{StreamReader, StreamWriter};
 use std::path::Path;
 use std::time::Duration;
-use support::{LIMIT, Member, lines};
 use timeline::Difference;
 
 const ALERT: &str =

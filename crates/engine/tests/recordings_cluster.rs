@@ -1,12 +1,11 @@
 //! Recordings in a cluster: the points of all members, in a file on one of them.
 
-mod support;
-
+use crate::support;
+use crate::support::{LIMIT, lines, until};
 use catalog::JobStatus;
 use engine::replays::{NewReplay, ReplayData};
 use engine::{NewTask, TrialData};
 use std::time::{Duration, Instant};
-use support::{LIMIT, lines, until};
 use timeline::Difference;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

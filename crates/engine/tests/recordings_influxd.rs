@@ -1,7 +1,6 @@
 //! Recordings of what a real InfluxDB answers, and their replays.
 
-mod support;
-
+use crate::support::Member;
 use catalog::{JobStatus, TaskKind};
 use engine::replays::{NewReplay, Outcome, ReplayData};
 use engine::{InfluxClusters, NewTask};
@@ -13,8 +12,7 @@ use replay::EffectKind;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::Path;
-use support::Member;
-use support::influxd::Influxd;
+use test_support::influxd::Influxd;
 
 const MINUTE: i64 = 60_000_000_000;
 

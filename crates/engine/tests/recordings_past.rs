@@ -1,7 +1,7 @@
 //! Recordings of what a running task has received, after checkpoints, restarts and changes of leaders.
 
-mod support;
-
+use crate::support;
+use crate::support::{LIMIT, Member};
 use catalog::{JobStatus, Task};
 use engine::TrialData;
 use engine::replays::{NewReplay, ReplayData};
@@ -9,7 +9,6 @@ use recording::StreamReader;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use store::{Log, Options};
-use support::{LIMIT, Member};
 use timeline::Difference;
 
 const HOUR: Duration = Duration::from_secs(3600);

@@ -1,9 +1,7 @@
 //! Tasks whose scripts are edited while they run.
 
-mod support;
-
+use crate::support::{Member, lines, until};
 use engine::{Reloaded, TaskChange};
-use support::{Member, lines, until};
 
 /// A count, and an alert that tells only changes.
 fn script(file: &std::path::Path, between: &str, message: &str) -> String {

@@ -1,15 +1,13 @@
 //! Replays of tasks with user-defined functions, whose agents are processes of their own.
 
-mod support;
-
+use crate::support::agent::{function, has_python, kill, runs};
+use crate::support::{LIMIT, Member, lines, until};
 use catalog::JobStatus;
 use engine::replays::{NewReplay, Outcome, ReplayData};
 use engine::{NewTask, ReplayView};
 use recording::StreamWriter;
 use std::path::Path;
 use std::time::Duration;
-use support::agent::{function, has_python, kill, runs};
-use support::{LIMIT, Member, lines, until};
 
 const SCRIPT: &str = "stream|from()@number()
     |alert().crit(lambda: TRUE).message('{{ index .Fields \"number\" }} {{ index .Fields \"pid\" }}')";

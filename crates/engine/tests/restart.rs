@@ -1,14 +1,13 @@
 //! Nothing is forgotten when the process dies: a member that is killed between any two operations
 //! shows and delivers what one that was never killed does.
 
-mod support;
-
+use crate::support;
+use crate::support::child::Killable;
+use crate::support::op::{Op, Seen};
+use crate::support::{Member, lines};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::path::Path;
-use support::child::Killable;
-use support::op::{Op, Seen};
-use support::{Member, lines};
 
 /// Every kind of state: a window that slides, one that tumbles, one that spans all groups, counts,
 /// durations, differences, a join and alert levels. `LOG` is a file.
@@ -94,7 +93,7 @@ fn uninterrupted(ops: &[Op], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>
 /// Runs it in processes that are killed right after the operations before `cuts`.
 fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>) {
     let dir = tempfile::tempdir().expect("a folder");
-    let start = || Killable::start("member_process", dir.path());
+    let start = || Killable::start("restart::member_process", dir.path());
     let mut member = start();
     for op in definitions(log) {
         member.apply(&op);
@@ -201,7 +200,7 @@ fn dying_after_each_operation() {
 fn dying_in_the_middle_of_operations() {
     const OPS: usize = 60;
     let dir = tempfile::tempdir().expect("a folder");
-    let start = || Killable::start("member_process", dir.path());
+    let start = || Killable::start("restart::member_process", dir.path());
     let mut member = start();
     let script = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
     member.apply(&Op::Define("t".into(), script.into()));

@@ -1,7 +1,6 @@
 //! A caller that knows the secret of a cluster but is no member of it may ask to join, and nothing else.
 
-mod support;
-
+use crate::support::{LIMIT, Member, until};
 use bytes::Bytes;
 use cluster::carrier::kind;
 use cluster::rpc::{Address, Identity, Link, LinkOptions, Security};
@@ -12,7 +11,6 @@ use futures::stream;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::time::Duration;
-use support::{LIMIT, Member, until};
 
 const SECRET: &str = "of this test, 1f6a0c4e9b7d2358";
 const CLUSTER: &str = "80b451da-7ca8-48f7-9d49-54839aec9dda";

@@ -1,8 +1,10 @@
 //! Tasks change at one place of every shard's log, and what runs after a crash is what the catalog
 //! says.
 
-mod support;
-
+use crate::support;
+use crate::support::fake_influxdb::FakeInfluxdb;
+use crate::support::op::Op;
+use crate::support::{LIMIT, Member};
 use catalog::{Command, Status};
 use engine::{InfluxClusters, TaskChange};
 use influx::{Cluster, Settings};
@@ -11,9 +13,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use support::fake_influxdb::FakeInfluxdb;
-use support::op::Op;
-use support::{LIMIT, Member};
 
 const COUNT: &str = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
 const MAX: &str =

@@ -1,12 +1,11 @@
 //! Tasks that have their script from a template.
 
-mod support;
-
+use crate::support;
+use crate::support::{Member, until};
 use catalog::{Command, Status, Template, TemplateTask, TemplateUpdate, Var, VarKind};
 use engine::{NewTask, TaskChange, TaskError};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use support::{Member, until};
 
 /// Counts the points above a limit, and all points.
 const SCRIPT: &str = "dbrp \"db\".\"rp\"

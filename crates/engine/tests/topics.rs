@@ -1,13 +1,11 @@
 //! Topics and their handlers: alerts of two tasks that hold each other back, chains of topics, and
 //! events that become one across a restart.
 
-mod support;
-
+use crate::support::{Member, lines, until};
 use alert::HandlerSpec;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
-use support::{Member, lines, until};
 
 fn handler(id: &str, kind: &str, options: Value) -> HandlerSpec {
     HandlerSpec::new(id, kind, options.as_object().expect("an object").clone())

@@ -1,10 +1,8 @@
 //! Who may use a member that was away while users were deleted.
 
-mod support;
-
+use crate::support::{LIMIT, Member, cluster, formed, until};
 use catalog::User;
 use std::time::Instant;
-use support::{LIMIT, Member, cluster, formed, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_member_learns_who_is_gone_before_it_lets_anybody_in() {

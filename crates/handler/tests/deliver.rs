@@ -1,9 +1,8 @@
 //! The deliverer: order, bounds, dead and slow receivers, restart and drain.
 
-mod common;
-
+use crate::common;
+use crate::common::{LIMIT, Receiver, Rig, delivery, fast, post, spec};
 use alert::{DeliveryId, DropReason};
-use common::{LIMIT, Receiver, Rig, delivery, fast, post, spec};
 use handler::{LaneStats, Report, Services, Settings};
 use model::{Level, Name};
 use serde_json::{Value, json};

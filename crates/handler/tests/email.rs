@@ -1,17 +1,15 @@
 //! E-mails, to a real mail server: Debian's `python3-aiosmtpd`.
 
-mod common;
-
+use crate::common::peer::{Certificate, Peer, has_module};
+use crate::common::{Rig, fast, idempotency_key, spec};
 use alert::DropReason;
-use common::peer::{Certificate, Peer, has_module};
-use common::port::free_port;
-use common::{Rig, fast, idempotency_key, spec};
 use config::Config;
 use config::tables::Smtp;
 use handler::{Report, Services};
 use model::Level;
 use serde_json::json;
 use std::sync::Arc;
+use test_support::free_port;
 
 /// The server and its port. `None` on machines that cannot run it.
 async fn start(certificate: &[&str]) -> Option<(Peer, i64)> {

@@ -1,10 +1,7 @@
 //! Messages to a real Kafka cluster: librdkafka's, from Debian's `python3-confluent-kafka`.
 
-mod common;
-
-use common::peer::{Certificate, Peer, has_module};
-use common::port::free_port;
-use common::{Receiver, Rig, fast, idempotency_key, payload, spec};
+use crate::common::peer::{Certificate, Peer, has_module};
+use crate::common::{Receiver, Rig, fast, idempotency_key, payload, spec};
 use config::Config;
 use config::tables::Kafka;
 use handler::{Report, Services};
@@ -12,6 +9,7 @@ use model::Level;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
+use test_support::free_port;
 
 /// The cluster, and the first line that it prints. `None` on machines that cannot run it.
 async fn start(certificate: &[&str]) -> Option<(Peer, Value)> {

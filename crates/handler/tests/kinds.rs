@@ -1,15 +1,13 @@
 //! Each kind of handler against the real thing: files, programs, sockets.
 
-mod common;
-
+use crate::common::{LIMIT, Receiver, Rig, delivery, fast, idempotency_key, now, payload, post, spec};
 use alert::DropReason;
-use common::port::free_port;
-use common::{LIMIT, Receiver, Rig, delivery, fast, idempotency_key, now, payload, post, spec};
 use handler::{Endpoint, Report, Services};
 use model::Level;
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use test_support::free_port;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use tokio::time::timeout;

@@ -1,16 +1,14 @@
 //! Messages to a real MQTT broker: Debian's `mosquitto`.
 
-mod common;
-
-use common::peer::{Certificate, Peer, has};
-use common::port::free_port;
-use common::{Rig, fast, spec};
+use crate::common::peer::{Certificate, Peer, has};
+use crate::common::{Rig, fast, spec};
 use config::Config;
 use config::tables::Mqtt;
 use handler::{Report, Services};
 use model::Level;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use test_support::free_port;
 
 struct Broker {
     plain: u16,

@@ -1,10 +1,9 @@
 //! The catalog's outbox and the deliverer together, over a restart in the middle.
 
-mod common;
-
+use crate::common;
+use crate::common::{Receiver, Rig, delivery, fast, post};
 use alert::HandlerSpec;
 use catalog::{Catalog, Command, OutboxLimits, Outcome};
-use common::{Receiver, Rig, delivery, fast, post};
 use handler::Report;
 use model::{Event, Level};
 use std::collections::BTreeMap;

@@ -1,11 +1,8 @@
 //! The requests that services get, judged by what their documentation demands.
 
-mod common;
-
+use crate::common::peer::{Peer, has};
+use crate::common::{LIMIT, Receiver, Request, Rig, fast, now, spec};
 use alert::DropReason;
-use common::peer::{Peer, has};
-use common::port::free_port;
-use common::{LIMIT, Receiver, Request, Rig, fast, now, spec};
 use config::Config;
 use config::tables as t;
 use handler::{Report, Services};
@@ -13,6 +10,7 @@ use model::Level;
 use serde_json::{Map, Value, json};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use test_support::free_port;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 

@@ -1,7 +1,6 @@
 //! The client against a real InfluxDB 1.x.
 
-mod support;
-
+use crate::support::{cluster, gzip, response, serve};
 use influx::{Cluster, Error, Series, Wanted, Write};
 use model::{TagSet, Value};
 use std::collections::BTreeMap;
@@ -9,7 +8,6 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
-use support::{cluster, gzip, response, serve};
 use tempfile::TempDir;
 
 /// InfluxDB starts within a second.

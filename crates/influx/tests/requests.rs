@@ -1,14 +1,12 @@
 //! What is sent to InfluxDB, and what becomes of its answers.
 
-mod support;
-
+use crate::support::{cluster, gzip, response, serve, settings};
 use flate2::read::GzDecoder;
 use influx::{Cluster, Credentials, Error, Flux, Settings, Write};
 use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use support::{cluster, gzip, response, serve, settings};
 
 const EMPTY: &str = r#"{"results":[{"statement_id":0}]}"#;
 

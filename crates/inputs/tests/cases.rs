@@ -1,8 +1,7 @@
 //! The cases of `cases/*.md`. A case is the input, three dashes and the line protocol that it becomes. Lines of the input that
 //! begin with `!` are settings. `LONG` stands for a text of 70,000 characters.
 
-mod encode;
-
+use crate::encode;
 use inputs::collectd::{Reader, Security, Types, Users};
 use inputs::graphite::Templates;
 use inputs::prometheus::{Format, scrape};

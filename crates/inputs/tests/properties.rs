@@ -1,7 +1,6 @@
 //! Whatever is sent, nothing panics, and the server accepts the line protocol that comes out.
 
-mod encode;
-
+use crate::encode;
 use inputs::collectd::{Reader, Types};
 use inputs::graphite::Templates;
 use inputs::prometheus::{Format, scrape};

@@ -1,13 +1,12 @@
 //! Databases with everything, and damaged ones.
 
-mod writer;
-
 use kapacitor_db::Error;
 use kapacitor_db::bolt::Bolt;
 use kapacitor_db::objects::{self, Object};
 use serde_json::{Value, json};
 use std::fs::File;
-use writer::{CRITICAL, FLUX, PAGE_BYTES};
+use test_support::kapacitor_db as writer;
+use test_support::kapacitor_db::{CRITICAL, FLUX, PAGE_BYTES};
 
 fn example(new: bool, leaf_max: usize) -> Vec<u8> {
     writer::example(new, leaf_max, "alerts.log")

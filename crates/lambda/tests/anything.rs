@@ -1,12 +1,10 @@
 //! Calls every function with arguments of every type and number. Both evaluators must return the
 //! same value or the same error.
 
-mod support;
-
+use crate::support::{How, Point, agree, compile};
 use lambda::{Binding, Env, FunctionSet, functions};
 use model::{TagSet, Value};
 use proptest::prelude::*;
-use support::{How, Point, agree, compile};
 
 const LEAVES: &[&str] = &[
     "\"x\"",

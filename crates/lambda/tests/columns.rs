@@ -1,12 +1,10 @@
 //! Compares the columnar evaluator with the row evaluator on random expressions and runs. Fields
 //! change type, are missing or null, and names are sometimes tags and sometimes fields.
 
-mod support;
-
+use crate::support::{How, Point, agree, compile};
 use lambda::{Binding, Env, FunctionSet};
 use model::{Mask, TagSet, Value};
 use proptest::prelude::*;
-use support::{How, Point, agree, compile};
 
 /// The type that a generated expression mostly has, so that most expressions have a result.
 #[derive(Clone, Copy, Debug)]

@@ -1,11 +1,9 @@
 //! Compares both evaluators with the recorded answers of kapacitord 1.5.7 to some 1600 expressions
 //! (`cases/kapacitor.md`).
 
-mod support;
-
+use crate::support::{Outcome, Point, compile, outcome};
 use lambda::{Env, FunctionSet};
 use model::{TagSet, Value};
-use support::{Outcome, Point, compile, outcome};
 
 const CASES: &str = include_str!("cases/kapacitor.md");
 

@@ -1,12 +1,10 @@
 //! Tests what the recorded answers do not cover: filters, state, match expressions, names that are
 //! both tag and field, time zones, limits, and errors when a task is defined.
 
-mod support;
-
+use crate::support::{How, Point, agree, compile, outcome};
 use jiff::tz::TimeZone;
 use lambda::{Binding, Env, FunctionSet, Lambda, Lookup, MatchCall, Scope, State};
 use model::{TagSet, Time, Value};
-use support::{How, Point, agree, compile, outcome};
 
 fn task(source: &str) -> Lambda {
     compile(source, FunctionSet::Task).unwrap_or_else(|error| panic!("{source}: {error}"))

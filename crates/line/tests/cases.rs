@@ -1,10 +1,8 @@
 //! The cases of `cases.md`: each body in one chunk, byte by byte, and again when its series and
 //! fields are known.
 
-mod write;
-
+use crate::write::{Bench, Point};
 use line::Precision;
-use write::{Bench, Point};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases.md");
 const SIGNS: [(char, char); 4] = [('␉', '\t'), ('␍', '\r'), ('␀', '\0'), ('␠', ' ')];

@@ -1,12 +1,10 @@
 //! Points survive any spelling and any cut into chunks, nothing crashes, and memory stays bounded.
 
-mod write;
-
+use crate::write::{Bench, NOW, Point};
 use line::{Error, Precision, SeriesIndex};
 use model::{TagSet, Value};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use write::{Bench, NOW, Point};
 
 /// Names with special bytes. Line protocol cannot express a backslash at the end of a name or
 /// before an escape, so names have none.

@@ -1,11 +1,7 @@
 //! Recordings, compressed files and a real InfluxDB as the data of tests and comparisons.
 
-#[path = "../../engine/tests/support/influxd.rs"]
-mod influxd;
-
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use influxd::Influxd;
 use line::Precision;
 use offline::suite::{Coverage, Suite};
 use offline::{Data, Past, Script, Setup, what_if};
@@ -13,6 +9,7 @@ use recording::{BatchHead, BatchPoint, BatchWriter, StreamWriter};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use test_support::influxd::Influxd;
 use timeline::{Timeline, compare};
 
 const SECOND: i64 = 1_000_000_000;

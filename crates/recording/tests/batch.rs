@@ -1,7 +1,6 @@
 //! Batch recordings: what is written comes back, and so does what Kapacitor wrote.
 
-mod files;
-
+use crate::files;
 use model::{TagSet, Value};
 use proptest::prelude::*;
 use recording::{BatchHead, BatchPoint, BatchWriter, QueryReader};

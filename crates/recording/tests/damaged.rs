@@ -1,7 +1,6 @@
 //! Files that are no recordings, or no longer: each gives an error that names the file and the place.
 
-mod files;
-
+use crate::files;
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder};
 use rawzip::{CompressionMethod, ZipArchiveWriter};

@@ -1,7 +1,6 @@
 //! Stream recordings: what is written comes back, and so does what Kapacitor wrote.
 
-mod files;
-
+use crate::files;
 use proptest::prelude::*;
 use recording::{Error, StreamReader, StreamWriter};
 use std::path::Path;

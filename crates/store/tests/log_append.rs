@@ -1,11 +1,10 @@
 //! The log without crashes: order, reading, reopening, purging, concurrent callers, flushing.
 
-mod support;
-
+use crate::support;
 use std::sync::Arc;
 
+use crate::support::{append, check, entries, fill, open, open_with, payload, segments};
 use store::{Error, Log, Options, Record, Sync};
-use support::{append, check, entries, fill, open, open_with, payload, segments};
 
 #[test]
 fn entries_read_back_before_and_after_reopening() {

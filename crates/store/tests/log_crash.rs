@@ -1,15 +1,13 @@
 //! The log after crashes and damage: nothing that was written is lost, nothing is invented, and
 //! damage is reported instead of being cut away.
 
-mod support;
-
 use std::fs;
 use std::path::Path;
 
-use store::{Error, Log, Record};
-use support::{
+use crate::support::{
     append, check, copy, entries, fill, open, open_with, options, payload, pretend_restart, segments,
 };
+use store::{Error, Log, Record};
 
 /// Opens the copy of a log and returns the highest index of group 1, having checked every entry.
 fn survivors(dir: &Path, len: usize) -> u64 {

@@ -1,14 +1,13 @@
 //! The log against a plain model: any sequence of appends, purges, truncations, removals, crashes
 //! and reopenings leaves what the model says.
 
-mod support;
-
+use crate::support;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::support::{copy, payload, pretend_restart};
 use proptest::prelude::*;
 use store::{Error, Log, Options, Record};
-use support::{copy, payload, pretend_restart};
 
 #[derive(Debug, Clone)]
 enum Step {

@@ -1,13 +1,11 @@
 //! Power cuts: of what was not flushed, any sectors may have reached the disk and any may not.
 
-mod support;
-
 use std::fs;
 use std::path::Path;
 
+use crate::support::{check, copy, fill, open, payload, pretend_restart, segments};
 use proptest::prelude::*;
 use store::Record;
-use support::{check, copy, fill, open, payload, pretend_restart, segments};
 
 const SECTOR: usize = 512;
 const SEGMENT: u64 = 8192;

@@ -3,8 +3,7 @@
 //! The recording used the template packages of Go 1.24 with the one visible change of 1.25. `fmt`,
 //! `time` and `encoding/json` were those of Go 1.19, with JSON's two new escapes.
 
-mod fixture;
-
+use crate::fixture;
 use std::fmt::Write as _;
 
 use template::{Error, Object, Template, Value};

@@ -1,8 +1,7 @@
 //! Tests templates that could harm the server because they are endless, huge or deep, and arbitrary
 //! ones.
 
-mod fixture;
-
+use crate::fixture;
 use proptest::prelude::*;
 use template::{Error, Limits, Object, Template, Value};
 

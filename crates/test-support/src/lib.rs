@@ -1,1 +1,15 @@
-//! Fakes and helpers that the tests of several crates share.
+//! Fakes and helpers that the tests of several crates share. It depends on no other crate of the workspace, so a
+//! change elsewhere never rebuilds it.
+
+pub mod allocator;
+pub mod chance;
+pub mod http;
+pub mod influxd;
+pub mod kapacitor_db;
+mod port;
+mod skip;
+mod wait;
+
+pub use port::free_port;
+pub use skip::{has_program, has_python, is_full_run, skip, skip_unless_required};
+pub use wait::{Condition, LIMIT, blocking, until, until_async};

@@ -4,13 +4,11 @@
 //! `supplied` (values for variables, written as declarations). Expected results: `formatted`,
 //! `error`, `calls`, `vars`. With `UPDATE=1` the expected results are rewritten.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use support::Recorder;
+use crate::support::Recorder;
 use tick::{Diagnostic, Evaluated, Mode, Value, evaluate, format, format_expr, parse, parse_lambda};
 
 struct Block {

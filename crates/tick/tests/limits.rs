@@ -1,11 +1,9 @@
 //! Checks that scripts which would exhaust the stack or the memory get an error instead. Threads
 //! have 2 MiB of stack here, like the server's tasks.
 
-mod support;
-
 use std::collections::BTreeMap;
 
-use support::Recorder;
+use crate::support::Recorder;
 use tick::{
     MAX_HEIGHT, MAX_NESTING, MAX_SCRIPT_BYTES, MAX_TOKENS, Mode, evaluate, format, parse, parse_lambda,
 };

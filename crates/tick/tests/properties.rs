@@ -1,12 +1,10 @@
 //! Properties of any text and any script.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::support::Recorder;
 use proptest::prelude::*;
-use support::Recorder;
 use tick::ast::{Call, Expr, ExprKind, Ident, Program, Span, StatementKind};
 use tick::{Mode, evaluate, format, format_expr, parse, parse_lambda};
 

@@ -1,11 +1,11 @@
 //! `introduction/getting-started`, its second half: the CPU alert as a batch task on a real InfluxDB, recorded for the
 //! last minutes and replayed.
 
-use crate::influxd::Influxd;
-use crate::run::Fixture;
+use super::run::Fixture;
 use crate::support::lines;
 use serde_json::Value;
 use std::time::{SystemTime, UNIX_EPOCH};
+use test_support::influxd::Influxd;
 
 const SCRIPT: &str = "batch
     |query('SELECT mean(usage_idle) FROM \"telegraf\".\"autogen\".\"cpu\"')

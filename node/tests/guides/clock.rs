@@ -1,7 +1,7 @@
 //! Guides whose outcome depends on the clock: dead hosts, collected alerts, statistics, and groups
 //! that nobody writes to any more.
 
-use crate::run::Fixture;
+use super::run::Fixture;
 use crate::support::{Server, Site, lines, until};
 use serde_json::Value;
 use std::time::{Duration, Instant};

@@ -1,11 +1,11 @@
 //! `guides/continuous_queries`: this server in place of InfluxDB's continuous queries. What its tasks write must be what
 //! InfluxDB itself computes, also when InfluxDB is killed meanwhile.
 
-use crate::influxd::Influxd;
-use crate::run::Fixture;
+use super::run::Fixture;
 use crate::support::{LIMIT, Site, until};
 use serde_json::Value;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use test_support::influxd::Influxd;
 
 const SECOND: i64 = 1_000_000_000;
 const MINUTE: i64 = 60 * SECOND;

@@ -1,6 +1,6 @@
 //! Guides with user-defined functions: an agent that the server starts, and one that listens on a socket.
 
-use crate::run::Fixture;
+use super::run::Fixture;
 use crate::support::{Site, lines, until};
 use serde_json::Value;
 use std::path::Path;

@@ -7,8 +7,8 @@
 //!
 //! Other blocks are only read. If a page does not start a server, there is one, with the page's `kapacitor.conf`.
 
-use crate::receiver;
-use crate::script::{Block, blocks_of, fits};
+use super::receiver;
+use super::script::{Block, blocks_of, fits};
 use crate::support::{LIMIT, client};
 use regex::{Captures, Regex};
 use std::collections::{BTreeMap, BTreeSet};

@@ -16,8 +16,8 @@
 //! `$DIR` is the folder of the guide. Events with the same id are compared in order, others in any order.
 //! Everything is compared again after the server has stopped, when nothing is in flight.
 
-use crate::receiver::{self, Received};
-use crate::script::{Block, blocks, fits};
+use super::receiver::{self, Received};
+use super::script::{Block, blocks, fits};
 use crate::support::{LIMIT, Server, Site, lines};
 use serde_json::Value;
 use std::collections::BTreeMap;

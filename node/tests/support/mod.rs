@@ -1,19 +1,13 @@
 //! Runs the real binaries: a server in a temporary folder on a free port, and the command line client.
-#![allow(dead_code, unreachable_pub)] // Each test file uses its part.
 
-#[path = "../../../crates/handler/tests/common/port.rs"]
-mod port;
-
-pub use port::free_port;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
-
-/// Longest wait for anything: far above what a busy machine needs.
-pub const LIMIT: Duration = Duration::from_secs(20);
+pub use test_support::blocking::until;
+pub use test_support::{LIMIT, free_port};
 
 /// An installation: a data directory, a configuration and a port.
 pub struct Site {
@@ -281,13 +275,4 @@ pub fn case(name: &str) -> String {
 pub fn lines(path: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     text.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n')).map(str::to_owned).collect()
-}
-
-/// Waits until `is_so` returns true, and fails the test after [`LIMIT`].
-pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < LIMIT, "waited {LIMIT:?} for {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }

@@ -1,5 +1,4 @@
 //! Builds commands for the tests of this crate.
-#![allow(dead_code, reason = "each test binary uses its part")]
 
 pub mod cluster;
 

@@ -13,7 +13,7 @@ use futures::stream::{BoxStream, StreamExt};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::chance::Chance;
+use test_support::chance::Chance;
 
 const DIAL_LIMIT: Duration = Duration::from_millis(300);
 

@@ -11,7 +11,7 @@ use cluster::raft::{Committed, Content, EntryId, Machine, Membership, Position, 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::oracle::{Oracle, Said};
+use super::oracle::{Oracle, Said};
 
 type Entry = (EntryId, Said);
 

@@ -9,10 +9,10 @@ use cluster::raft::{EntryId, Group, Proposal, ProposeError};
 
 use tokio::time::Instant;
 
-use crate::chance::Chance;
-use crate::member::Member;
-use crate::net::Net;
-use crate::oracle::Oracle;
+use super::member::Member;
+use super::net::Net;
+use super::oracle::Oracle;
+use test_support::chance::Chance;
 
 /// Longest wait of a proposer, a reader or an operator for an answer.
 const PATIENCE: Duration = Duration::from_millis(300);

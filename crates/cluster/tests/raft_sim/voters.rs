@@ -6,10 +6,10 @@ use std::time::Duration;
 use cluster::MemberId;
 use cluster::raft::{Error, Group, Timing};
 
-use crate::member::Member;
-use crate::net::Net;
-use crate::oracle::Oracle;
-use crate::story::proposal;
+use super::member::Member;
+use super::net::Net;
+use super::oracle::Oracle;
+use super::story::proposal;
 
 const LIMIT: Duration = Duration::from_secs(20);
 

@@ -1,6 +1,6 @@
 //! Mutual TLS with certificates of a test's own authority.
 
-use crate::member::*;
+use super::member::*;
 use bytes::Bytes;
 use cluster::carrier::Carrier;
 use cluster::rpc::{Error, Names, Security, Server, TlsFiles};
@@ -173,7 +173,7 @@ async fn one_who_is_no_member_yet() {
     // It claims a name that its certificate does not hold.
     *known.lock() = None;
     let liar = Files::new(&authority, authority.certify("m9.test", false));
-    let link = crate::member::link(liar.security());
+    let link = super::member::link(liar.security());
     link.set_addresses(only(2, server.address()));
     is_denied(ask(&link, JOIN, "x").await, "not for m1.test");
 }

@@ -1,7 +1,7 @@
 //! Members that die, fall silent and come back.
 
-use crate::member::*;
-use crate::relay::Relay;
+use super::member::*;
+use super::relay::Relay;
 use bytes::Bytes;
 use cluster::rpc::{Error, Link, LinkOptions, Server};
 use cluster::{Carrier, Frames};

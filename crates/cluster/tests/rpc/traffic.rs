@@ -1,6 +1,6 @@
 //! Calls, streams and uploads between members that trust each other.
 
-use crate::member::*;
+use super::member::*;
 use bytes::Bytes;
 use cluster::rpc::{MESSAGE_BYTES_MAX, Server};
 use cluster::{Carrier, CarryError, Frames, MemberId, Receiver, Topic};

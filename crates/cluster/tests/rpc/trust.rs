@@ -1,7 +1,7 @@
 //! Connections and requests that are refused.
 
-use crate::member::*;
-use crate::relay::Relay;
+use super::member::*;
+use super::relay::Relay;
 use bytes::Bytes;
 use cluster::carrier::kind;
 use cluster::rpc::{Error, Identity, Link, LinkOptions, Security, Server, VERSION};

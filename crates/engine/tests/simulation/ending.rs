@@ -1,9 +1,9 @@
 //! The end of a story: all faults are over, and everything must come out right.
 
-use crate::member::{Client, name};
-use crate::oracle::{Reference, Rows, sorted};
-use crate::points::ENDPOINTS;
-use crate::story::Story;
+use super::member::{Client, name};
+use super::oracle::{Reference, Rows, sorted};
+use super::points::ENDPOINTS;
+use super::story::Story;
 use std::time::{Duration, Instant};
 
 /// Longest time without any acknowledged write after the last fault.

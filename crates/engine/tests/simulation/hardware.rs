@@ -1,8 +1,8 @@
 //! Hardware that gets worse: slow disks, bad sectors, slow connections. They hold up checkpoints on their way, and make
 //! replicas miss one.
 
-use crate::member::name;
-use crate::story::Story;
+use super::member::name;
+use super::story::Story;
 use std::time::Duration;
 
 /// Longest additional time for a flush or a message, in milliseconds.

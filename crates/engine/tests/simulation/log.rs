@@ -1,6 +1,6 @@
 //! Records the faults of a run, to explain a failure.
 
-use crate::points::WRITERS;
+use super::points::WRITERS;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -1,7 +1,7 @@
 //! A simulated member: its disk and, while it runs, its engine.
 
-use crate::net::Net;
-use crate::network::{Cards, SimNetwork};
+use super::net::Net;
+use super::network::{Cards, SimNetwork};
 use cluster::MemberId;
 use cluster::gossip::About;
 use cluster::raft::Timing;

@@ -1,6 +1,6 @@
 //! The network of a simulated member: requests travel through [`Net`], and discovery follows its cuts.
 
-use crate::net::Net;
+use super::net::Net;
 use bytes::Bytes;
 use cluster::gossip::{self, About, Seen};
 use cluster::rpc::{self, Address, Names, ServerStats};

@@ -1,6 +1,6 @@
 //! The expected rows and events: those of a member alone that gets the same points without faults.
 
-use crate::points::{self, BODIES, ENDPOINTS, WRITERS};
+use super::points::{self, BODIES, ENDPOINTS, WRITERS};
 use crate::support::{Member, row_text, sink::Sink};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

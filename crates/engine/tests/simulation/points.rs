@@ -1,9 +1,9 @@
 //! The points that are written and the tasks that read them. Every seed writes the same points, so that one
 //! reference serves all.
 
-use crate::chance::Chance;
 use engine::NewTask;
 use std::fmt::Write;
+use test_support::chance::Chance;
 
 /// Writers at the same time. Each has hosts of its own, so the order within a group is certain.
 pub const WRITERS: u64 = 3;

@@ -2,8 +2,8 @@
 //! them, so nothing is lost if they stay until the member has caught up. If there are no others, or all fail at the same
 //! moment, the writers write everything again. What is still there must not count twice.
 
-use crate::member::{SHARDS, name};
-use crate::story::Story;
+use super::member::{SHARDS, name};
+use super::story::Story;
 use engine::status::{GroupView, Role};
 use std::time::{Duration, Instant};
 

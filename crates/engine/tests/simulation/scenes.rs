@@ -1,20 +1,20 @@
 //! Faults in a fixed order.
 
-use crate::chance::Chance;
-use crate::ending::rows;
-use crate::member::{Client, Cluster, SHARDS, name};
-use crate::net::Net;
-use crate::network::Cards;
-use crate::oracle::Reference;
-use crate::points::VISITORS;
-use crate::story::Story;
-use crate::writers::write;
+use super::ending::rows;
+use super::member::{Client, Cluster, SHARDS, name};
+use super::net::Net;
+use super::network::Cards;
+use super::oracle::Reference;
+use super::points::VISITORS;
+use super::story::Story;
+use super::writers::write;
 use catalog::{Command, ShardPlace};
 use cluster::carrier::kind;
 use cluster::{MemberId, Topic};
 use engine::status::{ClusterStatus, Role};
 use std::time::{Duration, Instant};
 use store::Sync;
+use test_support::chance::Chance;
 
 /// Longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(30);

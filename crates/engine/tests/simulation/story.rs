@@ -1,16 +1,16 @@
 //! A cluster, its writers, and what happens to them.
 
-use crate::chance::Chance;
-use crate::log::Log;
-use crate::member::{Client, Cluster, Member, name};
-use crate::net::Net;
-use crate::network::Cards;
-use crate::points::{self, WRITERS};
+use super::log::Log;
+use super::member::{Client, Cluster, Member, name};
+use super::net::Net;
+use super::network::Cards;
+use super::points::{self, WRITERS};
+use super::writers::{Clients, write_all};
 use crate::support::sink::Sink;
-use crate::writers::{Clients, write_all};
 use cluster::MemberId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use test_support::chance::Chance;
 use tokio::task::JoinSet;
 
 /// Longest wait for a new cluster to take tasks.
@@ -96,7 +96,7 @@ impl Story {
     /// Has the writers write everything, from the beginning.
     pub fn write_all(&mut self) {
         for writer in 0..WRITERS {
-            let chance = Chance::new(self.chance.next());
+            let chance = Chance::new(self.chance.next_u64());
             let home = self.cluster.alone_after.map(|_| writer % self.cluster.founders + 1);
             self.writers.spawn(write_all((writer, home), chance, self.clients.clone(), self.log.clone()));
         }

@@ -1,14 +1,14 @@
 //! Writers send their bodies one after the other to random members, each until it is acknowledged.
 
-use crate::chance::Chance;
-use crate::log::Log;
-use crate::member::Client;
-use crate::points::{self, BODIES};
+use super::log::Log;
+use super::member::Client;
+use super::points::{self, BODIES};
 use cluster::MemberId;
 use engine::WriteError;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use test_support::chance::Chance;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 

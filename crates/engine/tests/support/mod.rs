@@ -6,7 +6,6 @@ pub mod agent;
 pub mod child;
 pub mod cluster;
 pub mod fake_influxdb;
-pub mod influxd;
 pub mod kubernetes;
 pub mod op;
 pub mod sink;

@@ -1,8 +1,6 @@
 //! Fixtures: deliveries, an HTTP receiver, and waiting for reports.
-#![allow(dead_code, reason = "each test binary uses its part")]
 
 pub mod peer;
-pub mod port;
 
 use alert::{Delivery, DeliveryId, HandlerSpec};
 use handler::{Deliverer, Handlers, Report, Services, Settings};

@@ -1,5 +1,4 @@
 //! An HTTP server that answers as a test tells it.
-#![allow(dead_code, reason = "each test binary uses its part")]
 
 use bytes::Bytes;
 use flate2::Compression;

@@ -1,5 +1,4 @@
 //! Evaluates expressions with both evaluators, which must agree.
-#![allow(dead_code, reason = "each test uses a part of it")]
 
 use lambda::{Binding, ByGroup, Env, Errors, FunctionSet, Input, Lambda, Lookup, RowScope, Scope, State};
 use model::{Column, Field, Mask, Origin, Rows, Series, SeriesTable, TagColumn, TagSet, Time, Value};

@@ -1,5 +1,4 @@
 //! Fixtures of the log's tests: small logs, and payloads that can be told apart.
-#![allow(dead_code, reason = "each test file uses a part of it")]
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

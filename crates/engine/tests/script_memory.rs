@@ -1,9 +1,7 @@
-//! Scripts that are checked at the same time take no more memory than one. This program counts what is allocated.
+//! Scripts that are checked at the same time take no more memory than one.
 
-#[path = "support/counting_allocator.rs"]
-mod counting_allocator;
-mod support;
-
+use crate::support;
+use crate::support::Member;
 use catalog::{Dbrp, Status};
 use engine::scripts::SCRIPT_BYTES_MAX;
 use engine::{NewTask, TaskError};
@@ -11,7 +9,7 @@ use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use support::Member;
+use test_support::allocator;
 
 /// Requests at once.
 const CLIENTS: usize = 8;
@@ -70,11 +68,12 @@ fn large_scripts() -> Vec<(&'static str, String)> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn many_scripts_take_the_memory_of_one() {
+    let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| options.memory = MEMORY).await;
     for (name, script) in large_scripts() {
         let tasks: Vec<NewTask> = (0..CLIENTS).map(|_| task(&script)).collect();
-        let before = counting_allocator::reset_peak();
+        let before = allocator::reset_peak();
         let templates = BTreeMap::new();
         let checks = tasks.into_iter().map(|task| {
             let (engine, templates) = (member.engine.clone(), templates.clone());
@@ -84,7 +83,7 @@ async fn many_scripts_take_the_memory_of_one() {
             let checked = checked.expect("no panic");
             assert!(!matches!(checked, Err(TaskError::Unavailable(_))), "{name}: {checked:?}");
         }
-        let taken = counting_allocator::peak() - before;
+        let taken = allocator::peak() - before;
         assert!(taken < SCRIPT_BYTES_MAX as isize, "{name}: {taken} bytes");
     }
     let nodes = task(&format!("var a = stream|from()\n{}", "a|log()\n".repeat(5_000)));
@@ -96,6 +95,7 @@ async fn many_scripts_take_the_memory_of_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn many_checks_do_not_hold_up_a_definition() {
     const CHECKS: usize = 60;
+    let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| options.memory = MEMORY).await;
     let done = Arc::new(AtomicUsize::new(0));

@@ -48,8 +48,6 @@
 //!
 //! [`scenes`] has faults in a fixed order, which seeds rarely meet.
 
-#[path = "../../../cluster/tests/raft_sim/chance.rs"]
-mod chance;
 mod ending;
 mod hardware;
 mod log;
@@ -62,8 +60,6 @@ mod points;
 mod power;
 mod scenes;
 mod story;
-#[path = "../support/mod.rs"]
-mod support;
 mod writers;
 
 use futures::StreamExt;

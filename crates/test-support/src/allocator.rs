@@ -1,16 +1,21 @@
-//! The system's allocator, with a count of the bytes that are allocated. A test program with this module uses it.
-#![allow(dead_code)] // Each program uses its part.
+//! The system's allocator, with a count of the allocated bytes. The count covers the whole process, so a test
+//! that installs it with `#[global_allocator]` needs a binary of its own.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering::Relaxed};
+use tokio::sync::{Mutex, MutexGuard};
 
 static LIVE: AtomicIsize = AtomicIsize::new(0);
 static PEAK: AtomicIsize = AtomicIsize::new(0);
 
-#[global_allocator]
-static ALLOCATOR: Counting = Counting;
+/// The allocator.
+pub struct Counting;
 
-struct Counting;
+/// Keeps the other tests of the binary, which must also call this, from running while the guard lives.
+pub async fn exclusive() -> MutexGuard<'static, ()> {
+    static RUNNING: Mutex<()> = Mutex::const_new(());
+    RUNNING.lock().await
+}
 
 /// Bytes that are allocated now.
 pub fn live() -> isize {

@@ -5,7 +5,6 @@
 //!
 //! `FARAD_SEEDS=300` tries more seeds than usual, `FARAD_SEED=17` just that one.
 
-mod chance;
 mod member;
 mod net;
 mod oracle;

@@ -1,4 +1,4 @@
-//! Ports for servers that a test starts later, or more than once. The tests of other crates use this file, too.
+//! Ports for servers that a test starts later, or more than once.
 
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};

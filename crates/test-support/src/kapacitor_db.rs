@@ -1,5 +1,4 @@
 //! Writes databases as Kapacitor does, for tests.
-#![allow(dead_code, unreachable_pub)] // Each test file uses its part.
 
 use serde_json::json;
 

@@ -10,7 +10,7 @@ impl Chance {
         Chance(AtomicU64::new(seed))
     }
 
-    pub fn next(&self) -> u64 {
+    pub fn next_u64(&self) -> u64 {
         let mut z = self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed);
         z = z.wrapping_add(0x9e37_79b9_7f4a_7c15);
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -19,7 +19,7 @@ impl Chance {
     }
 
     pub fn below(&self, end: u64) -> u64 {
-        self.next() % end.max(1)
+        self.next_u64() % end.max(1)
     }
 
     pub fn one_in(&self, count: u64) -> bool {

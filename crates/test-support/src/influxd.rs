@@ -1,5 +1,4 @@
 //! A real InfluxDB 1.x.
-#![allow(dead_code, reason = "each test file uses its part")]
 
 use serde_json::Value;
 use std::fs::{self, File};
@@ -31,17 +30,14 @@ impl Influxd {
     }
 
     /// The same with more settings in its table `[http]`.
-    #[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
     pub fn start_with(http: &'static str) -> Option<Influxd> {
         let folder = tempfile::tempdir().expect("a folder");
         let process = match launch(folder.path(), "127.0.0.1:0", http) {
             Ok(process) => process,
             Err(error) => {
-                let missing = format!(
+                crate::skip(&format!(
                     "cannot start influxd: {error}; install it (apt-get install influxdb), or set FARAD_INFLUXD to its path"
-                );
-                assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-                eprintln!("skipped: {missing}");
+                ));
                 return None;
             }
         };

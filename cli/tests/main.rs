@@ -1,0 +1,10 @@
+//! The integration tests of this package, in one binary.
+
+mod interrupt;
+mod kapacitor;
+mod kapacitorctl;
+mod lsp;
+mod questions;
+mod support;
+mod terminal;
+mod tickfmt;

@@ -1,0 +1,14 @@
+//! The integration tests of this package, in one binary.
+
+mod alerts;
+mod common;
+mod config_overrides;
+mod flux;
+mod heard;
+mod load_dir;
+mod members;
+mod random;
+mod recordings;
+mod story;
+mod templates;
+mod users;

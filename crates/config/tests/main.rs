@@ -1,0 +1,9 @@
+//! The integration tests of this package, in one binary.
+
+mod environment;
+mod file;
+mod manual;
+mod overrides;
+mod print;
+mod probe;
+mod search;

@@ -1,0 +1,12 @@
+//! The integration tests of this package, in one binary.
+
+mod common;
+mod deliver;
+mod email;
+mod kafka;
+mod kinds;
+mod manual;
+mod mqtt;
+mod outbox;
+mod scripts;
+mod services;

@@ -1,0 +1,5 @@
+//! The integration tests of this package, in one binary.
+
+mod real;
+mod requests;
+mod support;

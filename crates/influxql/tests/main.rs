@@ -1,0 +1,6 @@
+//! The integration tests of this package, in one binary.
+
+mod cases;
+mod changes;
+mod limits;
+mod properties;

@@ -1,0 +1,5 @@
+//! The integration tests of this package, in one binary.
+
+mod cases;
+mod encode;
+mod properties;

@@ -1,0 +1,8 @@
+//! The integration tests of this package, in one binary.
+
+mod broken;
+mod cases;
+mod data;
+mod examples;
+mod limits;
+mod run;

@@ -1,0 +1,7 @@
+//! The integration tests of this package, in one binary.
+
+mod fast;
+mod fixture;
+mod go;
+mod limits;
+mod numbers;

@@ -1,0 +1,12 @@
+//! The integration tests of this package, in one binary.
+
+mod api_fuzz;
+mod console;
+mod end_to_end;
+mod guides;
+mod inputs;
+mod moving;
+mod overrides;
+mod prerequisites;
+mod repository;
+mod support;
