@@ -1,7 +1,7 @@
 script: ../manual/tickscript.md#errors.tick
 
 tests:
-  - name: errors by request, if both come within ten seconds
+  - name: errors and requests within ten seconds are joined
     input:
       - errors value=5 10s
       - requests value=50 11s

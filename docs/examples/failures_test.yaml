@@ -1,7 +1,7 @@
 script: ../manual/failures.md#disk.tick
 
 tests:
-  - name: a full disk is told once
+  - name: a full disk notifies once
     input: disk,host=db1 used_percent=80,95x1,80
     expect:
       deliveries:

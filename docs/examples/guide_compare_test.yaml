@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/two_measurements.md#compare
 
 tests:
-  - name: one has lost a point
+  - name: one measurement is missing a point
     input:
       - m1 value=1x13
       - m2 value=1x3 _ 1x8

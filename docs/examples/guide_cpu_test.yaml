@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/reference_scripts.md#cpu_alert_stream
 
 tests:
-  - name: the mean of ten seconds decides
+  - name: the ten-second mean sets the level
     input:
       - cpu,host=a,cpu=cpu-total usage_idle=25,15,5,90x2
       - cpu,host=a,cpu=cpu0 usage_idle=1x4

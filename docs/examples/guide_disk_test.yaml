@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/reference_scripts.md#disk_alert_stream
 
 tests:
-  - name: each disk has a level of its own
+  - name: each disk has its own level
     input:
       - disk,host=a,path=/ used_percent=70,80,90,95,10x1
       - disk,host=a,path=/data used_percent=20x5

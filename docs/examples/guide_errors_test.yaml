@@ -1,8 +1,8 @@
-# Error rates by the type of the error, of Kapacitor's guide to joined series.
+# Error rates by error type, from Kapacitor's guide to joined series.
 script: ../../node/tests/guides/joined_rates.md#error_rates
 
 tests:
-  - name: the part of each type
+  - name: error ratio by type
     input:
       - pages,type=404 value=2 10s
       - pages,type=500 value=4 20s

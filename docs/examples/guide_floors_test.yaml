@@ -1,4 +1,4 @@
-# The power of a floor as a part of its building's, of Kapacitor's guide to joined series.
+# Each floor's share of its building's power, from Kapacitor's guide to joined series.
 script: ../../node/tests/guides/joined_rates.md#floors
 
 tests:

@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/getting_started.md#moving
 
 tests:
-  - name: a value far from all others
+  - name: an outlier fires
     input: load usage_idle=90,91,90,89,90,91,90,89,90,91,90,89,3,90 every 1s
     expect:
       changes:

@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/reference_scripts.md#net_alert_stream
 
 tests:
-  - name: errors of a second, of four counters that are joined
+  - name: errors per second from four joined counters
     input: net,host=a,interface=eth0 err_in=0,0,600,1600,1600,err_out=0x4,drop_in=0x4,drop_out=0x4
     expect:
       changes:

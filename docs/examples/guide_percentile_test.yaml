@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/getting_started.md#percentile
 
 tests:
-  - name: a minute unlike all others
+  - name: an anomalous minute fires
     input: cpu,service=web,datacenter=eu usage_idle=90x35 10x6 90x6
     expect:
       changes:

@@ -2,7 +2,7 @@
 script: ../../node/tests/guides/joined_rates.md#error_percent
 
 tests:
-  - name: the part of a minute's views that failed
+  - name: ratio of failed views per minute
     input:
       - errors,page=/ value=1,9,1 every 30s
       - views,page=/ value=90,0,1 every 30s

@@ -1,8 +1,8 @@
-# The scripts of the manual, as its readers save them.
+# The rule from the first tutorial.
 script: ../manual/first-alert.md#disk.tick
 
 tests:
-  - name: a disk that fills up is told to the chat, level by level
+  - name: a filling disk notifies Slack at each level
     input: disk,host=db1,path=/ used_percent=75+5x4 41 every 1m
     expect:
       deliveries:
@@ -10,7 +10,7 @@ tests:
         - {time: 4m, to: slack, message: 'db1:/ is CRITICAL: 95 % full'}
         - {time: 5m, to: slack, message: 'db1:/ is OK: 41 % full'}
 
-  - name: each disk is looked at by itself
+  - name: each disk is tracked separately
     input:
       - disk,host=db1,path=/ used_percent=95 1s
       - disk,host=db1,path=/data used_percent=10 2s

@@ -1,7 +1,7 @@
 script: ../manual/recipes.md#hello.tick
 
 tests:
-  - name: Teams hears of every point
+  - name: every point notifies Teams
     input: hello,host=db1 value=1 10s
     expect:
       deliveries:

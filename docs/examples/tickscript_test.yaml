@@ -1,11 +1,11 @@
 script: ../manual/tickscript.md#cpu.tick
 
 tests:
-  - name: one busy second is no trouble
+  - name: a short spike does not alert
     input: cpu,host=a idle=90x5 1 90x30 every 2s
     expect: silence
 
-  - name: a busy minute is
+  - name: a busy minute alerts
     input: cpu,host=a idle=20x5 90x6
     expect:
       results:

@@ -39,13 +39,13 @@ macro_rules! pages {
 }
 
 pages! {
-    alerts
     backup
     failures
     first_alert
     flux
     guarantees
     monitoring
+    on_call
     recipes
     rule_tests
     sizing
@@ -70,18 +70,22 @@ fn with_commands() -> BTreeSet<String> {
 }
 
 #[test]
-fn the_contents_are_complete_and_no_page_names_a_missing_one() {
-    let names = Regex::new(r"[`(]((?:\.\./)?[A-Za-z-]+\.md)[`#)]").expect("a valid pattern");
-    let (pages, mut wrong) = (manual(), Vec::new());
-    for (name, page) in &pages {
-        if name != "README" && !pages["README"].contains(&format!("({name}.md)")) {
-            wrong.push(format!("{name}.md is not in the contents"));
-        }
-        let named = names.captures_iter(page).map(|found| found[1].to_owned());
-        let missing = named.filter(|named| !Path::new(FOLDER).join(named).exists());
-        wrong.extend(missing.map(|missing| format!("{name}.md names {missing}, which is missing")));
+fn the_index_links_to_every_page() {
+    let pages = manual();
+    let is_listed = |name: &str| name == "README" || pages["README"].contains(&format!("({name}.md)"));
+    let missing: Vec<&String> = pages.keys().filter(|name| !is_listed(name)).collect();
+    assert!(missing.is_empty(), "not in the index: {missing:?}");
+}
+
+/// `links.rs` checks links, but would miss a page that is only named in a code span.
+#[test]
+fn cross_references_are_links() {
+    let bare = Regex::new(r"`((?:\.\./)?[a-z-]+\.md)`[^\]]").expect("a valid pattern");
+    let mut wrong = Vec::new();
+    for (name, page) in manual() {
+        wrong.extend(bare.captures_iter(&page).map(|found| format!("{name}.md: {}", &found[1])));
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(wrong.is_empty(), "make these links: {wrong:#?}");
 }
 
 fn follow(name: &str) {
@@ -207,8 +211,7 @@ impl Reader {
     /// Types the command until it prints what it should, because alerts take their time.
     fn must_print(&mut self, place: &str, command: &str, expected: &str) {
         if command.starts_with("promtool ") && !Path::new("/usr/bin/promtool").exists() {
-            let missing = format!("{place} needs promtool: apt-get install prometheus");
-            assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
+            test_support::skip(&format!("{place} needs promtool: apt-get install prometheus"));
             return;
         }
         let begun = Instant::now();

@@ -1,7 +1,7 @@
-script: ../manual/alerts.md#disk.tick
+script: ../manual/on-call.md#disk.tick
 
 tests:
-  - name: little is free
+  - name: low free space fires and resolves
     input: disk,host=db1 free=50,5,50 every 1m
     expect:
       events:
