@@ -5,6 +5,7 @@ mod console;
 mod end_to_end;
 mod guides;
 mod inputs;
+mod links;
 mod moving;
 mod overrides;
 mod prerequisites;
