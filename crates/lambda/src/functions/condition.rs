@@ -14,7 +14,7 @@ macro_rules! branches {
 
 pub(super) const FUNCTIONS: &[Function] = &[Function {
     name: "if",
-    doc: "The second argument when the first is true, the third otherwise; both are worked out.",
+    doc: "Returns the second argument if the first is true, otherwise the third; both are always evaluated.",
     signatures: branches!(Float Int Str Bool Regex Time Duration),
     body: Body::Any(choose),
 }];

@@ -19,13 +19,13 @@ macro_rules! each {
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "bool",
-        doc: "Converts to a boolean: 0 and 1 of the numbers, and texts such as 'true', 'F' or '1'.",
+        doc: "Converts to a boolean; accepts the numbers 0 and 1, and strings such as 'true', 'F' or '1'.",
         signatures: each!(Bool: Bool Str Int Float),
         body: Body::Any(boolean),
     },
     Function {
         name: "int",
-        doc: "Converts to an integer; a float loses its fraction, a text is read in base ten.",
+        doc: "Converts to an integer; a float is truncated, a string is parsed as a decimal number.",
         signatures: each!(Int: Bool Str Int Float),
         body: Body::Any(integer),
     },
@@ -37,13 +37,13 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "string",
-        doc: "Converts to a text; a float has no exponent, a duration is in its largest whole unit.",
+        doc: "Converts to a string; a float has no exponent, a duration uses its largest whole unit.",
         signatures: each!(Str: Bool Str Int Float Duration),
         body: Body::Any(string),
     },
     Function {
         name: "duration",
-        doc: "Converts to a duration: a number of units, or a text such as '1h30m' (its unit is not used).",
+        doc: "Converts a number of units, or a string such as '1h30m' (the unit is ignored), to a duration.",
         signatures: &[
             Signature { args: &[Ty::Duration], result: Ty::Duration },
             Signature { args: &[Ty::Int, Ty::Duration], result: Ty::Duration },

@@ -8,7 +8,7 @@ use tick::float_to_int;
 
 pub(super) const FUNCTIONS: &[Function] = &[Function {
     name: "humanBytes",
-    doc: "A number of bytes in a readable unit, such as '82 MB'.",
+    doc: "Formats a number of bytes with a decimal unit, such as '82 MB'.",
     signatures: &[
         Signature { args: &[Ty::Float], result: Ty::Str },
         Signature { args: &[Ty::Int], result: Ty::Str },

@@ -16,11 +16,11 @@ macro_rules! ask {
 }
 
 pub(super) const FUNCTIONS: &[Function] = &[
-    ask!("changed", Bool, Changed, "Whether the level differs from that of the event before."),
+    ask!("changed", Bool, Changed, "Whether the level differs from that of the previous event."),
     ask!("level", Int, Level, "The level: OK, INFO, WARNING or CRITICAL."),
     ask!("name", Str, Name, "The measurement of the event's data."),
-    ask!("taskName", Str, TaskName, "The task that made the event."),
-    ask!("alertDuration", Duration, AlertDuration, "How long the alert has not been OK."),
+    ask!("taskName", Str, TaskName, "The ID of the task that created the event."),
+    ask!("alertDuration", Duration, AlertDuration, "How long the alert has been firing."),
 ];
 
 /// The level names that scripts compare with `level()`.

@@ -5,7 +5,7 @@ use crate::types::Ty;
 
 pub(super) const FUNCTIONS: &[Function] = &[Function {
     name: "isPresent",
-    doc: "Whether the point has a field or tag of that name; never an error.",
+    doc: "Tests whether a tag or field exists in the point; a missing one is not an error.",
     signatures: &[
         Signature { args: &[Ty::Missing], result: Ty::Bool },
         Signature { args: &[Ty::Bool], result: Ty::Bool },

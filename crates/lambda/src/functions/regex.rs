@@ -9,7 +9,7 @@ use regex::Regex;
 
 pub(super) const FUNCTIONS: &[Function] = &[Function {
     name: "regexReplace",
-    doc: "Puts the third argument in the place of every match in the second; `$1` is the first group.",
+    doc: "Replaces every match in the second argument with the third; `$1` is the first group.",
     signatures: &[Signature { args: &[Ty::Regex, Ty::Str, Ty::Str], result: Ty::Str }],
     body: Body::Any(regex_replace),
 }];

@@ -13,19 +13,19 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "count",
-        doc: "How many points the expression has seen.",
+        doc: "The number of points that the expression has evaluated.",
         signatures: &[Signature { args: &[], result: Ty::Int }],
         body: Body::Stateful(Stateful::Count),
     },
     Function {
         name: "spread",
-        doc: "The largest value so far less the smallest.",
+        doc: "The largest value so far minus the smallest.",
         signatures: &[Signature { args: &[Ty::Float], result: Ty::Float }],
         body: Body::Stateful(Stateful::Spread),
     },
     Function {
         name: "rand",
-        doc: "A random integer that is not negative, or one below the argument; a replay draws the same.",
+        doc: "A non-negative random integer, below the argument if given; a replay gets the same sequence.",
         signatures: &[
             Signature { args: &[], result: Ty::Int },
             Signature { args: &[Ty::Int], result: Ty::Int },

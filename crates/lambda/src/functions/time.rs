@@ -19,7 +19,7 @@ macro_rules! part {
 }
 
 pub(super) const FUNCTIONS: &[Function] = &[
-    part!("unixNano", |ns, _| ns, "Nanoseconds since the beginning of 1970, UTC."),
+    part!("unixNano", |ns, _| ns, "Nanoseconds since the Unix epoch."),
     part!("minute", |ns, env| i64::from(local(ns, env).minute()), "The minute of the hour, 0 to 59."),
     part!("hour", |ns, env| i64::from(local(ns, env).hour()), "The hour of the day, 0 to 23."),
     part!(
@@ -32,7 +32,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     part!("year", |ns, env| i64::from(local(ns, env).year()), "The year, such as 2026."),
     Function {
         name: "now",
-        doc: "The present time.",
+        doc: "The current time.",
         signatures: &[Signature { args: &[], result: Ty::Time }],
         body: Body::Any(|_, env| Ok(Val::Time(env.now))),
     },
