@@ -21,7 +21,6 @@ exit 0
 ";
 
 #[test]
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 fn a_session_of_an_editor() {
     let mut python = Command::new("python3");
     python.env("PYTHONPATH", std::env::home_dir().unwrap_or_default().join(".cache/farad/python"));
@@ -34,8 +33,7 @@ fn a_session_of_an_editor() {
     let (out, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
     if errors.contains("ModuleNotFoundError") {
         let text = "pygls is missing; sh tools/ci/prerequisites.sh test installs it";
-        assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{text}");
-        return eprintln!("skipped: {text}");
+        return test_support::skip(text);
     }
     assert_eq!(out, EXPECTED, "{errors}");
 }
@@ -78,8 +76,8 @@ fn what_no_editor_should_send_has_an_answer_or_a_clear_error() {
         ("Content-Length: many\r\n\r\n{}".to_owned(), 3, &["has no number"]),
         ("Content-Length: 9\r\n\r\n{}".to_owned(), 3, &["ends within a message"]),
         ("\r\n".to_owned(), 3, &["no Content-Length"]),
-        ("GET / HTTP/1.1\r\n".to_owned(), 3, &["begins no message"]),
-        (format!("x: {}", "y".repeat(100_000)), 3, &["has no end"]),
+        ("GET / HTTP/1.1\r\n".to_owned(), 3, &["is not a message header"]),
+        (format!("x: {}", "y".repeat(100_000)), 3, &["are not terminated"]),
     ] {
         let (ended, written) = answered(&input);
         let shown = input.chars().take(200).collect::<String>();

@@ -10,9 +10,7 @@ use std::process::{Child, Command};
 use std::ptr::null_mut;
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
-
-const LIMIT: Duration = Duration::from_secs(20);
+use test_support::blocking::until;
 
 /// A program on a terminal of its own.
 struct Terminal {
@@ -54,11 +52,10 @@ impl Terminal {
 
     /// Types a line after a question. `hidden` says whether the terminal must not show it.
     fn answer(&mut self, question: &str, hidden: bool, line: &str) {
-        let begun = Instant::now();
-        while !self.shown.lock().unwrap().contains(question) || self.shows_input() == hidden {
-            assert!(begun.elapsed() < LIMIT, "no {question:?}: {}", self.shown.lock().unwrap());
-            thread::sleep(Duration::from_millis(5));
-        }
+        until(question, || {
+            let shown = self.shown.lock().unwrap().clone();
+            (shown.contains(question) && self.shows_input() != hidden).then_some(()).ok_or(shown)
+        });
         writeln!(self.keyboard, "{line}").unwrap();
     }
 
@@ -109,7 +106,7 @@ fn passwords_are_typed_twice_and_not_shown() {
         command.args(["user", "add", "ann"]).env("KAPACITOR_URL", fake.url());
         let mut terminal = Terminal::start(command);
         terminal.answer("Password for ann: ", true, "geheim");
-        terminal.answer("The same again for ann: ", true, again);
+        terminal.answer("Repeat password for ann: ", true, again);
         let (found, text) = terminal.end();
         let requests = fake.requests();
         assert_eq!((found, requests.len()), (Some(code), sent), "{text}");

@@ -84,7 +84,7 @@ fn start_again() -> String {
     if let Some(name) = arguments.next() {
         command.arg0(name);
     }
-    format!("the server has to be started again: {}", command.args(arguments).exec())
+    format!("the server has to be restarted: {}", command.args(arguments).exec())
 }
 
 async fn serve(
@@ -116,7 +116,7 @@ async fn serve(
         let _ = store::Marks::end(&data_dir);
     };
     let stops = Stops::new(reload, stopping);
-    let mut stops = stops.map_err(|error| format!("cannot take over signals: {error}"))?;
+    let mut stops = stops.map_err(|error| format!("cannot install signal handlers: {error}"))?;
     let mut listener = api::bind(&config.http.bind_address, "http").await?.with_tls(tls);
     // Whoever gets here is the only server: the file of another one that runs stays.
     let _pidfile = pidfile.as_deref().map(Pidfile::write).transpose()?;
@@ -129,7 +129,7 @@ async fn serve(
     let database = &config.storage.boltdb;
     if engine.catalog().tasks().next().is_none() && Path::new(database).exists() {
         tracing::info!(
-            "there are no tasks here; to take over those of Kapacitor, run: kapacitorctl import {database}"
+            "there are no tasks here; to import those of Kapacitor, run: kapacitorctl import {database}"
         );
     }
     // Cannot fail: nothing else sets it.
@@ -152,6 +152,7 @@ async fn serve(
             connections: usize::try_from(config.http.max_connections_per_client).unwrap_or_default(),
             requests: u64::try_from(config.http.max_requests_per_client).unwrap_or_default(),
         },
+        timeouts: api::Timeouts::default(),
         origins: api::Origins {
             allowed: config.http.allowed_origins.clone(),
             hostname: config.hostname.clone(),
@@ -185,7 +186,7 @@ async fn serve(
     // A member that was removed stops without a signal.
     let _ = store::Marks::end(Path::new(&config.data_dir));
     let (signal, end) = signal.map_or_else(|why| ("none", Err(why)), |(signal, end)| (signal, Ok(end)));
-    tracing::info!(signal, "stopping; a second signal stops at once");
+    tracing::info!(signal, "stopping; a second signal stops immediately");
     let in_order = async {
         // Other members take over from this one before anything else ends.
         engine.leave(LEAVE_LIMIT).await;
@@ -199,7 +200,7 @@ async fn serve(
     tokio::select! {
         () = in_order => tracing::info!("stopped"),
         signal = stops.next() => {
-            tracing::warn!(signal, "stopping at once");
+            tracing::warn!(signal, "stopping immediately");
             // SAFETY: no cleanup is needed, because unfinished work is in the log.
             unsafe { libc::_exit(1) }
         }
@@ -209,9 +210,9 @@ async fn serve(
 
 fn reloaded_certificates(port: &str, result: Result<(), impl Display>) {
     match result {
-        Ok(()) => tracing::info!("received SIGHUP: read the certificates of {port} again"),
+        Ok(()) => tracing::info!("received SIGHUP: reloaded the certificates of {port}"),
         Err(error) => {
-            tracing::error!(%error, "received SIGHUP: the certificates of {port} stay as they were");
+            tracing::error!(%error, "received SIGHUP: the certificates of {port} are unchanged");
         }
     }
 }
@@ -226,7 +227,7 @@ fn reload(engine: &Arc<Engine>, load_dir: Option<Arc<LoadDir>>, has_certificates
             load_dir.load(&engine, true).await;
         }
         match engine.reload_sources().await {
-            Ok(()) => tracing::info!("received SIGHUP: read the sources of sideload nodes again"),
+            Ok(()) => tracing::info!("received SIGHUP: reloaded the sources of sideload nodes"),
             Err(error) => tracing::error!(error, "failed to reload sideload sources"),
         }
     });
@@ -234,7 +235,13 @@ fn reload(engine: &Arc<Engine>, load_dir: Option<Arc<LoadDir>>, has_certificates
 
 /// Brings a backup into a data directory.
 pub fn restore(file: &Path, data_dir: &Path) -> Result<(), String> {
-    let backup = File::open(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    let unreadable = |error: std::io::Error| format!("cannot read {}: {error}", file.display());
+    let backup = File::open(file).map_err(unreadable)?;
+    // A pipe cannot be read twice. If its backup is bad, the directory stays marked as unfinished.
+    if backup.metadata().map_err(unreadable)?.is_file() {
+        engine::backup::verify(BufReader::new(&backup))?;
+        std::io::Seek::rewind(&mut &backup).map_err(unreadable)?;
+    }
     let data_dir = DataDir::open_to_restore(data_dir).map_err(|error| error.to_string())?;
     engine::backup::restore(&data_dir, &id(&data_dir, "server.id")?, BufReader::new(backup))
 }

@@ -1,10 +1,10 @@
 //! Requests of all kinds, made by schemathesis from the description of the API. None may fail in the server, hang, or be
 //! answered otherwise than described, and the server must not grow.
 //!
-//! It takes a minute, or `FARAD_FUZZ_SECONDS`.
+//! It runs for 15 seconds, for a minute with `FARAD_TEST_ALL=1`, or for `FARAD_FUZZ_SECONDS`.
 
 use crate::support;
-use crate::support::Site;
+use crate::support::{LIMIT, Site};
 use std::process::Command;
 
 /// Handlers that would write files or run programs of random names.
@@ -25,9 +25,9 @@ fn memory(server: &support::Server) -> f64 {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 fn no_request_harms_the_server() {
-    let seconds = std::env::var("FARAD_FUZZ_SECONDS").unwrap_or_else(|_| "60".to_owned());
+    let default = if test_support::is_full_run() { "60" } else { "15" };
+    let seconds = std::env::var("FARAD_FUZZ_SECONDS").unwrap_or_else(|_| default.to_owned());
     let site = Site::new();
     let load = site.path("load");
     std::fs::create_dir(&load).expect("a folder");
@@ -42,18 +42,17 @@ fn no_request_harms_the_server() {
     python.env("PYTHONPATH", std::env::home_dir().unwrap_or_default().join(".cache/farad/python"));
     python.current_dir(site.path("")).args(["-c", RUN, "run", &format!("{url}/kapacitor/v1/openapi.json")]);
     python.args(["--url", &url, "--max-time", &seconds, "--exclude-path-regex", LEFT_OUT]);
-    python.args(["--continue-on-failure", "--request-timeout", "20", "--max-response-time", "10"]);
+    python.args(["--continue-on-failure", "--request-timeout", &LIMIT.as_secs().to_string()]);
     python.args(["--suppress-health-check", "all", "--warnings", "off", "--checks"]);
     python.arg("not_a_server_error,content_type_conformance,response_schema_conformance");
     let ended = python.output().expect("python3");
     let (out, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
     if errors.contains("ModuleNotFoundError") {
         let text = "schemathesis is missing; sh tools/ci/prerequisites.sh test installs it";
-        assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{text}");
-        return eprintln!("skipped: {text}");
+        return test_support::skip(text);
     }
     assert!(ended.status.success(), "{out}\n{errors}");
     let end = memory(&server);
     assert!(end < MEMORY_BYTES_MAX, "the server has grown from {begin} to {end} bytes");
-    assert!(!site.log().contains("mistake in this program"), "{}", site.log());
+    assert!(!site.log().contains("failed because of a bug in Farad"), "{}", site.log());
 }

@@ -1,10 +1,10 @@
 //! The main ways through the console in a real browser: Debian's `chromium` and `chromium-driver`. With
 //! `FARAD_PICTURES=1`, the pictures of the manual are taken again.
 
-use crate::support::{LIMIT, Server, Site, free_port, until};
+use crate::support::{Server, Site, free_port, until};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use test_support::until_async;
 use thirtyfour::prelude::*;
 
 /// Ends with the test.
@@ -22,7 +22,6 @@ impl Drop for Driver {
 }
 
 /// `None` if there is no browser and this machine may do without.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 fn start_driver() -> Option<Driver> {
     let port = free_port();
     let found =
@@ -35,8 +34,7 @@ fn start_driver() -> Option<Driver> {
         Ok(process) => Some(Driver { process, url: format!("http://127.0.0.1:{port}") }),
         Err(error) => {
             let missing = format!("there is no browser ({error}): apt-get install chromium chromium-driver");
-            assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-            eprintln!("skipped: {missing}");
+            test_support::skip(&missing);
             None
         }
     }
@@ -59,14 +57,9 @@ impl Browser {
         {
             wanted.add_arg(argument).expect("an argument");
         }
-        let begun = Instant::now();
-        let driver = loop {
-            match WebDriver::new(&driver.url, wanted.clone()).await {
-                Ok(driver) => break driver,
-                Err(error) => assert!(begun.elapsed() < LIMIT * 3, "the browser does not start: {error}"),
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        };
+        let driver =
+            until_async("the browser to start", async || WebDriver::new(&driver.url, wanted.clone()).await)
+                .await;
         driver.set_window_rect(0, 0, 1100, 900).await.expect("a window");
         Browser { driver, address: format!("http://127.0.0.1:{}", site.port()) }
     }
@@ -77,23 +70,15 @@ impl Browser {
 
     /// Waits until an element has a text. The page may change meanwhile, so errors only count in the end.
     async fn sees(&self, css: &str, text: &str) -> WebElement {
-        let begun = Instant::now();
-        loop {
+        until_async(&format!("{text:?} in {css}"), async || {
             for element in self.driver.find_all(By::Css(css)).await.unwrap_or_default() {
                 if element.text().await.is_ok_and(|found| found.contains(text)) {
-                    return element;
+                    return Ok(element);
                 }
             }
-            if begun.elapsed() > LIMIT {
-                let page = self.driver.find(By::Css("body")).await;
-                let page = match page {
-                    Ok(page) => page.text().await.unwrap_or_default(),
-                    Err(error) => error.to_string(),
-                };
-                panic!("waited for {text:?} in {css}, and saw:\n{page}");
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+            Err(async { self.driver.find(By::Css("body")).await?.text().await }.await)
+        })
+        .await
     }
 
     async fn click(&self, css: &str, text: &str) -> Result {
@@ -134,17 +119,17 @@ async fn a_person_gets_from_the_first_page_to_an_alert() -> Result {
     browser.type_in("input[name=limit]", "90").await?;
     browser.picture("start").await?;
     browser.type_in("input[name=limit]", "%").await?;
-    browser.click("button", "Write the script").await?;
+    browser.click("button", "Generate the script").await?;
     browser.sees("[role=alert]", "90% is not a number").await;
     browser.type_in("input[name=limit]", "\u{e003}").await?;
-    browser.click("button", "Write the script").await?;
-    browser.sees("#next h2", "Look at the script").await;
+    browser.click("button", "Generate the script").await?;
+    browser.sees("#next h2", "Review and enable the script").await;
     browser.picture("script").await?;
     browser.click("button", "Enable this alert").await?;
     let command = browser.sees("#next pre", "used_percent=91").await.text().await?;
     let end = browser.sees("#next pre", "used_percent=90").await.text().await?;
     browser.open("/console").await?;
-    browser.sees(".summary", "Nothing is wrong").await;
+    browser.sees(".summary", "No alerts.").await;
 
     // An alert appears on the open page.
     let sent = Command::new("sh").args(["-c", &command]).output().expect("a shell");
@@ -246,10 +231,11 @@ async fn a_task_is_watched_and_changed() -> Result {
     script.clear().await?;
     script.send_keys("stream|from()|log()").await?;
     browser.click("#edit button", "Format").await?;
-    let begun = Instant::now();
-    while script.prop("value").await?.as_deref() != Some("stream\n    |from()\n    |log()\n") {
-        assert!(begun.elapsed() < LIMIT, "not formatted: {:?}", script.prop("value").await?);
-    }
+    until_async("the script to be formatted", async || match script.prop("value").await {
+        Ok(Some(text)) if text == "stream\n    |from()\n    |log()\n" => Ok(()),
+        other => Err(other),
+    })
+    .await;
 
     // Words are completed with the keyboard alone.
     script.clear().await?;
@@ -308,7 +294,7 @@ async fn who_is_not_logged_in_is_asked_first() -> Result {
     browser.type_in("input[name=name]", "admin").await?;
     browser.type_in("input[name=password]", "wrong").await?;
     browser.click("main button", "Log in").await?;
-    browser.sees("[role=alert]", "Name or password is wrong").await;
+    browser.sees("[role=alert]", "Incorrect user name or password").await;
     browser.type_in("input[name=name]", "admin").await?;
     browser.type_in("input[name=password]", "secret").await?;
     browser.click("main button", "Log in").await?;

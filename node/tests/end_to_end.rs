@@ -2,7 +2,6 @@
 
 use crate::support::{Server, Site, case, lines, until};
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::Path;
 
 /// The scripts of Kapacitor's getting-started guide, and one with a window and a mean, each with its
@@ -158,9 +157,8 @@ fn a_second_server_is_told_what_is_in_its_way() {
     assert!(refused.stderr.contains(&format!("127.0.0.1:{}", site.port())), "{}", refused.stderr);
     assert!(refused.stderr.contains("in use"), "{}", refused.stderr);
     // Another port, the same data.
-    let free =
-        TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a free port");
-    let refused = site.fails(&["run"], &[("KAPACITOR_HTTP_BIND_ADDRESS", &free.to_string())]);
+    let free = format!("127.0.0.1:{}", test_support::free_port());
+    let refused = site.fails(&["run"], &[("KAPACITOR_HTTP_BIND_ADDRESS", &free)]);
     assert!(!refused.success, "{refused:?}");
     let holder = format!("is in use by process {}", server.pid());
     assert!(
@@ -184,7 +182,7 @@ fn what_is_wrong_with_the_configuration_is_said() {
         ("", &["run"], &[("KAPACITOR_HTTP_BIND_ADDRESS", "nowhere")], &["http.bind-address", "nowhere"]),
         ("", &["run"], &[("KAPACITOR_DATA_DIR", "/proc/nowhere")], &["/proc/nowhere"]),
         ("", &["run", "-log-level", "loud"], &[], &["loud"]),
-        ("", &["run", "-log-file", "/nowhere/x.log"], &[], &["there is no folder /nowhere"]),
+        ("", &["run", "-log-file", "/nowhere/x.log"], &[], &["there is no directory /nowhere"]),
         ("", &["run", "-no-such-flag"], &[], &["no-such-flag"]),
         ("", &["downgrade"], &[], &["start Kapacitor with its old data directory"]),
         ("", &["run", "-cpuprofile", "/nowhere/x"], &[], &["cannot write the profile /nowhere/x"]),

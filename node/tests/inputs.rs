@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
 use std::process::{Child, Command, Stdio};
+use test_support::skip;
 
 /// Shows the last point of each series.
 const SCRIPT: &str =
@@ -19,13 +20,6 @@ impl Drop for Running {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
-}
-
-/// Says why a test is skipped. Where all must run it fails.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
-fn skip(why: &str) {
-    assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{why}");
-    eprintln!("skipped: {why}");
 }
 
 /// Starts a program. Returns `None` where it is missing.
@@ -145,7 +139,7 @@ retention-policy = "autogen"
     // The good points of a request are taken.
     let mixed = r#"[{"metric":"mixed","timestamp":1356998400,"value":8},{"metric":"b"}]"#;
     let (status, answer) = post("/api/put", mixed);
-    assert!(status == "400" && answer.contains("1 of 2 points were not taken: missing field"), "{answer}");
+    assert!(status == "400" && answer.contains("1 of 2 points were rejected: missing field"), "{answer}");
     let (status, answer) = post("/api/put?details", mixed);
     let answer: Value = serde_json::from_str(&answer).expect("JSON");
     let error = "missing field `timestamp` at line 1 column 14";
@@ -348,7 +342,7 @@ fn opentelemetry_itself() {
 1 an attribute is longer than 65536 bytes
 INVALID_ARGUMENT invalid protobuf: it ends in the middle of a field
 RESOURCE_EXHAUSTED the body is longer than 200000 bytes
-RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: send less at once
+RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: send smaller batches
 INVALID_ARGUMENT unknown compression: use gzip or none
 UNIMPLEMENTED
 ";
@@ -485,7 +479,7 @@ zone = "a"
     let lost = metrics.lines().find_map(|line| line.strip_prefix(lost)).expect("the figure");
     assert!(lost.parse::<u64>().is_ok_and(|lost| lost > 0), "{lost} samples were lost");
     let messages =
-        ["labels of more than", "\\\"endless\\\" has no value that is a finite number", "is switched off"];
+        ["labels of more than", "\\\"endless\\\" has no value that is a finite number", "is disabled"];
     for message in messages {
         assert!(site.log().contains(message), "{message} is missing in\n{}", site.log());
     }

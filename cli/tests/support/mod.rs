@@ -2,90 +2,42 @@
 
 pub mod runner;
 
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::sync::Mutex;
+use test_support::http::{Request, Response, Server};
 
 /// A server that gives its answers in order, whatever the requests are, and records the requests.
-pub struct Fake {
-    address: String,
-    thread: JoinHandle<Vec<String>>,
-}
-
-/// Stops the server. No client sends it.
-const END: &str = "END";
+pub struct Fake(Server);
 
 impl Fake {
     /// Each answer has a status and a body.
     pub fn start(answers: Vec<(u16, String)>) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let thread = thread::spawn(move || serve(&listener, answers));
-        Self { address, thread }
+        let answers = Mutex::new(answers.into_iter());
+        Self(Server::start(move |_| match answers.lock().unwrap().next() {
+            Some((status, body)) => Response::closing(status, body),
+            None => Response::closing(500, r#"{"error": "the case has no answer for this"}"#),
+        }))
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.address)
+        self.0.url()
     }
 
     /// Stops it and returns the requests: first line without the version, then the body.
     pub fn requests(self) -> Vec<String> {
-        TcpStream::connect(&self.address).unwrap().write_all(END.as_bytes()).unwrap();
-        self.thread.join().unwrap()
-    }
-}
-
-fn serve(listener: &TcpListener, answers: Vec<(u16, String)>) -> Vec<String> {
-    let mut answers = answers.into_iter();
-    let mut requests = Vec::new();
-    loop {
-        let (mut stream, _) = listener.accept().unwrap();
-        // A client that stalls must fail the test, not hang it.
-        stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
-        let request = read_request(&mut stream);
-        if request == END {
-            return requests;
-        }
-        requests.push(request);
-        let (status, body) =
-            answers.next().unwrap_or((500, r#"{"error": "the case has no answer for this"}"#.to_owned()));
-        let head =
-            format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", body.len());
-        stream.write_all(head.as_bytes()).unwrap();
-        stream.write_all(body.as_bytes()).unwrap();
+        self.0.requests().iter().map(summary).collect()
     }
 }
 
 /// Method, target and, if there is one, the authorization and the body.
-fn read_request(stream: &mut TcpStream) -> String {
-    let mut bytes = Vec::new();
-    let mut chunk = [0; 4096];
-    loop {
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        if text == END {
-            return text;
-        }
-        if let Some((head, body)) = text.split_once("\r\n\r\n") {
-            let header = |name: &str| {
-                head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ").map(str::to_owned))
-            };
-            let length: usize = header("content-length").map_or(0, |length| length.parse().unwrap());
-            if body.len() >= length {
-                let mut request = head.lines().next().unwrap().trim_end_matches(" HTTP/1.1").to_owned();
-                if let Some(authorization) = header("authorization") {
-                    request.push_str(&format!("\nauthorization: {authorization}"));
-                }
-                if !body.is_empty() {
-                    request.push_str(&format!("\n{body}"));
-                }
-                return request;
-            }
-        }
-        let count = stream.read(&mut chunk).unwrap();
-        assert!(count > 0, "the request ends early: {text}");
-        bytes.extend_from_slice(&chunk[..count]);
+fn summary(request: &Request) -> String {
+    let mut text = format!("{} {}", request.method(), request.target());
+    if let Some(authorization) = request.header("authorization") {
+        text.push_str(&format!("\nauthorization: {authorization}"));
     }
+    if !request.body.is_empty() {
+        text.push_str(&format!("\n{}", String::from_utf8_lossy(&request.body)));
+    }
+    text
 }
 
 /// One case: a heading and its blocks, each a tag line and a body.

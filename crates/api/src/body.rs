@@ -15,9 +15,6 @@ use serde_json::Value;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Longest silence of a client in the middle of a body.
-const SILENCE_MAX: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 60 });
-
 const JSON_BYTES_MAX: usize = 16 << 20;
 
 /// Limits the values in a JSON body, because each takes many times the memory of its text.
@@ -30,7 +27,8 @@ const DRAIN_TIME_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Unreadable {
-    Silent,
+    /// Nothing arrived for this long.
+    Silent(Duration),
     /// The connection ended before the body did, or the body is not valid HTTP.
     Broken,
 }
@@ -38,8 +36,8 @@ pub enum Unreadable {
 impl Unreadable {
     pub fn answer(&self) -> (StatusCode, String) {
         match self {
-            Unreadable::Silent => {
-                let text = format!("the body did not arrive: nothing was received for {SILENCE_MAX:?}");
+            Unreadable::Silent(waited) => {
+                let text = format!("the body did not arrive: nothing was received for {waited:?}");
                 (StatusCode::REQUEST_TIMEOUT, text)
             }
             Unreadable::Broken => (StatusCode::BAD_REQUEST, "unexpected EOF".to_owned()),
@@ -47,11 +45,11 @@ impl Unreadable {
     }
 }
 
-/// The next piece of a body; `None` at its end.
-pub async fn next(body: &mut Body) -> Result<Option<Bytes>, Unreadable> {
+/// The next piece of a body; `None` at its end. The client may pause for up to `limit`.
+pub async fn next(body: &mut Body, limit: Duration) -> Result<Option<Bytes>, Unreadable> {
     loop {
-        match timeout(SILENCE_MAX, body.frame()).await {
-            Err(_) => return Err(Unreadable::Silent),
+        match timeout(limit, body.frame()).await {
+            Err(_) => return Err(Unreadable::Silent(limit)),
             Ok(None) => return Ok(None),
             Ok(Some(Err(_))) => return Err(Unreadable::Broken),
             Ok(Some(Ok(frame))) => {
@@ -73,7 +71,7 @@ pub fn announced(call: &Call) -> Option<u64> {
 pub async fn drain(body: &mut Body) {
     let read = async {
         let mut bytes = 0;
-        while let Ok(Some(chunk)) = next(body).await {
+        while let Ok(Some(chunk)) = next(body, DRAIN_TIME_MAX).await {
             bytes += chunk.len();
             if bytes > DRAIN_BYTES_MAX {
                 return;
@@ -120,7 +118,7 @@ pub async fn whole(call: &mut Call, max: usize) -> Result<Vec<u8>, Reply> {
     let max = length_max(call, max);
     let mut bytes = Vec::new();
     loop {
-        match next(&mut call.body).await {
+        match next(&mut call.body, call.server.settings.timeouts.request_body).await {
             Ok(Some(chunk)) if !call.memory.grow(chunk.len()) => {
                 let no_room = call.memory.no_room(chunk.len());
                 call.memory.release();

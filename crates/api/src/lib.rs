@@ -43,5 +43,5 @@ pub use origin::Origins;
 pub use own_stats::OwnStats;
 pub use server::clients::ClientLimits;
 pub use server::serve;
-pub use settings::{KAPACITOR_VERSION, Log, Settings};
+pub use settings::{KAPACITOR_VERSION, Log, Settings, Timeouts};
 pub use tls::{Tls, TlsSettings, open_tls};

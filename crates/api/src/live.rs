@@ -19,9 +19,6 @@ const PAGES_MAX: usize = 100;
 /// The browser comes back after this time. Then its session is checked again.
 const TIME_MAX: Duration = Duration::from_secs(300);
 
-/// Shortest time between two looks at the data.
-const PAUSE_MIN: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 2 });
-
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// A page may take one part in this many of a processor.
@@ -30,8 +27,9 @@ const SHARE: u32 = 200;
 /// Longest silence. Proxies cut connections on which nothing happens.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
-#[derive(Default)]
 pub struct LivePages {
+    /// Shortest interval between two renderings of a page.
+    pause_min: Duration,
     places: Places<PAGES_MAX>,
     stopped: watch::Sender<bool>,
 }
@@ -44,11 +42,16 @@ struct Page<F> {
     /// Of the last content.
     hash: u64,
     pause: Duration,
+    pause_min: Duration,
     stopped: watch::Receiver<bool>,
     _place: Place,
 }
 
 impl LivePages {
+    pub fn new(pause_min: Duration) -> LivePages {
+        LivePages { pause_min, places: Places::default(), stopped: watch::Sender::default() }
+    }
+
     /// Sends a client what `make` returns. `None` from it ends the page.
     pub fn open<F, M>(&self, client: IpAddr, make: F) -> Reply
     where
@@ -58,7 +61,7 @@ impl LivePages {
         match self.follow(client, make) {
             Some(events) => Reply::stream(Content::Events, events),
             None => {
-                let text = "too many pages of the console are open: close some, and load this one again";
+                let text = "too many console pages are open: close some, and reload this one";
                 Reply::error(StatusCode::SERVICE_UNAVAILABLE, text).retry_after(15)
             }
         }
@@ -75,7 +78,17 @@ impl LivePages {
     {
         let place = self.places.take(client)?;
         let (now, stopped) = (Instant::now(), self.stopped.subscribe());
-        let page = Page { make, begun: now, sent: now, hash: 0, pause: PAUSE_MIN, stopped, _place: place };
+        let pause_min = self.pause_min;
+        let page = Page {
+            make,
+            begun: now,
+            sent: now,
+            hash: 0,
+            pause: pause_min,
+            pause_min,
+            stopped,
+            _place: place,
+        };
         Some(stream::unfold(page, |mut page| async move { Some((page.next().await?, page)) }))
     }
 
@@ -101,7 +114,7 @@ where
             }
             let begun = Instant::now();
             let content = (self.make)().await?;
-            self.pause = (begun.elapsed() * SHARE).clamp(PAUSE_MIN, PAUSE_MAX);
+            self.pause = (begun.elapsed() * SHARE).min(PAUSE_MAX).max(self.pause_min);
             let mut hasher = DefaultHasher::new();
             content.hash(&mut hasher);
             let is_new = std::mem::replace(&mut self.hash, hasher.finish()) != self.hash;
@@ -132,7 +145,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_changes_are_sent() {
-        let (pages, made) = (LivePages::default(), Arc::new(AtomicUsize::new(0)));
+        let (pages, made) = (LivePages::new(Duration::ZERO), Arc::new(AtomicUsize::new(0)));
         let count = made.clone();
         let make = move || {
             let number = count.fetch_add(1, Relaxed);
@@ -148,7 +161,7 @@ mod tests {
 
     #[tokio::test]
     async fn pages_are_bounded_and_end_with_the_server() {
-        let pages = LivePages::default();
+        let pages = LivePages::new(Duration::ZERO);
         let open = |number| pages.follow(client(number), || async { Some(String::new()) });
         let mut all: Vec<_> = (0..PAGES_MAX / 2).map(|_| Box::pin(open(1).expect("room"))).collect();
         assert!(open(1).is_none() && open(2).is_some(), "one address leaves room for others");

@@ -103,7 +103,8 @@ pub async fn serve(
     let random = uuid::Uuid::new_v4().into_bytes();
     let node = [random[0] | 1, random[1], random[2], random[3], random[4], random[5]];
     let body_memory = engine.options().incoming_memory.clone();
-    let answer_memory = AnswerMemory::new(settings.answer_bytes_max);
+    let answer_memory = AnswerMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
+    let live_pages = LivePages::new(settings.timeouts.page_refresh);
     let passwords = Passwords::new(settings.auth.bcrypt_cost, settings.auth.cache_expiration);
     let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADS_PART);
     let cpu = CpuLimiter::for_scripts(engine.options().memory);
@@ -117,7 +118,7 @@ pub async fn serve(
         passwords,
         short_cpu: CpuLimiter::default(),
         clients,
-        live_pages: LivePages::default(),
+        live_pages,
         has_tls: tls.is_some(),
         version,
         node,
@@ -154,7 +155,7 @@ pub async fn serve(
             accepted = api.accept() => match accepted {
                 Ok((stream, peer)) => begin(Incoming::New(stream, tls.clone()), peer, &router),
                 Err(error) => {
-                    tracing::error!(%error, "cannot accept a connection; trying again");
+                    tracing::error!(%error, "cannot accept a connection; retrying");
                     tokio::time::sleep(ACCEPT_RETRY).await;
                 }
             },

@@ -3,6 +3,7 @@
 use crate::load_dir::LoadDir;
 use crate::{AuthSettings, ClientLimits, LogStreams, Origins, OwnStats};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The version of Kapacitor whose API this server speaks.
 pub const KAPACITOR_VERSION: &str = "1.8.2";
@@ -20,6 +21,7 @@ pub struct Settings {
     /// Memory in bytes that large answers may take together.
     pub answer_bytes_max: u64,
     pub client_limits: ClientLimits,
+    pub timeouts: Timeouts,
     pub origins: Origins,
     pub auth: AuthSettings,
     /// Database and retention policy of what comes to the port of `[opentsdb]`.
@@ -32,6 +34,40 @@ pub struct Settings {
     pub own_stats: Option<OwnStats>,
     /// Names of this member, for the statistics.
     pub server: pipeline::Server,
+}
+
+/// How long the server waits for clients, and how often it checks on them.
+#[derive(Clone, Copy, Debug)]
+pub struct Timeouts {
+    /// Time for a client to send the headers of a request.
+    pub request_headers: Duration,
+    /// Longest pause of a client in the middle of a request body.
+    pub request_body: Duration,
+    /// Longest time that a client may leave a response unread.
+    pub unread_response: Duration,
+    /// Longest wait of a connection for its next request.
+    pub idle: Duration,
+    /// Longest wait of a request for the memory of its response.
+    pub response_memory: Duration,
+    /// Interval at which each connection is checked for progress.
+    pub check_interval: Duration,
+    /// Shortest interval between two updates of an open console page.
+    pub page_refresh: Duration,
+}
+
+impl Default for Timeouts {
+    fn default() -> Timeouts {
+        Timeouts {
+            request_headers: Duration::from_secs(30),
+            request_body: Duration::from_secs(60),
+            unread_response: Duration::from_secs(60),
+            // Clients close idle connections after 90 seconds.
+            idle: Duration::from_secs(180),
+            response_memory: Duration::from_secs(10),
+            check_interval: Duration::from_secs(5),
+            page_refresh: Duration::from_secs(2),
+        }
+    }
 }
 
 /// The server's log.

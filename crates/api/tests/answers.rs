@@ -70,6 +70,7 @@ async fn many_large_answers_take_little_memory() {
         max_body_bytes: 0,
         answer_bytes_max: u64::MAX,
         client_limits: api::ClientLimits::default(),
+        timeouts: api::Timeouts::default(),
         origins: Origins { allowed: Vec::new(), hostname: "localhost".into() },
         auth: api::AuthSettings::default(),
         opentsdb: ("d".into(), "r".into()),

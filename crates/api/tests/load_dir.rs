@@ -9,11 +9,9 @@ use cluster_options::{Address, clustered, three};
 use engine::{Engine, FluxChange, NewFluxTask, Options, TaskChange};
 use std::fs;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 use store::DataDir;
 use tempfile::TempDir;
-
-const LIMIT: Duration = Duration::from_secs(20);
+use test_support::{LIMIT, until};
 
 const TEMPLATE: &str = "var level = 90\nstream|from().measurement('cpu')|alert().crit(lambda: \"v\" > level)";
 const OF_TEMPLATE: &str = "template-id: limits\ndbrps:\n  - db: telegraf\n    rp: autogen\nvars:\n  level:\n    type: int\n    value: 70\n";
@@ -210,7 +208,7 @@ async fn a_server_without_flux_tasks_refuses_their_files() {
     let server = Member::open(|_| {}).await;
     server.put("tasks/a.flux", "option task = {name: \"a\", every: 1h}\nx()\n");
     let failed = server.load_dir.load(&server.engine, true).await.failed;
-    assert!(failed[0].error.contains("set enabled = true in the table [fluxtask]"), "{failed:?}");
+    assert!(failed[0].error.contains("set enabled = true in the [fluxtask] section"), "{failed:?}");
     server.engine.stop(LIMIT).await;
 }
 
@@ -268,9 +266,8 @@ async fn members_load_once_and_undo_nothing() {
 /// Waits until all members know what the others have changed.
 async fn known(members: &[Member]) {
     let last = members.iter().map(|member| member.engine.catalog().applied()).max().expect("members");
-    let begun = Instant::now();
-    while members.iter().any(|member| member.engine.catalog().applied() < last) {
-        assert!(begun.elapsed() < LIMIT, "a member does not follow");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until("all members to catch up", || {
+        members.iter().all(|member| member.engine.catalog().applied() >= last)
+    })
+    .await;
 }

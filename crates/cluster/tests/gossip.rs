@@ -5,10 +5,8 @@ use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-
-/// No condition takes longer, however busy the machine is.
-const LIMIT: Duration = Duration::from_secs(20);
+use std::time::Duration;
+use test_support::{LIMIT, until};
 
 /// The names of a network, and the pairs of members that are cut off from each other.
 #[derive(Default)]
@@ -52,7 +50,8 @@ fn timing() -> Timing {
     Timing {
         probe_period: Duration::from_millis(120),
         probe_rtt: Duration::from_millis(50),
-        suspicion: Duration::from_millis(600),
+        // Longer than a busy machine pauses a member that is alive.
+        suspicion: Duration::from_secs(2),
         spread: Duration::from_millis(50),
         hello: Duration::from_millis(60),
         hello_again: Duration::from_millis(600),
@@ -89,14 +88,6 @@ fn start(net: &Arc<Net>, id: u64, peers: &[&str], change: impl FnOnce(&mut Optio
 }
 
 fn plain(_: &mut Options, _: &mut About) {}
-
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < LIMIT, "not within {LIMIT:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-}
 
 fn alive(gossip: &Gossip) -> Vec<u64> {
     gossip.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect()

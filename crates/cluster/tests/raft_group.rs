@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use test_support::LIMIT;
 
 use bytes::Bytes;
 use cluster::raft::{
@@ -20,7 +21,6 @@ use store::{Log, Record, State};
 use tempfile::TempDir;
 
 const ME: MemberId = 5;
-const LIMIT: Duration = Duration::from_secs(20);
 
 /// A carrier that reaches no other member.
 struct Nobody;

@@ -2,12 +2,13 @@
 //! because others may have gone on from there.
 
 use crate::support;
-use crate::support::{LIMIT, Member, until};
+use crate::support::{Member, until};
 use engine::{ClusterOptions, Options};
 use std::ops::Range;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use store::{DataDir, Family, Log, State};
+use test_support::until_async;
 
 const COUNT: &str = "stream|from().measurement('cpu').groupBy('host')
     |window().period(100s).every(10s)|count('v').as('n')|httpOut('n')";
@@ -49,19 +50,16 @@ fn clustered(options: &mut Options) {
 /// Opens as a member of a cluster, and waits until its shards take writes and the task runs.
 async fn open_clustered(dir: &Path) -> Member {
     let member = Member::open_with(dir, clustered).await;
-    let begun = Instant::now();
-    loop {
+    until_async("the cluster to run the task", async || {
         member.engine.ready().await.expect("it founds its cluster");
         let status = member.engine.local_status();
         let led = status.shards.len() == 4 && status.shards.iter().all(|shard| shard.group.leader.is_some());
         let runs = member.engine.task("t").await.is_some_and(|view| view.executing());
-        if led && runs {
-            member.engine.settle().await;
-            return member;
-        }
-        assert!(begun.elapsed() < LIMIT, "{status:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+        (led && runs).then_some(()).ok_or(status)
+    })
+    .await;
+    member.engine.settle().await;
+    member
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,11 +1,12 @@
 //! Tests user-defined functions with real agents, which are processes of `python3`.
 
-use crate::support;
-use crate::support::agent::{function, has_python, kill, runs};
+use crate::support::agent::{function, kill, runs};
 use crate::support::{Member, lines, until};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::has_python;
+use test_support::until_async;
 
 const SCRIPT: &str = "stream|from()@number()|stateCount(lambda: TRUE)|httpOut('n')";
 
@@ -46,18 +47,12 @@ async fn last(member: &Member, task: &str) -> Option<[i64; 3]> {
 
 /// Waits until `number` points have come of the agent, each once. Returns the agent's process.
 async fn has_numbered(member: &Member, task: &str, number: i64) -> i64 {
-    let begun = Instant::now();
-    loop {
-        let last = last(member, task).await;
-        if let Some([got, pid, count]) = last {
-            assert_eq!(got, count, "each point comes once");
-            if got == number {
-                return pid;
-            }
-        }
-        assert!(begun.elapsed() < support::LIMIT, "waited for {number} points, the last is {last:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until_async(&format!("{number} points"), async || {
+        let [got, pid, count] = last(member, task).await.ok_or(0)?;
+        assert_eq!(got, count, "each point comes once");
+        if got == number { Ok(pid) } else { Err(got) }
+    })
+    .await
 }
 
 async fn write(member: &Member, points: std::ops::Range<i64>) {
@@ -117,8 +112,8 @@ async fn agents_that_hang_or_talk_nonsense_fail_their_task_and_no_other() {
     let member = open(dir.path()).await;
     member.define("t", SCRIPT).await;
     for (agent, expected) in [
-        ("talk", "node talk2: the agent does not keep to the protocol: it sent \"Loading the model"),
-        ("hang", "node hang2: the agent did not answer within 1s"),
+        ("talk", "node talk2: the agent violated the protocol: it sent \"Loading the model"),
+        ("hang", "node hang2: the agent did not respond within 1s"),
     ] {
         member.define(agent, &format!("stream|from()@{agent}()|log()")).await;
         write(&member, 0..5).await;
@@ -144,11 +139,11 @@ async fn an_agent_without_snapshots_begins_anew() {
     member.crash().await;
     let member = open(dir.path()).await;
     write(&member, 10..15).await;
-    let begun = Instant::now();
-    while last(&member, "t").await.is_none_or(|[number, _, count]| (number, count) != (5, 15)) {
-        assert!(begun.elapsed() < support::LIMIT, "it is {:?}", last(&member, "t").await);
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until_async("the numbering to start again", async || match last(&member, "t").await {
+        Some([5, _, 15]) => Ok(()),
+        other => Err(other),
+    })
+    .await;
     member.stop().await;
 }
 
@@ -169,14 +164,11 @@ async fn an_agent_that_keeps_a_batch_open_gets_further_input() {
     write(&member, 0..1).await;
     until("the server to ask for the state in the middle of the batch", || !lines(&log).is_empty()).await;
     write(&member, 1..2).await;
-    let begun = Instant::now();
-    let shown = loop {
-        if let [shown] = &member.rows("t", "n").await[..] {
-            break shown.clone();
-        }
-        assert!(begun.elapsed() < support::LIMIT, "the batch does not come");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    };
+    let shown = until_async("the batch", async || match &member.rows("t", "n").await[..] {
+        [shown] => Some(shown.clone()),
+        _ => None,
+    })
+    .await;
     assert!(
         shown.contains("[\"1970-01-01T00:00:00Z\",") && shown.contains("[\"1970-01-01T00:00:01Z\","),
         "{shown}"
@@ -197,7 +189,7 @@ async fn a_function_whose_agent_is_away_is_asked_when_a_task_needs_it() {
     let behind_socket =
         |timeout| udf::Function { socket: socket.clone(), timeout, ..udf::Function::default() };
     let member = Member::open_with(&data, |options| {
-        options.functions.insert("number".into(), behind_socket(Duration::from_millis(500)));
+        options.functions.insert("number".into(), behind_socket(Duration::from_secs(2)));
     })
     .await;
     let error = member.try_define("t", SCRIPT).await.expect_err("nobody listens");
@@ -257,10 +249,6 @@ async fn the_options_are_those_of_the_agent_as_it_is_now() {
     let error = member.try_define("t", script).await.expect_err("it has no options").to_string();
     assert!(error.contains("field"), "{error}");
     become_agent("average");
-    let begun = Instant::now();
-    while let Err(error) = member.try_define("t", script).await {
-        assert!(begun.elapsed() < support::LIMIT, "{error}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    until_async("the new options", async || member.try_define("t", script).await).await;
     member.stop().await;
 }

@@ -1,12 +1,12 @@
 //! Autoscaling by a member that dies and comes back.
 
-use crate::support;
 use crate::support::kubernetes::Kubernetes;
 use crate::support::{Member, until};
 use engine::Scalers;
 use pipeline::nodes::autoscale::Platform;
 use scaler::Scaler;
 use std::path::Path;
+use test_support::until_async;
 
 const SCRIPT: &str = "stream|from().measurement('m').groupBy('app')
     |k8sAutoscale().resourceNameTag('app').increaseCooldown(1m).replicas(lambda: int(\"v\"))|httpOut('n')";
@@ -48,15 +48,11 @@ async fn a_change_is_made_and_counted_once_and_its_cooldown_outlives_the_process
 }
 
 async fn until_shown(member: &Member, row: &str) {
-    let begun = std::time::Instant::now();
-    loop {
+    until_async(row, async || {
         let rows = member.rows("t", "n").await.concat();
-        if rows.contains(row) {
-            return;
-        }
-        assert!(begun.elapsed() < support::LIMIT, "waited for {row}, there is {rows}");
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-    }
+        rows.contains(row).then_some(()).ok_or(rows)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -67,7 +63,7 @@ async fn a_task_for_a_cluster_that_is_not_configured_does_not_start() {
         (
             "a",
             "k8sAutoscale().resourceName('a').cluster('x')",
-            "cluster \"x\" is the id of no [[kubernetes]] table",
+            "cluster \"x\" is not the id of any [[kubernetes]] section",
         ),
         ("b", "swarmAutoscale().serviceName('a')", "no swarm is configured"),
     ] {

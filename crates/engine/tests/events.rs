@@ -10,7 +10,7 @@ use model::{Event, Identity, Level};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Every point above 10 is an event.
 fn alert(rest: &str) -> String {
@@ -165,9 +165,9 @@ async fn a_dead_receiver_holds_nothing_up() {
     member.engine.settle().await;
     until("the dead receiver to be asked", || sink.asked() > 0).await;
     until("the other handler to have all", || lines(&file).len() == 100).await;
-    let begun = Instant::now();
-    member.engine.stop(Duration::from_secs(2)).await;
-    assert!(begun.elapsed() < LIMIT / 2, "stopping took {:?}", begun.elapsed());
+    // The request times out after an hour, so the stop must end while it is still pending.
+    tokio::time::timeout(LIMIT, member.engine.stop(Duration::from_secs(2))).await.expect("it stops");
+    assert_eq!(sink.accepted(), []);
     member.crash().await;
     sink.answer(200);
     let member = Member::open(&data).await;

@@ -1,7 +1,7 @@
 //! Flux tasks: due runs are made once, also when members die, and end up in the history.
 
 use crate::support::fake_influxdb::{FakeInfluxdb, State};
-use crate::support::{LIMIT, Member, three, until};
+use crate::support::{Member, three, until};
 use catalog::{FluxRun, FluxStatus};
 use config::Config;
 use config::tables::Fluxtask;
@@ -10,8 +10,9 @@ use engine::{FluxChange, FluxError, FluxFilter, InfluxClusters, NewFluxTask, Opt
 use influx::{Cluster, Credentials, Settings};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use test_support::influxd::Influxd;
+use test_support::until_async;
 
 /// A member whose Flux tasks use the InfluxDB at a URL, with their history at another one or nowhere.
 fn with(url: &str, history: Option<&str>) -> impl Fn(&mut Options) + use<> {
@@ -49,15 +50,11 @@ fn task(options: &str, script: &str) -> NewFluxTask {
 
 /// Waits until a run has ended.
 async fn ended(member: &Member, task: u64, run: u64) -> FluxRun {
-    let begun = Instant::now();
-    loop {
+    until_async("the run to end", async || {
         let run = member.engine.flux_run(task, run).await.expect("the run");
-        if run.status.has_ended() {
-            return run;
-        }
-        assert!(begun.elapsed() < LIMIT, "{run:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        if run.status.has_ended() { Ok(run) } else { Err(run) }
+    })
+    .await
 }
 
 fn last_message(run: &FluxRun) -> &str {
@@ -148,7 +145,7 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_answer_without_end_fails_its_run_and_no_other() {
     let influxdb = FakeInfluxdb::start();
-    for (memory, why) in [(1 << 30, "one row has more than 16 MB"), (8 << 20, "no memory for the answer")] {
+    for (memory, why) in [(1 << 30, "one row has more than 16 MB"), (8 << 20, "no memory for the response")] {
         let dir = tempfile::tempdir().expect("a folder");
         let with_memory = |options: &mut Options| {
             with(&influxdb.url, None)(options);
@@ -240,10 +237,7 @@ async fn older_runs_are_read_back_from_a_real_influxdb() {
     let (_, known) = engine.flux_task(task.id).await.expect("the task");
     assert_eq!(known.runs.len(), 20, "the members remember the latest");
     let written = || history.rows("SELECT runID FROM logs..runs").len();
-    let begun = Instant::now();
-    while begun.elapsed() < LIMIT && written() < 25 {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until("all runs to be written", || written() >= 25).await;
     let filter = FluxFilter { limit: 100, ..FluxFilter::default() };
     let (found, missing) = engine.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((found.len(), missing), (25, None));
@@ -334,11 +328,10 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
     members.remove(0).crash().await;
     let before: Vec<usize> = (0..6).map(|number| times(number).len()).collect();
     let go_on = || (0..6).all(|number| times(number).len() >= before[number] + 4);
-    let begun = Instant::now();
-    while !go_on() {
-        assert!(begun.elapsed() < 3 * LIMIT, "{before:?} {:?}", (0..6).map(times).collect::<Vec<_>>());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until("all tasks to continue", || {
+        go_on().then_some(()).ok_or_else(|| (&before, (0..6).map(times).collect::<Vec<_>>()))
+    })
+    .await;
     for number in 0..6 {
         let mut times = times(number);
         let made = times.len();

@@ -1,21 +1,21 @@
 //! A real InfluxDB that is killed while points flow to it and from it, and subscriptions over UDP.
 
 use crate::support;
-use crate::support::{LIMIT, Member, until};
+use crate::support::{Member, until};
 use engine::{InfluxClusters, Options, Subscriptions, UdpSettings};
 use influx::{Cluster, Settings};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Write};
-use std::net::{TcpListener, UdpSocket};
+use std::net::UdpSocket;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
+use test_support::http::{Response, Server};
 use test_support::influxd::Influxd;
+use test_support::until_async;
 
 /// Counts the points that came to `db.autogen`.
 const COUNT: &str =
     "dbrp \"db\".\"autogen\"\nstream|from().groupByMeasurement()|stateCount(lambda: TRUE)|httpOut('n')";
-
-const MORE_THAN_A_MINUTE: Duration = Duration::from_secs(61);
 
 fn subscriptions(protocol: &str, address: &str) -> Subscriptions {
     Subscriptions {
@@ -55,15 +55,11 @@ fn numbers(influxd: &Influxd) -> Vec<i64> {
 
 /// Waits until InfluxDB has exactly the points up to a number.
 async fn has_all(influxd: &Influxd, count: i64) {
-    let begun = Instant::now();
-    loop {
+    until(&format!("{count} points"), || {
         let found = numbers(influxd);
-        if found == (1..=count).collect::<Vec<_>>() {
-            return;
-        }
-        assert!(begun.elapsed() < 3 * LIMIT, "{} of {count} points, last {:?}", found.len(), found.last());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        found.iter().copied().eq(1..=count).then_some(()).ok_or((found.len(), found.last().copied()))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -139,16 +135,9 @@ async fn a_write_that_is_refused_as_a_whole_loses_one_point() {
         let reasons = member.engine.task("t").await.expect("the task").reasons();
         reasons.first().map(|(_, reasons)| (reasons[0].points, reasons[0].last.clone()))
     };
-    let begun = Instant::now();
-    let (points, last) = loop {
-        match told().await {
-            Some(told) => break told,
-            None => assert!(begun.elapsed() < LIMIT, "the node does not tell of it"),
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    };
+    let (points, last) = until_async("the node to report it", told).await;
     assert_eq!(points, 1);
-    assert!(last.contains("413") && last.contains("it refuses the point m s=\"xxx"), "{last}");
+    assert!(last.contains("413") && last.contains("it rejects the point m s=\"xxx"), "{last}");
     member.stop().await;
 }
 
@@ -163,22 +152,22 @@ async fn counted(member: &Member, measurement: &str) -> i64 {
 /// Writes to InfluxDB until a hundred points in a row arrive. InfluxDB itself drops points while it changes a subscription, some
 /// time after it has answered.
 async fn flows(influxd: &Influxd, member: &Member, round: &str) {
-    let begun = Instant::now();
-    for attempt in 0.. {
-        let measurement = format!("{round}_{attempt}");
+    let mut sent = Vec::new();
+    until_async("a hundred points in a row", async || {
+        // Any batch counts, however late it arrives.
+        let measurement = format!("{round}_{}", sent.len());
         for _ in 0..100 {
             influxd.write("db", &format!("{measurement} v=1"));
         }
-        let written = Instant::now();
-        while written.elapsed() < Duration::from_secs(1) {
-            if counted(member, &measurement).await == 100 {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
+        sent.push(measurement);
+        member.engine.settle().await;
+        let mut counts = Vec::new();
+        for measurement in &sent {
+            counts.push(counted(member, measurement).await);
         }
-        let came = counted(member, &measurement).await;
-        assert!(begun.elapsed() < 3 * LIMIT, "{came} of 100 points came");
-    }
+        counts.contains(&100).then_some(()).ok_or(counts)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -252,7 +241,8 @@ async fn a_subscription_has_a_token_for_its_database() {
 async fn subscriptions_are_renewed_when_somebody_asks() {
     let Some(mut influxd) = Influxd::start() else { return };
     let dir = tempfile::tempdir().expect("a folder");
-    let rarely = Subscriptions { interval: MORE_THAN_A_MINUTE, ..subscriptions("http", "127.0.0.1:1") };
+    let rarely =
+        Subscriptions { interval: Duration::from_secs(3600), ..subscriptions("http", "127.0.0.1:1") };
     let member = Member::open_with(dir.path(), with(&influxd.url, Some(rarely))).await;
     until("the first look", || member.engine.influx_views()[0].answers == Some(true)).await;
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
@@ -300,63 +290,52 @@ async fn a_subscription_over_udp_has_a_port_on_each_member() {
     flows(&influxd, &members[0], "two").await;
 }
 
-/// Answers as InfluxDB does: a query of `slow` after more than a minute, and one of `broken` at first not to its end.
-/// Returns its URL.
-fn slow_influxdb() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
-    std::thread::spawn(move || {
-        let mut breaks = 1;
-        for mut stream in listener.incoming().flatten() {
-            let mut head = String::new();
-            let mut reader = BufReader::new(&stream);
-            while !head.ends_with("\r\n\r\n") && reader.read_line(&mut head).is_ok_and(|bytes| bytes > 0) {}
-            let broken = head.contains("broken") && breaks > 0;
-            breaks -= i32::from(broken);
-            let delay = if head.contains("slow") { MORE_THAN_A_MINUTE } else { Duration::ZERO };
-            std::thread::spawn(move || {
-                std::thread::sleep(delay);
-                let value = if broken { 1 } else { 2 };
-                let rows = format!(
-                    r#"{{"results":[{{"series":[{{"name":"m","columns":["time","v"],"values":[[1,{value}]]}}]}}]}}"#
-                );
-                let length = rows.len() + if broken { 100 } else { 0 };
-                let head = format!(
-                    "HTTP/1.1 200 OK\r\nX-Influxdb-Version: 1.8.10\r\nConnection: close\r\nContent-Length: {length}"
-                );
-                // The client may be gone.
-                let _ = write!(stream, "{head}\r\n\r\n{rows}");
-            });
+/// Responds as InfluxDB does, but to a query of `slow` after `delay`, and to the first query of `broken` incompletely.
+fn slow_influxdb(delay: Duration) -> Server {
+    let has_broken = AtomicBool::new(false);
+    Server::start(move |request| {
+        let broken = request.target().contains("broken") && !has_broken.swap(true, Relaxed);
+        if request.target().contains("slow") {
+            std::thread::sleep(delay);
         }
-    });
-    url
+        let value = if broken { 1 } else { 2 };
+        let rows = format!(
+            r#"{{"results":[{{"series":[{{"name":"m","columns":["time","v"],"values":[[1,{value}]]}}]}}]}}"#
+        );
+        let length = rows.len() + if broken { 100 } else { 0 };
+        let head = format!(
+            "HTTP/1.1 200 OK\r\nX-Influxdb-Version: 1.8.10\r\nConnection: close\r\nContent-Length: {length}"
+        );
+        Response::raw(format!("{head}\r\n\r\n{rows}")).then_close()
+    })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn queries_may_take_minutes_and_count_only_when_their_answer_is_whole() {
     let dir = tempfile::tempdir().expect("a folder");
-    let member = Member::open_with(dir.path(), with(&slow_influxdb(), None)).await;
+    // A minute is the usual timeout of HTTP clients. The short variant only outlasts the task's interval.
+    let delay = Duration::from_secs(if test_support::is_full_run() { 61 } else { 3 });
+    let influxdb = slow_influxdb(delay);
+    let member = Member::open_with(dir.path(), with(&influxdb.url(), None)).await;
+    let begun = Instant::now();
     for name in ["broken", "slow"] {
         let query = format!(
             "batch|query('SELECT v FROM \"db\".\"rp\".\"{name}\"').period(1s).every(1s)|httpOut('n')"
         );
         member.define(name, &query).await;
     }
-    let begun = Instant::now();
-    let shown = async |task: &str, limit: Duration| {
-        loop {
-            if let Some(row) = member.rows(task, "n").await.pop() {
-                return row;
-            }
-            assert!(begun.elapsed() < limit, "{task} shows nothing: {:?}", member.engine.influx_views());
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let shown = async |task: &str| {
+        until_async(task, async || {
+            member.rows(task, "n").await.pop().ok_or_else(|| member.engine.influx_views())
+        })
+        .await
     };
     // The first answer, which broke off, had another value.
-    assert!(shown("broken", LIMIT).await.ends_with("[[\"1970-01-01T00:00:00.000000001Z\",2]]}"));
+    assert!(shown("broken").await.ends_with("[[\"1970-01-01T00:00:00.000000001Z\",2]]}"));
     assert_eq!(member.engine.influx_views()[0].queries_failed, 1);
-    assert!(shown("slow", MORE_THAN_A_MINUTE + LIMIT).await.contains("00001Z\",2]"));
-    assert!(begun.elapsed() > MORE_THAN_A_MINUTE);
+    tokio::time::sleep(delay / 2).await;
+    assert!(shown("slow").await.contains("00001Z\",2]"));
+    assert!(begun.elapsed() > delay);
     assert_eq!(member.engine.influx_views()[0].queries_failed, 1);
     member.crash().await;
 }

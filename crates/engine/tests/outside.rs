@@ -1,12 +1,14 @@
 //! Tests the side effects of tasks: posts, points written back, and sources that are read.
 
-use crate::support;
 use crate::support::sink::{SILENT, Sink};
 use crate::support::{Member, until};
 use catalog::Status;
 use engine::{NewTask, TaskError};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use test_support::http::{Response, Server};
+use test_support::until_async;
 
 /// Counts the points of each measurement.
 const COUNT: &str =
@@ -46,16 +48,12 @@ async fn shown(member: &Member, task: &str) -> Vec<String> {
 }
 
 async fn rows_hold(member: &Member, task: &str, what: &str) {
-    let begun = std::time::Instant::now();
-    loop {
+    until_async(what, async || {
         member.engine.settle().await;
         let rows = shown(member, task).await.join("\n");
-        if rows.contains(what) {
-            return;
-        }
-        assert!(begun.elapsed() < support::LIMIT, "waited for {what:?}, there is {rows}");
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-    }
+        rows.contains(what).then_some(()).ok_or(rows)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -170,21 +168,13 @@ async fn twelve(member: &Member, at: i64) {
 
 /// Waits until each of the twelve hosts has exactly so many points.
 async fn twelve_have(member: &Member, count: usize) {
-    let have = || async {
+    until_async(&format!("{count} points in each group"), async || {
         member.engine.settle().await;
         let rows = shown(member, "reader").await;
         let counted = |row: &String| row.contains(&format!("Z\",{count},"));
-        (rows.len() == 12 && rows.iter().all(counted), rows)
-    };
-    let begun = std::time::Instant::now();
-    loop {
-        let (all, rows) = have().await;
-        if all {
-            return;
-        }
-        assert!(begun.elapsed() < support::LIMIT, "waited for {count} points each, there is {rows:#?}");
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-    }
+        (rows.len() == 12 && rows.iter().all(counted)).then_some(()).ok_or(rows)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -307,23 +297,12 @@ async fn sources_are_read_at_the_start_and_when_asked_for() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_source_can_be_an_http_server() {
     let dir = tempfile::tempdir().expect("a folder");
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = listener.local_addr().expect("an address");
-    let (ask, asked) = std::sync::mpsc::channel();
-    std::thread::spawn(move || {
-        for (number, stream) in listener.incoming().flatten().enumerate() {
-            let mut reader = std::io::BufReader::new(stream);
-            let mut head = String::new();
-            while std::io::BufRead::read_line(&mut reader, &mut head).is_ok_and(|read| read > 2) {}
-            let body = if number < 2 { r#"{"a":{"limit":98.5}}"# } else { "no json" };
-            let answer = format!(
-                "HTTP/1.1 200 X\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}",
-                body.len()
-            );
-            let _ = std::io::Write::write_all(reader.get_mut(), answer.as_bytes());
-            let _ = ask.send(head);
-        }
+    let served = AtomicUsize::new(0);
+    let source = Server::start(move |_| {
+        let body = if served.fetch_add(1, Relaxed) < 2 { r#"{"a":{"limit":98.5}}"# } else { "no json" };
+        Response::new(200, &[], body)
     });
+    let address = source.address();
     let endpoint = pipeline::nodes::http_post::Endpoint {
         url: format!("http://{address}/values"),
         username: "user".into(),
@@ -337,7 +316,7 @@ async fn a_source_can_be_an_http_server() {
     let script =
         "stream|from()|sideload().source('values').order('{{.host}}').field('limit', 1.0)|httpOut('n')";
     define(&member, "t", ("db", "rp"), script).await;
-    let head = asked.recv().expect("it is asked");
+    let head = until("the request", || source.requests().into_iter().next()).await.dump();
     assert!(head.starts_with("GET /values ") && head.contains("Basic dXNlcjp3b3Jk"), "{head}");
     member.write("m,host=a v=1 1\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:01Z\",98.5,1]").await;
@@ -360,16 +339,13 @@ async fn posts_beyond_what_can_wait_are_counted_and_dropped() {
     let lines: String = (1..=10_100).map(|at| format!("m v={at} {at}\n")).collect();
     member.write(&lines).await;
     rows_hold(&member, "t", ",10100]]").await;
-    let begun = std::time::Instant::now();
-    let (count, why) = loop {
-        let (count, why) = errors(&member, "t", "http_post2").await;
+    let (count, why) = until_async("the dropped posts to be counted", async || {
+        let errors = errors(&member, "t", "http_post2").await;
         // One may be on its way and not wait any more.
-        if count >= 99 || begun.elapsed() > support::LIMIT {
-            break (count, why);
-        }
-        tokio::task::yield_now().await;
-    };
+        if errors.0 >= 99 { Ok(errors) } else { Err(errors) }
+    })
+    .await;
     assert!(count == 99 || count == 100, "{count}");
-    assert_eq!(why, "failed to POST data: too many others wait: the receiver is too slow");
+    assert_eq!(why, "failed to POST data: too many requests are queued: the receiver is too slow");
     member.crash().await;
 }

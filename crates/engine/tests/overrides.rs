@@ -3,7 +3,7 @@
 use crate::support;
 use crate::support::cluster::{Address, clustered};
 use crate::support::sink::Sink;
-use crate::support::{LIMIT, Member, until};
+use crate::support::{Member, until};
 use config::Config;
 use config::tables::{Mqtt, Slack};
 use engine::status::ServiceView;
@@ -12,7 +12,7 @@ use pipeline::nodes::http_post::Endpoint;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
+use test_support::until_async;
 
 const SCRIPT: &str = "stream|from().measurement('m')|alert().crit(lambda: TRUE).slack()";
 
@@ -137,16 +137,18 @@ async fn overrides_that_were_refused_at_the_start_are_tried_again() {
     let member = open(dir.path(), "http://127.0.0.1:1/").await;
     let channel = || member.engine.configuration().borrow().slack[0].channel.clone();
     let problems = member.engine.local_status().problems;
-    assert!(problems[0].what.contains("without what was set over the API: failed to"), "{problems:?}");
+    assert!(
+        problems[0].what.contains("ignores the overrides set through the API: failed to"),
+        "{problems:?}"
+    );
     assert_eq!(channel(), "");
     std::fs::write(&path, "").expect("it is written");
-    let begun = Instant::now();
-    while channel() != "#a" {
-        assert!(begun.elapsed() < LIMIT, "it is not tried again");
+    until_async("the override to be applied again", async || {
         // It looks when something changes, such as a delivery that fails.
         member.engine.delete_topic("t").await.expect("it is agreed on");
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
+        channel() == "#a"
+    })
+    .await;
     assert!(member.engine.local_status().healthy);
     member.stop().await;
 }
@@ -204,14 +206,13 @@ async fn a_handler_for_all_alerts_is_added_to_running_tasks_which_keep_their_sta
     member.write("m v=1 1\n").await;
     change(&member.engine, "slack", Some(""), json!({"set": {"global": true}})).await.expect("it works");
     // The task has the handler a moment later.
-    let begun = Instant::now();
     let mut count = 1;
-    while sink.accepted().is_empty() {
-        assert!(begun.elapsed() < LIMIT, "no alert came");
+    until_async("an alert", async || {
         count += 1;
         member.write(&format!("m v=1 {count}\n")).await;
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
+        !sink.accepted().is_empty()
+    })
+    .await;
     let (_, alert) = sink.accepted().remove(0);
     let went_on = |number| alert.contains(&format!("\"{number} is CRITICAL"));
     assert!((2..=count).any(went_on), "{alert}");
@@ -258,10 +259,7 @@ async fn join(dir: &Path, number: usize, addresses: &[Address]) -> Member {
         with(options, |config| config.mqtt = if number == 3 { vec![broker] } else { Vec::new() });
     })
     .await;
-    let begun = Instant::now();
-    while let Err(error) = member.engine.ready().await {
-        assert!(begun.elapsed() < LIMIT, "{error}");
-    }
+    until_async("the member to accept writes", async || member.engine.ready().await).await;
     member
 }
 

@@ -57,7 +57,8 @@ fn points(path: &Path) -> Vec<String> {
 async fn what_is_written_can_be_replayed() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
-    let stop = soon(Duration::from_millis(700));
+    // A recording ends by the wall clock. This is ample for two writes on a busy machine.
+    let stop = soon(Duration::from_secs(3));
     let view = member.engine.record_stream("r".into(), "t", stop).await.expect("it begins");
     assert_eq!(view.recording.status, JobStatus::Running);
     member.write("mem v=1 1\ncpu,host=a v=95,text=\"two\nlines\" 2\ncpu,host=b v=1i 3").await;
@@ -280,7 +281,7 @@ async fn a_script_is_tried_before_it_is_saved() {
         }
     };
     let refused = tokio::time::timeout(LIMIT, both).await.expect("both run").expect_err("they are endless");
-    assert!(refused.to_string().starts_with("you are trying a script already"), "{refused}");
+    assert!(refused.to_string().starts_with("you already have a trial running"), "{refused}");
     let again = member.try_script("t", &changed, &recording);
     assert_eq!(tokio::time::timeout(LIMIT, again).await.expect("in time").expect("it runs"), compared);
     member.stop().await;

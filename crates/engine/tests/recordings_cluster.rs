@@ -1,11 +1,11 @@
 //! Recordings in a cluster: the points of all members, in a file on one of them.
 
 use crate::support;
-use crate::support::{LIMIT, lines, until};
+use crate::support::{lines, until};
 use catalog::JobStatus;
 use engine::replays::{NewReplay, ReplayData};
 use engine::{NewTask, TrialData};
-use std::time::{Duration, Instant};
+use test_support::until_async;
 use timeline::Difference;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -21,21 +21,14 @@ async fn a_recording_has_the_points_of_all_members() {
     members[0].engine.create_task(new).await.expect("a task");
 
     // The file is on the second member, and the points come to all.
-    let stop = engine::clock::wall() + 3_000_000_000;
+    // A recording ends by the wall clock. This is ample for 30 writes on a busy machine.
+    let stop = engine::clock::wall() + 8_000_000_000;
     members[1].engine.record_stream("r".into(), "t", stop).await.expect("it begins");
     for at in 0..30 {
         let lines = format!("cpu,n=p{at:02} v={at} {}\nmem v=1 {}", at + 1, at + 1);
         members[at % 3].write(&lines).await;
     }
-    let begun = Instant::now();
-    let view = loop {
-        let view = members[2].engine.recording("r").await.expect("all know it");
-        if view.recording.status != JobStatus::Running {
-            break view;
-        }
-        assert!(begun.elapsed() < LIMIT, "{view:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+    let view = members[2].recorded("r").await;
     assert_eq!((view.recording.status, view.error.as_str()), (JobStatus::Finished, ""));
     assert!(dirs[1].path().join("replay/r.srpl").exists());
 
@@ -72,15 +65,12 @@ async fn a_recording_has_the_points_of_all_members() {
     let slow = NewReplay { id: "slow".into(), real_clock: true, ..new.clone() };
     members[0].engine.replay(slow).await.expect("it begins");
     for member in &members {
-        let begun = Instant::now();
-        loop {
+        until_async("the replay to make progress", async || {
             let view = member.engine.replayed_task("t", "slow").await.expect("the member answers");
             let collected = view.expect("it runs").node_stats().expect("it runs")["stream0"]["collected"];
-            if (1..30).contains(&collected) {
-                break;
-            }
-            assert!(begun.elapsed() < LIMIT, "{collected}");
-        }
+            (1..30).contains(&collected).then_some(()).ok_or(collected)
+        })
+        .await;
         assert_eq!(member.engine.replays().await.len(), 2);
     }
     members[2].engine.delete_replay("slow").await.expect("it runs");
@@ -94,7 +84,7 @@ async fn a_recording_has_the_points_of_all_members() {
     members.remove(1).stop().await;
     let error = members[0].engine.replay(NewReplay { id: "q".into(), ..new }).await;
     let error = error.map(drop).expect_err("its file is away").to_string();
-    assert!(error.starts_with("the recording is on member m2, which does not answer"), "{error}");
+    assert!(error.starts_with("the recording is on member m2, which is not responding"), "{error}");
     let error = members[1].engine.delete_recording("r").await.expect_err("its file is away").to_string();
     assert!(error.contains("member m2"), "{error}");
 }

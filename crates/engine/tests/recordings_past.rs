@@ -1,14 +1,15 @@
 //! Recordings of what a running task has received, after checkpoints, restarts and changes of leaders.
 
 use crate::support;
-use crate::support::{LIMIT, Member};
+use crate::support::Member;
 use catalog::{JobStatus, Task};
 use engine::TrialData;
 use engine::replays::{NewReplay, ReplayData};
 use recording::StreamReader;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use store::{Log, Options};
+use test_support::until_async;
 use timeline::Difference;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -161,19 +162,8 @@ async fn new_leaders_have_the_past_of_a_cluster() {
     // Others lead its shards from now on.
     members.remove(0).stop().await;
     let engine = &members[0].engine;
-    let begun = Instant::now();
-    while let Err(error) = engine.record_past("r".into(), "hosts", HOUR).await {
-        assert!(begun.elapsed() < LIMIT, "{error}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    let view = loop {
-        let view = engine.recording("r").await.expect("a recording");
-        if view.recording.status != JobStatus::Running {
-            break view;
-        }
-        assert!(begun.elapsed() < 3 * LIMIT, "{view:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+    until_async("the recording to start", async || engine.record_past("r".into(), "hosts", HOUR).await).await;
+    let view = members[0].recorded("r").await;
     assert_eq!(view.recording.status, JobStatus::Finished, "{view:?}");
     assert_eq!(recorded_lines(dirs[1].path(), "r"), expected);
 }

@@ -1,6 +1,6 @@
 //! Replays of tasks with user-defined functions, whose agents are processes of their own.
 
-use crate::support::agent::{function, has_python, kill, runs};
+use crate::support::agent::{function, kill, runs};
 use crate::support::{LIMIT, Member, lines, until};
 use catalog::JobStatus;
 use engine::replays::{NewReplay, Outcome, ReplayData};
@@ -8,6 +8,8 @@ use engine::{NewTask, ReplayView};
 use recording::StreamWriter;
 use std::path::Path;
 use std::time::Duration;
+use test_support::has_python;
+use test_support::until_async;
 
 const SCRIPT: &str = "stream|from()@number()
     |alert().crit(lambda: TRUE).message('{{ index .Fields \"number\" }} {{ index .Fields \"pid\" }}')";
@@ -99,14 +101,11 @@ async fn a_replay_has_agents_of_its_own() {
         let at = |name: &str| row["columns"].as_array()?.iter().position(|column| column == name);
         Some([row["values"][0][at("number")?].as_i64()?, row["values"][0][at("pid")?].as_i64()?])
     };
-    let wait_for = async |number: i64| loop {
-        match live().await {
-            Some([got, pid]) if got == number => return pid,
-            _ => tokio::time::sleep(Duration::from_millis(5)).await,
-        }
+    let wait_for = async |number: i64| {
+        until_async("the agent to respond", async || live().await.filter(|[got, _]| *got == number)).await[1]
     };
     member.write("m v=1 1\nm v=2 2").await;
-    let own = tokio::time::timeout(LIMIT, wait_for(2)).await.expect("the agent answers");
+    let own = wait_for(2).await;
 
     let view = replay(&member, "t").await;
     let outcome = view.outcome().unwrap_or_else(|| panic!("{view:?}"));
@@ -118,10 +117,10 @@ async fn a_replay_has_agents_of_its_own() {
 
     // The live task's agent has seen nothing of that, nor has its snapshot.
     member.write("m v=3 3").await;
-    assert_eq!(tokio::time::timeout(LIMIT, wait_for(3)).await.expect("the agent answers"), own);
+    assert_eq!(wait_for(3).await, own);
     kill(own);
     member.write("m v=4 4").await;
-    assert_ne!(tokio::time::timeout(LIMIT, wait_for(4)).await.expect("the next one answers"), own);
+    assert_ne!(wait_for(4).await, own);
     member.stop().await;
 }
 
@@ -154,8 +153,8 @@ async fn agents_that_fail_end_their_replay() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path(), 10).await;
     for (agent, expected) in [
-        ("hang", "the task failed: node hang2: the agent did not answer within 1s"),
-        ("die", "the task failed: node die2: the agent ended: exit status: 3; its last words were: no more"),
+        ("hang", "the task failed: node hang2: the agent did not respond within 1s"),
+        ("die", "the task failed: node die2: the agent ended: exit status: 3; its last output was: no more"),
     ] {
         define(&member, agent, &format!("stream|from()@{agent}()|log()")).await;
         let view = replay(&member, agent).await;

@@ -103,7 +103,7 @@ fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Seen, BTreeMap<String, Vec
             member.kill();
             member = start();
             // A process that is killed while it runs the log again could die at the same entry twice, and the next one
-            // would set the task aside (`docs/decisions/0025`).
+            // would set the task aside (`docs/internals/memory.md`).
             member.seen();
         }
         member.apply(op);

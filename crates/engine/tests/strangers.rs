@@ -9,7 +9,6 @@ use engine::ClusterOptions;
 use futures::StreamExt;
 use futures::stream;
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::time::Duration;
 
 const SECRET: &str = "of this test, 1f6a0c4e9b7d2358";
@@ -17,9 +16,7 @@ const CLUSTER: &str = "80b451da-7ca8-48f7-9d49-54839aec9dda";
 
 /// A cluster of one member, and the address of its peer port.
 async fn member(dir: &std::path::Path) -> (Member, String) {
-    let listener = TcpListener::bind("127.88.0.1:0").expect("a free port");
-    let rpc = listener.local_addr().expect("an address").to_string();
-    drop(listener);
+    let rpc = format!("127.88.0.1:{}", test_support::free_port());
     let bind = rpc.clone();
     let member = Member::open_with(dir, |options| {
         options.server.server_id = "1e7b4d64-ac62-4e97-9e1f-aa0b6cfb37a8".into();

@@ -2,9 +2,9 @@
 //! says.
 
 use crate::support;
+use crate::support::Member;
 use crate::support::fake_influxdb::FakeInfluxdb;
 use crate::support::op::Op;
-use crate::support::{LIMIT, Member};
 use catalog::{Command, Status};
 use engine::{InfluxClusters, TaskChange};
 use influx::{Cluster, Settings};
@@ -12,7 +12,8 @@ use pipeline::budget::Budget;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::until_async;
 
 const COUNT: &str = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
 const MAX: &str =
@@ -217,11 +218,10 @@ async fn answers_of_influxdb_count_among_what_all_tasks_take() {
     });
     let member = member.await;
     member.define("t", "batch|queryFlux('x()').every(1s)|httpOut('n')").await;
-    let begun = Instant::now();
-    while !member.seen().await.tasks["t"].contains("the server was short of memory") {
-        assert!(begun.elapsed() < LIMIT, "the task goes on");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    until_async("the task to fail", async || {
+        member.seen().await.tasks["t"].contains("the server was short of memory")
+    })
+    .await;
     member.stop().await;
 }
 

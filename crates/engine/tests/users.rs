@@ -1,8 +1,8 @@
 //! Who may use a member that was away while users were deleted.
 
-use crate::support::{LIMIT, Member, cluster, formed, until};
+use crate::support::{Member, cluster, formed, until};
 use catalog::User;
-use std::time::Instant;
+use test_support::until_async;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_member_learns_who_is_gone_before_it_lets_anybody_in() {
@@ -15,10 +15,7 @@ async fn a_member_learns_who_is_gone_before_it_lets_anybody_in() {
         })
     };
     let let_in = async |member: &Member| {
-        let begun = Instant::now();
-        while let Err(error) = member.engine.know_users().await {
-            assert!(begun.elapsed() < LIMIT, "{error}");
-        }
+        until_async("the users to be known", async || member.engine.know_users().await).await;
     };
     let mut members: Vec<Member> = futures::future::join_all((1..=3).map(open)).await;
     formed(&members).await;

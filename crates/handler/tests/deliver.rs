@@ -18,7 +18,7 @@ fn ids(bodies: &[common::Request]) -> Vec<(String, String)> {
     let field = |body: &Value, name: &str| body[name].as_str().expect("a string").to_owned();
     bodies
         .iter()
-        .map(|request| serde_json::from_str::<Value>(&request.body).expect("JSON"))
+        .map(|request| serde_json::from_str::<Value>(request.text()).expect("JSON"))
         .map(|body| (field(&body, "id"), field(&body, "level")))
         .collect()
 }
@@ -26,7 +26,7 @@ fn ids(bodies: &[common::Request]) -> Vec<(String, String)> {
 #[tokio::test]
 async fn no_ok_before_its_critical() {
     let oops = "500 Oops\r\ncontent-length: 0\r\n\r\n";
-    let receiver = Receiver::start(&[oops, oops]).await;
+    let receiver = Receiver::start(&[oops, oops]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     for (number, (event, level)) in
@@ -49,7 +49,7 @@ async fn no_ok_before_its_critical() {
 
 #[tokio::test]
 async fn what_keeps_up_arrives_in_order() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     for number in 0..40 {
@@ -63,7 +63,7 @@ async fn what_keeps_up_arrives_in_order() {
 #[tokio::test]
 async fn a_backlog_is_delivered_side_by_side() {
     // 200 events wait; the first answer never comes, and the others do not wait for it.
-    let receiver = Receiver::start(&["never"]).await;
+    let receiver = Receiver::start(&["never"]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     for number in 0..200 {
@@ -71,15 +71,15 @@ async fn a_backlog_is_delivered_side_by_side() {
     }
     // Once few are left the one that hangs is alone: a lane that keeps up makes one at a time.
     rig.delivered(100).await;
-    assert!(lane(&rig, "p").in_flight >= 1);
+    let stats = lane(&rig, "p");
+    assert!(stats.in_flight >= 1);
+    assert_eq!(stats.failed, 0, "the others did not wait for the first to time out");
 }
 
 #[tokio::test]
 async fn a_dead_receiver_fills_its_own_lane_only() {
-    let dead = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let address = dead.local_addr().expect("bound");
-    drop(dead);
-    let alive = Receiver::start(&[]).await;
+    let address = format!("127.0.0.1:{}", test_support::free_port());
+    let alive = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT, backoff_max: LIMIT, ..fast() });
     let (bad, good) = (post("bad", &format!("http://{address}/")), post("good", &alive.url()));
     for number in 0..20 {
@@ -95,12 +95,9 @@ async fn a_dead_receiver_fills_its_own_lane_only() {
 
 #[tokio::test]
 async fn a_receiver_that_comes_back_gets_everything_at_once() {
-    let dead = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let address = dead.local_addr().expect("bound");
-    drop(dead);
+    let address = format!("127.0.0.1:{}", test_support::free_port());
     // After the first failures each delivery would wait much longer than this test may take.
-    let settings =
-        Settings { backoff_min: Duration::from_secs(20), backoff_max: Duration::from_secs(60), ..fast() };
+    let settings = Settings { backoff_min: LIMIT * 4, backoff_max: LIMIT * 4, ..fast() };
     let mut rig = Rig::new(settings);
     let spec = post("p", &format!("http://{address}/"));
     for number in 0..10 {
@@ -111,7 +108,7 @@ async fn a_receiver_that_comes_back_gets_everything_at_once() {
         assert!(error.starts_with("failed to POST alert data: "), "{error}");
     }
     assert!(lane(&rig, "p").last_error.contains("onnection refused"));
-    let receiver = Receiver::on(TcpListener::bind(address).await.expect("the same port"), &[]);
+    let receiver = Receiver::on(std::net::TcpListener::bind(address).expect("the same port"), &[]);
     rig.submit(10, "new", Level::Critical, &spec);
     rig.delivered(11).await;
     assert_eq!(receiver.requests(11).await.len(), 11);
@@ -119,11 +116,11 @@ async fn a_receiver_that_comes_back_gets_everything_at_once() {
 
 #[tokio::test]
 async fn a_full_lane_drops_the_oldest_and_says_so() {
-    let receiver = Receiver::start(&["never"]).await;
+    let receiver = Receiver::start(&["never"]);
     let spec = post("p", &receiver.url());
     let bytes = delivery(0, "e0", Level::Info, &spec).bytes();
     for settings in [Settings { entries_max: 3, ..fast() }, Settings { bytes_max: bytes * 3, ..fast() }] {
-        let receiver = Receiver::start(&["never"]).await;
+        let receiver = Receiver::start(&["never"]);
         let spec = post("p", &receiver.url());
         let mut rig = Rig::new(settings);
         rig.submit(0, "e0", Level::Info, &spec);
@@ -146,7 +143,7 @@ async fn a_full_lane_drops_the_oldest_and_says_so() {
 #[tokio::test]
 async fn old_deliveries_are_given_up() {
     let oops = "500 Oops\r\ncontent-length: 0\r\n\r\n";
-    let receiver = Receiver::start(&[oops, oops]).await;
+    let receiver = Receiver::start(&[oops, oops]);
     let mut rig = Rig::new(Settings { age_max: Duration::from_secs(3600), ..fast() });
     let mut old = delivery(1, "e", Level::Info, &post("p", &receiver.url()));
     old.created -= 3601 * 1_000_000_000;
@@ -156,7 +153,7 @@ async fn old_deliveries_are_given_up() {
 
 #[tokio::test]
 async fn attempts_and_waits_survive_a_restart() {
-    let receiver = Receiver::start(&["500 Oops\r\ncontent-length: 0\r\n\r\n"]).await;
+    let receiver = Receiver::start(&["500 Oops\r\ncontent-length: 0\r\n\r\n"]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     let mut later = delivery(1, "e", Level::Critical, &spec);
@@ -174,7 +171,7 @@ async fn attempts_and_waits_survive_a_restart() {
 
 #[tokio::test]
 async fn the_same_delivery_twice_is_one() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT, ..fast() });
     let spec = post("p", &receiver.url());
     let mut waiting = delivery(1, "e", Level::Critical, &spec);
@@ -189,7 +186,7 @@ async fn the_same_delivery_twice_is_one() {
 
 #[tokio::test]
 async fn cancelled_deliveries_let_the_next_come() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     let mut waiting = delivery(1, "e", Level::Critical, &spec);
@@ -212,6 +209,8 @@ async fn a_delivery_that_comes_back_during_its_attempt_is_tried_again() {
     rig.deliverer.cancel([(&"main:t:alert2".into(), &"p".into(), DeliveryId(1))]);
     rig.submit(1, "e", Level::Critical, &spec);
     drop(attempt);
+    let listener = listener.into_std().expect("a listener");
+    listener.set_nonblocking(false).expect("a blocking listener");
     let receiver = Receiver::on(listener, &[]);
     assert_eq!(rig.delivered(1).await, [1]);
     assert_eq!(receiver.requests(1).await.len(), 1);
@@ -219,7 +218,7 @@ async fn a_delivery_that_comes_back_during_its_attempt_is_tried_again() {
 
 #[tokio::test]
 async fn a_mended_definition_applies_to_what_waits() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT * 4, backoff_max: LIMIT * 4, ..fast() });
     rig.submit(1, "e", Level::Critical, &post("p", "http://127.0.0.1:1/"));
     rig.failure().await;
@@ -236,7 +235,7 @@ async fn a_mended_definition_applies_to_what_waits() {
 /// The server may have started without a certificate that its configuration names.
 #[tokio::test]
 async fn alerts_wait_until_the_service_can_be_used() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let folder = tempfile::tempdir().expect("a folder");
     let ssl_ca = folder.path().join("ca.pem").display().to_string();
     let (url, enabled) = (receiver.url(), true);
@@ -262,7 +261,7 @@ async fn alerts_wait_until_the_service_can_be_used() {
 
 #[tokio::test]
 async fn retired_lanes_go_when_they_are_empty() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Critical, &post("p", &receiver.url()));
     rig.delivered(1).await;
@@ -274,7 +273,7 @@ async fn retired_lanes_go_when_they_are_empty() {
 
 #[tokio::test]
 async fn a_drain_makes_what_is_due_and_leaves_what_waits() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     for number in 0..10 {
@@ -291,7 +290,7 @@ async fn a_drain_makes_what_is_due_and_leaves_what_waits() {
 
 #[tokio::test]
 async fn a_drain_ends_in_time() {
-    let receiver = Receiver::start(&["never"]).await;
+    let receiver = Receiver::start(&["never"]);
     let rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     rig.submit(1, "a", Level::Info, &spec);

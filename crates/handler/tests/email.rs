@@ -13,7 +13,7 @@ use test_support::free_port;
 
 /// The server and its port. `None` on machines that cannot run it.
 async fn start(certificate: &[&str]) -> Option<(Peer, i64)> {
-    if !has_module("python3-aiosmtpd", "aiosmtpd").await {
+    if !has_module("python3-aiosmtpd", "aiosmtpd") {
         return None;
     }
     let port = free_port();

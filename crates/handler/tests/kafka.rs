@@ -13,7 +13,7 @@ use test_support::free_port;
 
 /// The cluster, and the first line that it prints. `None` on machines that cannot run it.
 async fn start(certificate: &[&str]) -> Option<(Peer, Value)> {
-    if !has_module("python3-confluent-kafka", "confluent_kafka").await {
+    if !has_module("python3-confluent-kafka", "confluent_kafka") {
         return None;
     }
     let mut cluster = Peer::script("kafka_cluster.py", certificate);
@@ -93,7 +93,7 @@ async fn brokers_that_want_tls_and_a_login() {
     let token = r#"{"access_token":"s3cret","expires_in":3600}"#;
     let refused = "401 No\r\ncontent-length: 0\r\n\r\n".to_owned();
     let given = format!("200 OK\r\ncontent-length: {}\r\n\r\n{token}", token.len());
-    let issuer = Receiver::start(&[&refused, &given]).await;
+    let issuer = Receiver::start(&[&refused, &given]);
     let oauth = Kafka {
         sasl_mechanism: "OAUTHBEARER".into(),
         sasl_oauth_client_id: "me".into(),
@@ -127,7 +127,10 @@ async fn brokers_that_want_tls_and_a_login() {
     let requests = issuer.requests(2).await;
     assert_eq!(requests.len(), 2, "a token is used as long as it is good");
     assert_eq!(requests[0].header("authorization"), Some("Basic bWU6cCZzcw=="));
-    assert_eq!(requests[1].body, "grant_type=client_credentials&scope=a+b&client_id=me&client_secret=p%26ss");
+    assert_eq!(
+        requests[1].text(),
+        "grant_type=client_credentials&scope=a+b&client_id=me&client_secret=p%26ss"
+    );
 }
 
 #[tokio::test]

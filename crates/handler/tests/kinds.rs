@@ -8,6 +8,7 @@ use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use test_support::free_port;
+use test_support::until;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
@@ -150,12 +151,12 @@ async fn a_program_that_hangs_is_killed_with_its_children() {
     let args = json!(["-c", script, "sh", path.to_str()]);
     let rig = Rig::new(fast());
     rig.submit(1, "e", Level::Warning, &spec("x", "exec", json!({ "prog": "sh", "args": args })));
-    let child = until(|| std::fs::read_to_string(&path).ok()).await;
+    let child = until("the process id", || std::fs::read_to_string(&path).ok()).await;
     let child = child.trim();
     let drained = rig.deliverer.drain(std::time::Duration::from_millis(20)).await;
     assert_eq!(drained.left, 1, "it stays in the outbox");
     // A killed process may still be a zombie of whoever inherited it.
-    until(|| {
+    until("the process to end", || {
         let stat = std::fs::read_to_string(Path::new("/proc").join(child).join("stat")).unwrap_or_default();
         let running = stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'));
         (!running).then_some(())
@@ -163,22 +164,9 @@ async fn a_program_that_hangs_is_killed_with_its_children() {
     .await;
 }
 
-/// Polls until `look` returns something.
-async fn until<T>(look: impl Fn() -> Option<T>) -> T {
-    let found = async {
-        loop {
-            if let Some(found) = look() {
-                return found;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(2)).await;
-        }
-    };
-    timeout(LIMIT, found).await.expect("the world changes in time")
-}
-
 #[tokio::test]
 async fn post_sends_what_kapacitor_sends() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let options =
         json!({ "url": receiver.url(), "headers": { "X-A": "1" }, "timeout": "2s", "endpoint": "" });
     let mut rig = Rig::new(fast());
@@ -189,12 +177,12 @@ async fn post_sends_what_kapacitor_sends() {
     assert!(request.head.contains(&"Content-Type: application/json".to_owned()), "{:?}", request.head);
     assert_eq!(request.header("x-a"), Some("1"));
     assert_eq!(request.header("idempotency-key"), Some(idempotency_key("post0", "e", Level::Info).as_str()));
-    assert_eq!(request.body, payload(7, "e", Level::Info) + "\n");
+    assert_eq!(request.text(), payload(7, "e", Level::Info) + "\n");
 }
 
 #[tokio::test]
 async fn post_to_an_endpoint() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let endpoint = Endpoint {
         url: format!(
             "http://{}/{{{{ .Level }}}}/{{{{ index .Tags \"host\" }}}}/{{{{ .Name }}}}",
@@ -215,7 +203,7 @@ async fn post_to_an_endpoint() {
     assert_eq!((request.header("x-from"), request.header("x-a")), (Some("conf"), Some("1")));
     assert_eq!(request.header("authorization"), Some("Basic dXNlcjpzZWNyZXQ="));
     assert_eq!(request.header("content-type"), None);
-    assert!(request.body.starts_with("e OK m a v=15 {\"series\":[{\"name\":\"m\","), "{}", request.body);
+    assert!(request.text().starts_with("e OK m a v=15 {\"series\":[{\"name\":\"m\","), "{}", request.text());
 }
 
 #[tokio::test]
@@ -230,7 +218,7 @@ async fn post_tries_again_where_it_helps() {
         ("404 None", false),
         ("301 Moved", false),
     ] {
-        let receiver = Receiver::start(&[&format!("{status}\r\n{body}")]).await;
+        let receiver = Receiver::start(&[&format!("{status}\r\n{body}")]);
         let mut rig = Rig::new(fast());
         let options = json!({ "url": receiver.url(), "capture-response": again });
         rig.submit(1, "e", Level::Info, &spec("p", "post", options));
@@ -240,7 +228,7 @@ async fn post_tries_again_where_it_helps() {
                 assert_eq!(error, format!("POST returned non 2xx status code: reply body (code: {code})"));
                 assert_eq!(rig.delivered(1).await, [1]);
                 let requests = receiver.requests(2).await;
-                assert_eq!(requests[0].body, requests[1].body);
+                assert_eq!(requests[0].text(), requests[1].text());
                 assert_eq!(requests[0].header("idempotency-key"), requests[1].header("idempotency-key"));
             }
             (Report::Dropped { reason: DropReason::Refused, error, .. }, false) => {
@@ -253,7 +241,7 @@ async fn post_tries_again_where_it_helps() {
 
 #[tokio::test]
 async fn post_waits_as_long_as_it_is_told() {
-    let receiver = Receiver::start(&["429 Slow\r\nretry-after: 1000\r\ncontent-length: 0\r\n\r\n"]).await;
+    let receiver = Receiver::start(&["429 Slow\r\nretry-after: 1000\r\ncontent-length: 0\r\n\r\n"]);
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Info, &post("p", &receiver.url()));
     let Report::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
@@ -262,7 +250,7 @@ async fn post_waits_as_long_as_it_is_told() {
 
 #[tokio::test]
 async fn post_gives_up_a_request_that_takes_too_long() {
-    let receiver = Receiver::start(&["never"]).await;
+    let receiver = Receiver::start(&["never"]);
     let mut rig = Rig::new(fast());
     rig.submit(
         1,

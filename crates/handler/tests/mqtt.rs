@@ -1,6 +1,6 @@
 //! Messages to a real MQTT broker: Debian's `mosquitto`.
 
-use crate::common::peer::{Certificate, Peer, has};
+use crate::common::peer::{Certificate, Peer};
 use crate::common::{Rig, fast, spec};
 use config::Config;
 use config::tables::Mqtt;
@@ -9,6 +9,7 @@ use model::Level;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use test_support::free_port;
+use test_support::has_program;
 
 struct Broker {
     plain: u16,
@@ -22,8 +23,8 @@ struct Broker {
 impl Broker {
     /// Wants the user `me` with the password `s3cret`. `None` on machines that cannot run it.
     async fn start() -> Option<Broker> {
-        if !has("mosquitto", "sh", &["-c", "command -v mosquitto"]).await
-            || !has("mosquitto-clients", "sh", &["-c", "command -v mosquitto_sub"]).await
+        if !has_program("mosquitto", "sh", &["-c", "command -v mosquitto"])
+            || !has_program("mosquitto-clients", "sh", &["-c", "command -v mosquitto_sub"])
         {
             return None;
         }
@@ -31,7 +32,7 @@ impl Broker {
         let [plain, secure, web] = [free_port(), free_port(), free_port()];
         let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
         std::fs::write(path("passwords"), "me:s3cret\n").expect("it is written");
-        assert!(has("mosquitto", "mosquitto_passwd", &["-U", &path("passwords")]).await);
+        assert!(has_program("mosquitto", "mosquitto_passwd", &["-U", &path("passwords")]));
         let settings = format!(
             "user root\npassword_file {}\nlistener {plain} 127.0.0.1\nlistener {web} 127.0.0.1\nprotocol websockets\n\
              listener {secure} 127.0.0.1\ncertfile {}\nkeyfile {}\n",

@@ -59,7 +59,7 @@ fn event(number: u64, level: Level, spec: &Arc<HandlerSpec>) -> Arc<Event> {
 async fn what_did_not_arrive_before_a_restart_arrives_after_it() {
     let oops = "500 Oops\r\ncontent-length: 0\r\n\r\n";
     let ok = "200 OK\r\ncontent-length: 0\r\n\r\n";
-    let receiver = Receiver::start(&[ok, oops]).await;
+    let receiver = Receiver::start(&[ok, oops]);
     let spec = post("post0", &receiver.url());
     let events: Vec<_> = [(1, Level::Info), (2, Level::Critical), (3, Level::Ok)]
         .map(|(n, level)| event(n, level, &spec))
@@ -100,7 +100,7 @@ async fn what_did_not_arrive_before_a_restart_arrives_after_it() {
         .map(|request| {
             ["INFO", "CRITICAL", "OK"]
                 .into_iter()
-                .find(|level| request.body.contains(&format!("is {level} ")))
+                .find(|level| request.text().contains(&format!("is {level} ")))
         })
         .map(|level| level.expect("one of them"))
         .collect();
@@ -108,5 +108,5 @@ async fn what_did_not_arrive_before_a_restart_arrives_after_it() {
     let keys: Vec<_> = requests.iter().map(|request| request.header("idempotency-key")).collect();
     assert_eq!(keys[1], keys[2], "the receiver can tell that it comes again");
     assert!(keys[2] != keys[3]);
-    assert!(requests[3].body.ends_with("\"previousLevel\":\"CRITICAL\",\"recoverable\":true}\n"));
+    assert!(requests[3].text().ends_with("\"previousLevel\":\"CRITICAL\",\"recoverable\":true}\n"));
 }

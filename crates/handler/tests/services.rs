@@ -1,6 +1,6 @@
 //! The requests that services get, judged by what their documentation demands.
 
-use crate::common::peer::{Peer, has};
+use crate::common::peer::Peer;
 use crate::common::{LIMIT, Receiver, Request, Rig, fast, now, spec};
 use alert::DropReason;
 use config::Config;
@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use test_support::free_port;
+use test_support::has_program;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
@@ -151,7 +152,7 @@ struct Judge<'a> {
 
 impl<'a> Judge<'a> {
     fn new(request: &'a Request, level: Level) -> Judge<'a> {
-        Judge { body: serde_json::from_str(&request.body).unwrap_or_default(), request, level }
+        Judge { body: serde_json::from_str(request.text()).unwrap_or_default(), request, level }
     }
 
     fn path(&self, expected: &str) -> &Self {
@@ -285,7 +286,7 @@ fn cases() -> Vec<Case> {
             let priority = ["-2", "-1", "0", "1"][j.level as usize];
             j.path("/1/messages.json");
             assert_eq!(j.request.header("content-type"), Some("application/x-www-form-urlencoded"));
-            let body = &j.request.body;
+            let body = j.request.text();
             assert!(body.starts_with("token=s3cret&user=user&message=cpu%3Ahost%3Da+is+"), "{body}");
             assert!(body.ends_with(&format!("&priority={priority}&title=A+%26+B&url_title=wiki")), "{body}");
         }),
@@ -334,7 +335,7 @@ fn cases() -> Vec<Case> {
 async fn requests_are_what_the_services_demand() {
     for (kind, options, judge) in cases() {
         for level in Level::ALL {
-            let receiver = Receiver::start(&[]).await;
+            let receiver = Receiver::start(&[]);
             let mut rig = Rig::with(fast(), services(config(receiver.address)));
             rig.submit(1, "cpu:host=a", level, &spec("h", kind, options.clone()));
             assert_eq!(rig.delivered(1).await, [1], "{kind} {level}");
@@ -353,7 +354,7 @@ async fn errors_hide_secrets() {
     for (kind, options, _) in cases() {
         let body = r#"{"message":"the key s3cret is wrong"}"#;
         let answer = format!("400 Bad\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        let receiver = Receiver::start(&[&answer]).await;
+        let receiver = Receiver::start(&[&answer]);
         let spec = spec("h", kind, options);
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         rig.submit(1, "e", Level::Critical, &spec);
@@ -379,7 +380,7 @@ async fn services_that_refuse_with_a_good_status() {
         ("zenoss", "", r#"{"result":{"success":false,"msg":"no"}}"#, false),
     ] {
         let answer = format!("200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        let receiver = Receiver::start(&[&answer]).await;
+        let receiver = Receiver::start(&[&answer]);
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         let options = if workspace.is_empty() { json!({}) } else { json!({ "workspace": workspace }) };
         rig.submit(1, "e", Level::Critical, &spec("h", kind, options));
@@ -396,7 +397,7 @@ async fn services_that_refuse_with_a_good_status() {
 async fn a_service_that_is_asked_too_often_is_left_alone() {
     let body = r#"{"ok":false,"error_code":429,"parameters":{"retry_after":1000}}"#;
     let answer = format!("429 Slow\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    let receiver = Receiver::start(&[&answer]).await;
+    let receiver = Receiver::start(&[&answer]);
     let mut rig = Rig::with(fast(), services(config(receiver.address)));
     rig.submit(1, "e", Level::Critical, &spec("h", "telegram", json!({})));
     let Report::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
@@ -427,7 +428,7 @@ async fn services_that_are_switched_off() {
 /// Every test runs with its own options, and the service understands what it gets.
 #[tokio::test]
 async fn services_are_tested() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let rig = Rig::with(fast(), services(config(receiver.address)));
     let tests = rig.deliverer.service_tests();
     assert!(tests.is_sorted_by_key(|test| test.name));
@@ -461,7 +462,7 @@ async fn services_are_tested() {
 
 #[tokio::test]
 async fn tests_and_their_errors_show_no_secrets() {
-    let receiver = Receiver::start(&[]).await;
+    let receiver = Receiver::start(&[]);
     let rig = Rig::with(fast(), services(config(receiver.address)));
     for test in rig.deliverer.service_tests() {
         let shown = json!(test.options).to_string();
@@ -501,7 +502,7 @@ async fn sensu_gets_a_check_result() {
 /// Traps to a real receiver: Debian's `snmptrapd`.
 #[tokio::test]
 async fn traps_are_understood() {
-    if !has("snmptrapd", "sh", &["-c", "command -v snmptrapd"]).await {
+    if !has_program("snmptrapd", "sh", &["-c", "command -v snmptrapd"]) {
         return;
     }
     let addr = format!("127.0.0.1:{}", free_port());

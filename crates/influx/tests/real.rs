@@ -4,80 +4,8 @@ use crate::support::{cluster, gzip, response, serve};
 use influx::{Cluster, Error, Series, Wanted, Write};
 use model::{TagSet, Value};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::{Child, Command};
-use std::time::{Duration, Instant};
-use tempfile::TempDir;
-
-/// InfluxDB starts within a second.
-const START_TIME_MAX: Duration = Duration::from_secs(60);
-
-/// An `influxd` with ports and a folder of its own, which ends with the test.
-struct Influxd {
-    process: Child,
-    url: String,
-    _folder: TempDir,
-}
-
-impl Drop for Influxd {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-/// `None` if there is no `influxd` and this machine may do without.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
-fn program() -> Option<PathBuf> {
-    let named = std::env::var_os("FARAD_INFLUXD").map(PathBuf::from);
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found = named
-        .or_else(|| std::env::split_paths(&path).map(|dir| dir.join("influxd")).find(|file| file.is_file()));
-    if found.is_none() {
-        let missing =
-            "there is no influxd: install it (apt-get install influxdb), or set FARAD_INFLUXD to its path";
-        assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-        eprintln!("skipped: {missing}");
-    }
-    found
-}
-
-async fn start() -> Option<Influxd> {
-    let program = program()?;
-    let folder = tempfile::tempdir().expect("a folder");
-    let dir = folder.path().display();
-    let config = folder.path().join("influxdb.conf");
-    let text = format!(
-        "reporting-disabled = true\nbind-address = \"127.0.0.1:0\"\n\
-         [meta]\ndir = \"{dir}/meta\"\n[data]\ndir = \"{dir}/data\"\nwal-dir = \"{dir}/wal\"\n\
-         [monitor]\nstore-enabled = false\n[http]\nbind-address = \"127.0.0.1:0\"\nlog-enabled = false\n"
-    );
-    fs::write(&config, text).expect("the configuration is written");
-    let log = folder.path().join("log");
-    let output = File::create(&log).expect("a log");
-    let process = Command::new(program)
-        .arg("-config")
-        .arg(&config)
-        .stdout(output.try_clone().expect("the log again"))
-        .stderr(output)
-        .spawn()
-        .expect("influxd starts");
-    let mut influxd = Influxd { process, url: String::new(), _folder: folder };
-    let started = Instant::now();
-    loop {
-        let text = fs::read_to_string(&log).expect("a log");
-        let line = text.lines().find(|line| line.contains("Listening on HTTP"));
-        let address = line.and_then(|line| line.split("addr=").nth(1)?.split(' ').next());
-        if let Some(address) = address {
-            influxd.url = format!("http://{address}");
-            return Some(influxd);
-        }
-        assert!(started.elapsed() < START_TIME_MAX, "influxd does not start:\n{text}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
+use test_support::influxd::Influxd;
+use test_support::until_async;
 
 async fn select(cluster: &Cluster, statement: &str) -> Result<Vec<Series>, Error> {
     let mut answer = cluster.query(statement, "d").await?;
@@ -90,7 +18,7 @@ async fn select(cluster: &Cluster, statement: &str) -> Result<Vec<Series>, Error
 
 #[tokio::test]
 async fn points_come_back_as_they_were_written() {
-    let Some(influxd) = start().await else { return };
+    let Some(influxd) = Influxd::start() else { return };
     let cluster = cluster(&[&influxd.url]);
     assert_eq!(cluster.ping().await.expect("a version").major(), Some(1));
     cluster.create_database("d", "").await.expect("a database");
@@ -115,7 +43,7 @@ async fn points_come_back_as_they_were_written() {
 
 #[tokio::test]
 async fn refusals_are_understood() {
-    let Some(influxd) = start().await else { return };
+    let Some(influxd) = Influxd::start() else { return };
     let cluster = cluster(&[&influxd.url]);
     let name = "a \"b\" 'c'";
     cluster.create_database(name, "r p").await.expect("a database");
@@ -147,8 +75,8 @@ async fn subscribe(cluster: &Cluster, wanted: &Wanted<'_>) -> usize {
 
 #[tokio::test]
 async fn subscriptions_bring_points() {
-    let Some(influxd) = start().await else { return };
-    let (url, log) = serve(&response("204 No Content", "", "", 0), false).await;
+    let Some(influxd) = Influxd::start() else { return };
+    let (url, log) = serve(&response("204 No Content", "", "", 0), false);
     let cluster = cluster(&[&influxd.url]);
     for database in ["d", "e \"1\"", "secret"] {
         cluster.create_database(database, "").await.expect("a database");
@@ -165,14 +93,13 @@ async fn subscriptions_bring_points() {
     for _ in 0..2 {
         assert_eq!(subscribe(&cluster, &wanted).await, 2);
     }
-    let started = Instant::now();
-    while log.lock().expect("no panic").is_empty() {
-        assert!(started.elapsed() < START_TIME_MAX, "no point arrives");
+    until_async("a point to arrive", async || {
         // InfluxDB learns of a subscription a moment later.
         cluster.write(Write { database: "d", ..Write::default() }, gzip("cpu v=1 1")).await.expect("written");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    assert!(log.lock().expect("no panic")[0].head.contains("/write?"));
+        !log.requests().is_empty()
+    })
+    .await;
+    assert!(log.requests()[0].target().contains("/write?"));
     let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
     assert_eq!(subscribe(&cluster, &none).await, 0);
 }

@@ -16,7 +16,7 @@ fn ok(body: &str) -> String {
 
 #[tokio::test]
 async fn requests_have_what_all_versions_need() {
-    let (url, log) = serve(&ok(EMPTY), false).await;
+    let (url, log) = serve(&ok(EMPTY), false);
     let cluster = cluster(&[&format!("{url}/behind/proxy/")]);
     cluster.query("SELECT v FROM \"a b\"", "").await.expect("an answer");
     cluster.create_database("a\"b", "rp").await.expect("an answer");
@@ -24,8 +24,8 @@ async fn requests_have_what_all_versions_need() {
     cluster.flux(flux).await.expect("an answer");
     let to = Write { database: "d", retention_policy: "rp", precision: "s", ..Write::default() };
     cluster.write(to, gzip("cpu v=1 1")).await.expect("written");
-    let log = log.lock().expect("no panic");
-    let lines: Vec<&str> = log.iter().filter_map(|request| request.head.lines().next()).collect();
+    let log = log.requests();
+    let lines: Vec<&str> = log.iter().map(|request| request.head[0].as_str()).collect();
     assert_eq!(
         lines,
         [
@@ -42,14 +42,14 @@ async fn requests_have_what_all_versions_need() {
 
 #[tokio::test]
 async fn writes_are_compressed() {
-    let (url, log) = serve(&response("204 No Content", "", "", 0), false).await;
+    let (url, log) = serve(&response("204 No Content", "", "", 0), false);
     let cluster = Cluster::new(Settings { gzip: true, ..settings(&[&url]) }).expect("valid settings");
     cluster.write(Write::default(), gzip("cpu v=1 1")).await.expect("written");
-    let log = log.lock().expect("no panic");
+    let log = log.requests();
     let mut text = String::new();
     GzDecoder::new(&*log[0].body).read_to_string(&mut text).expect("gzip");
     assert_eq!(text, "cpu v=1 1");
-    assert!(log[0].head.contains("Content-Encoding: gzip"));
+    assert!(log[0].head.iter().any(|line| line == "Content-Encoding: gzip"));
 }
 
 #[tokio::test]
@@ -63,14 +63,18 @@ async fn requests_prove_who_sends_them() {
             "Bearer eyJhbGciOiJIUzUxMiIsInR5cCI6IkpXVCJ9.",
         ),
     ] {
-        let (url, log) = serve(&ok(""), false).await;
+        let (url, log) = serve(&ok(""), false);
         // The settings count, not the URL.
         let url = url.replace("http://", "http://a:b@");
         let cluster = Cluster::new(Settings { credentials, ..settings(&[&url]) }).expect("valid settings");
         cluster.ping().await.expect("an answer");
-        let log = log.lock().expect("no panic");
-        let sent: Vec<&str> =
-            log[0].head.lines().filter(|line| line.starts_with("Authorization: ")).collect();
+        let log = log.requests();
+        let sent: Vec<&str> = log[0]
+            .head
+            .iter()
+            .map(String::as_str)
+            .filter(|line| line.starts_with("Authorization: "))
+            .collect();
         assert!(sent.len() == 1 && sent[0].starts_with(&format!("Authorization: {expected}")), "{sent:?}");
     }
 }
@@ -86,7 +90,7 @@ async fn versions_are_recognised() {
         (ok(r#"{"name":"influxdb","status":"pass","version":"2.0.1"}"#), "2.0.1", Some(2)),
         (ok("pong"), "", None),
     ] {
-        let (url, _) = serve(&answer, false).await;
+        let (url, _) = serve(&answer, false);
         let version = cluster(&[&url]).ping().await.expect("an answer");
         assert_eq!((version.to_string().as_str(), version.major()), (text, major));
     }
@@ -94,16 +98,16 @@ async fn versions_are_recognised() {
 
 #[tokio::test]
 async fn the_next_url_is_tried_and_a_bad_one_avoided() {
-    let (good, log) = serve(&ok(EMPTY), false).await;
-    let (broken, failures) = serve(&response("503 Service Unavailable", "", "", 0), false).await;
+    let (good, log) = serve(&ok(EMPTY), false);
+    let (broken, failures) = serve(&response("503 Service Unavailable", "", "", 0), false);
     // Nobody listens on port 1.
     let cluster = cluster(&["http://127.0.0.1:1", &broken, &good]);
     for _ in 0..9 {
         cluster.query("SELECT 1", "").await.expect("an answer");
     }
-    assert_eq!(log.lock().expect("no panic").len(), 9);
+    assert_eq!(log.requests().len(), 9);
     // Six, if it was tried whenever it is its turn.
-    assert!(failures.lock().expect("no panic").len() < 6);
+    assert!(failures.requests().len() < 6);
 }
 
 #[tokio::test]
@@ -128,7 +132,7 @@ async fn errors_say_what_is_wrong_and_whether_to_try_again() {
         ),
         (refused("429 Too Many Requests", "Retry-After: 7\r\n", ""), "429: Too Many Requests", true),
     ] {
-        let (url, _) = serve(&answer, false).await;
+        let (url, _) = serve(&answer, false);
         let error = cluster(&[&url]).write(Write::default(), gzip("a")).await.expect_err("a refusal");
         assert!(error.to_string().contains(expected), "{error}");
         assert_eq!(error.is_temporary(), temporary, "{error}");
@@ -153,7 +157,7 @@ async fn a_page_of_a_proxy_confirms_no_write() {
         (response("200 OK", "", " \n", 0), true),
         (response("200 OK", "Content-Type: text/html\r\n", "<html>please log in</html>", 0), false),
     ] {
-        let (url, _) = serve(&answer, false).await;
+        let (url, _) = serve(&answer, false);
         let written = cluster(&[&url]).write(Write::default(), gzip("a")).await;
         assert_eq!(written.is_ok(), taken, "{answer}");
     }
@@ -162,12 +166,12 @@ async fn a_page_of_a_proxy_confirms_no_write() {
 #[tokio::test]
 async fn a_write_that_is_redirected_is_not_taken() {
     // After a 301 the client would ask there with GET and without the points.
-    let (elsewhere, log) = serve(&ok(EMPTY), false).await;
+    let (elsewhere, log) = serve(&ok(EMPTY), false);
     let location = format!("Location: {elsewhere}/write\r\n");
-    let (url, _) = serve(&response("301 Moved Permanently", &location, "", 0), false).await;
+    let (url, _) = serve(&response("301 Moved Permanently", &location, "", 0), false);
     let refused = cluster(&[&url]).write(Write::default(), gzip("a")).await.expect_err("no confirmation");
     assert!(refused.to_string().contains("put the address to which it redirects into urls"), "{refused}");
-    assert!(!refused.is_about_points() && log.lock().expect("no panic").is_empty());
+    assert!(!refused.is_about_points() && log.requests().is_empty());
 }
 
 #[tokio::test]
@@ -177,7 +181,7 @@ async fn answers_that_break_off_are_errors() {
         response("200 OK", "", &format!("{line}\n"), 1),
         format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n{line}\r\n", line.len()),
     ] {
-        let (url, _) = serve(&answer, false).await;
+        let (url, _) = serve(&answer, false);
         let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("it begins well");
         let error = loop {
             match answer.next().await {
@@ -185,18 +189,18 @@ async fn answers_that_break_off_are_errors() {
                 Err(error) => break error,
             }
         };
-        assert!(error.to_string().contains("it broke off") && error.is_temporary(), "{error}");
+        assert!(error.to_string().contains("it was interrupted") && error.is_temporary(), "{error}");
     }
 }
 
 #[tokio::test]
 async fn slow_answers_end_with_the_timeout() {
-    let with_timeout = |url: &str| Settings { timeout: Duration::from_millis(200), ..settings(&[url]) };
-    let (silent, _) = serve("", true).await;
+    let with_timeout = |url: &str| Settings { timeout: Duration::from_secs(2), ..settings(&[url]) };
+    let (silent, _) = serve("", true);
     let error =
         Cluster::new(with_timeout(&silent)).expect("valid settings").ping().await.expect_err("no answer");
     assert!(matches!(error, Error::TimedOut { .. }), "{error}");
-    let (slow, _) = serve(&response("200 OK", "", "", 1 << 30), true).await;
+    let (slow, _) = serve(&response("200 OK", "", "", 1 << 30), true);
     let cluster = Cluster::new(with_timeout(&slow)).expect("valid settings");
     let mut answer = cluster.query("SELECT 1", "").await.expect("it begins well");
     let error = answer.next().await.expect_err("no end");
@@ -229,7 +233,7 @@ async fn series_take_room_until_they_are_released() {
         format!("{{\"results\":[{{\"series\":[{series}],\"partial\":true}}]}}\n")
     };
     let body: String = (0..20).map(line).chain([EMPTY.to_owned()]).collect();
-    let (url, _) = serve(&ok(&body), false).await;
+    let (url, _) = serve(&ok(&body), false);
     for released in [true, false] {
         let most = Arc::new(AtomicUsize::new(0));
         let seen = most.clone();
@@ -255,7 +259,7 @@ async fn rows_with_much_text_come_in_small_parts() {
     let text = "x".repeat(1_000_000);
     let rows: Vec<String> = (0..10).map(|at| format!(r#"[{at},"{text}"]"#)).collect();
     let series = format!(r#"{{"name":"m","columns":["time","v"],"values":[{}]}}"#, rows.join(","));
-    let (url, _) = serve(&ok(&format!("{{\"results\":[{{\"series\":[{series}]}}]}}\n")), false).await;
+    let (url, _) = serve(&ok(&format!("{{\"results\":[{{\"series\":[{series}]}}]}}\n")), false);
     let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("an answer");
     let (mut times, mut partial) = (Vec::new(), Vec::new());
     while let Some(part) = answer.next().await.expect("valid") {

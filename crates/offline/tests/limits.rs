@@ -53,12 +53,9 @@ tests:
         - {time: 20s, message: '3'}\n";
 
 #[test]
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 fn functions_run_as_on_a_server() {
-    if std::process::Command::new("python3").arg("--version").output().is_err() {
-        let missing = "agents need python3 (make prerequisites-test)";
-        assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-        return eprintln!("skipped: {missing}");
+    if !test_support::has_python() {
+        return;
     }
     let dir = tempfile::tempdir().expect("a folder");
     configure(dir.path(), "python3");

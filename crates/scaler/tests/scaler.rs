@@ -1,10 +1,8 @@
 //! Conversations with the services, each as a list of requests and their answers.
 
 use scaler::{Ec2, Kubernetes, Resource, Scaler, Swarm, Tls, aws};
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::time::Duration;
+use std::sync::Mutex;
+use test_support::http::{Response, Server};
 
 /// A part of the request (its first line, headers and body), the status and the answer.
 type Step = (&'static str, u16, &'static str);
@@ -12,60 +10,26 @@ type Step = (&'static str, u16, &'static str);
 /// A conversation, the change that is asked for, and the outcome.
 type Case<'a> = (&'a [Step], Option<(i64, i64)>, Result<i64, &'static str>);
 
-/// Answers these requests, each on a connection of its own. Sends what it did not expect.
-fn serve(steps: Vec<Step>) -> (String, Receiver<String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
-    let (wrong, seen) = channel();
-    std::thread::spawn(move || {
-        for (expected, status, answer) in steps {
-            let (mut stream, _) = listener.accept().expect("a connection");
-            let request = request(&stream);
-            if !expected.split(" … ").all(|part| request.contains(part)) {
-                let _ = wrong.send(format!("expected {expected}, got {request}"));
-            }
-            let length = answer.len();
-            let head =
-                format!("HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n");
-            stream.write_all(format!("{head}{answer}").as_bytes()).expect("an answer");
-        }
-        // The channel closes when all requests have come.
-    });
-    (url, seen)
-}
-
-fn request(stream: &TcpStream) -> String {
-    let mut reader = BufReader::new(stream);
-    let (mut text, mut length) = (String::new(), 0);
-    loop {
-        let mut line = String::new();
-        reader.read_line(&mut line).expect("a line");
-        if let Some(value) = line.to_lowercase().strip_prefix("content-length: ") {
-            length = value.trim().parse().expect("a length");
-        }
-        text.push_str(&line);
-        if line.trim().is_empty() {
-            break;
-        }
-    }
-    let mut body = vec![0; length];
-    reader.read_exact(&mut body).expect("a body");
-    text + &String::from_utf8_lossy(&body)
-}
-
 /// Has a client go through a conversation.
 async fn talk(
     steps: &[Step],
     client: impl FnOnce(String) -> Scaler,
     change: Option<(i64, i64)>,
 ) -> Result<i64, String> {
-    let (url, wrong) = serve(steps.to_vec());
+    let responses: Vec<_> = steps.iter().map(|(_, status, body)| Response::closing(*status, body)).collect();
+    let responses = Mutex::new(responses.into_iter());
+    let server = Server::start(move |_| {
+        responses.lock().expect("no panic").next().unwrap_or_else(|| Response::status(500))
+    });
     let resource = Resource { namespace: "default", kind: "deployments", name: "app" };
-    let outcome = client(url).scale(resource, change).await;
-    match wrong.recv_timeout(Duration::from_secs(10)) {
-        Err(RecvTimeoutError::Disconnected) => {}
-        Err(RecvTimeoutError::Timeout) => panic!("not all requests have come; the outcome is {outcome:?}"),
-        Ok(wrong) => panic!("{wrong}"),
+    let outcome = client(server.url()).scale(resource, change).await;
+    let requests: Vec<String> = server.requests().iter().map(|request| request.dump()).collect();
+    assert_eq!(requests.len(), steps.len(), "{requests:?}; the outcome is {outcome:?}");
+    for ((expected, ..), request) in steps.iter().zip(&requests) {
+        assert!(
+            expected.split(" … ").all(|part| request.contains(part)),
+            "expected {expected}, got {request}"
+        );
     }
     outcome
 }

@@ -155,7 +155,9 @@ fn add(found: &mut Vec<String>, more: impl IntoIterator<Item = String>) -> Resul
             return Err(format!("{}… is too long for a name", &name[..name.floor_char_boundary(100)]));
         }
         if found.len() == TARGETS_MAX {
-            return Err(format!("there are more than {TARGETS_MAX} targets: ask for fewer in the table"));
+            return Err(format!(
+                "there are more than {TARGETS_MAX} targets: narrow the selection in the configuration"
+            ));
         }
         found.push(name);
     }
@@ -184,17 +186,17 @@ async fn json<T: DeserializeOwned + Send + 'static>(request: RequestBuilder) -> 
     if !status.is_success() {
         let beginning = async { Ok(http_client::beginning(answer, REASON_BYTES_MAX).await) };
         let reason = reason(&in_time(beginning).await.unwrap_or_default());
-        return Err(format!("{url} answers {status}{reason}"));
+        return Err(format!("{url} returned {status}{reason}"));
     }
     let _turn = READING.lock().await;
     let body = in_time(http_client::body(answer, ANSWER_BYTES_MAX)).await?;
     let parsed = tokio::task::spawn_blocking(move || list::parse(&body)).await;
     let parsed = parsed.map_err(|error| error.to_string())?;
-    parsed.map_err(|error| format!("{url} answers something else: {error}"))
+    parsed.map_err(|error| format!("{url} returned an unexpected response: {error}"))
 }
 
 async fn in_time<T>(work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    timeout(TIMEOUT, work).await.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")))
+    timeout(TIMEOUT, work).await.unwrap_or_else(|_| Err(format!("no response within {TIMEOUT:?}")))
 }
 
 /// The first line of what a service says about a failure. Each has its own place for it.
@@ -261,13 +263,13 @@ mod tests {
         assert!(long.ends_with("x… is too long for a name") && long.len() < 200, "{long}");
         assert_eq!(add("b".to_owned()), Ok(()));
         let many = add("c".to_owned()).expect_err("many targets");
-        assert_eq!(many, "there are more than 100000 targets: ask for fewer in the table");
+        assert_eq!(many, "there are more than 100000 targets: narrow the selection in the configuration");
     }
 
     #[tokio::test]
     async fn services_are_asked() {
         let answers = ANSWERS.map(|(path, body)| (format!("GET {path} HTTP"), 200, body.to_owned()));
-        let url = fake::serve(answers).await;
+        let url = fake::serve(answers);
         let address = url.replace("http://", "");
         let cluster = |resource: &str| Kubernetes {
             id: resource.into(),

@@ -62,7 +62,7 @@ pub async fn run(job: Arc<Job>, discoverer: Discoverer) {
         match (discoverer.find)().await {
             Ok(targets) => scraped.update(&job, targets),
             // Those that are known stay.
-            Err(error) => tracing::warn!(scraper = job.table.name, error, "cannot look for targets"),
+            Err(error) => tracing::warn!(scraper = job.table.name, error, "cannot discover targets"),
         }
         sleep(discoverer.interval).await;
     }
@@ -187,9 +187,9 @@ impl Job {
         let answer = answer.unwrap_or_else(|_| {
             Err(match is_short {
                 true => format!(
-                    "within {limit:?} there was no memory for the answer: those of other targets take it"
+                    "within {limit:?} there was no memory for the response: other targets are using it"
                 ),
-                false => format!("no answer within {limit:?}"),
+                false => format!("no response within {limit:?}"),
             })
         });
         if is_short {
@@ -221,7 +221,7 @@ impl Job {
         }
         let answer = http_client::send(request).await.map_err(|error| http_client::root_cause(&error))?;
         if !answer.status().is_success() {
-            return Err(format!("it answers {}", answer.status()));
+            return Err(format!("it returned {}", answer.status()));
         }
         let content_type = answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let format = Format::of(content_type.unwrap_or_default());
@@ -254,7 +254,7 @@ impl Job {
             instance,
             metric = &metric[..metric.floor_char_boundary(100)],
             count,
-            "left out samples with labels of more than {SAMPLE_BYTES_MAX} bytes"
+            "dropped samples with labels of more than {SAMPLE_BYTES_MAX} bytes"
         );
         engine.count_input("scraper", 0, count as u64);
         text.lines().filter(|line| !is_long(line)).flat_map(|line| [line, "\n"]).collect::<String>().into()
@@ -299,7 +299,7 @@ impl Job {
                 scraper = self.table.name,
                 instance,
                 example = written.rejection,
-                "left out samples"
+                "dropped samples"
             );
         }
         Ok(())
@@ -356,8 +356,7 @@ mod tests {
             ("GET /circle HTTP", 301, "/circle"),
         ];
         let url =
-            fake::serve(answers.map(|(start, status, body)| (start.to_owned(), status, body.to_owned())))
-                .await;
+            fake::serve(answers.map(|(start, status, body)| (start.to_owned(), status, body.to_owned())));
         let instance = url.replace("http://", "");
         let params = BTreeMap::from([("a".to_owned(), vec!["1".to_owned()])]);
         let found = job(Scraper { metrics_path: "metrics".into(), params, ..Scraper::default() }, 1);

@@ -74,8 +74,8 @@ impl Memory {
             if bytes > self.large_bytes_max {
                 *is_short = true;
                 return Err(format!(
-                    "with its samples the answer takes more than {} MB, all that this server has for one; give it more \
-                     memory",
+                    "with its samples the response takes more than {} MB, all that this server has for \
+                     one; give it more memory",
                     self.large_bytes_max >> 20
                 ));
             }
@@ -100,8 +100,7 @@ mod tests {
             answer("/small", 2 * TINY_BYTES),
             answer("/large", mib + 1),
             answer("/huge", 2 * mib + 1),
-        ])
-        .await;
+        ]);
         let client = http_client::get_client(&http_client::Tls::default(), "").expect("a client");
         let memory = Memory::new(4 << 20, 0);
         let read = async |path: &str, is_short: &mut bool| {

@@ -70,6 +70,11 @@ impl Request {
         self.headers().find(|(sent, _)| sent.eq_ignore_ascii_case(name)).map(|(_, value)| value)
     }
 
+    /// The whole request as text, to search in.
+    pub fn dump(&self) -> String {
+        format!("{}\r\n\r\n{}", self.head.join("\r\n"), String::from_utf8_lossy(&self.body))
+    }
+
     /// The body, which must be UTF-8.
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.body).expect("a UTF-8 body")
@@ -125,6 +130,11 @@ impl Response {
     /// No response: the connection stays open until the client closes it.
     pub fn never() -> Response {
         Response { bytes: Vec::new(), then: Then::Hang }
+    }
+
+    /// A well-formed response that announces the end of its connection, and closes it.
+    pub fn closing(status: u16, body: impl AsRef<[u8]>) -> Response {
+        Response::new(status, &[("Connection", "close")], body).then_close()
     }
 
     /// Closes the connection after the response.

@@ -1,19 +1,13 @@
 //! A real InfluxDB 1.x.
 
+use crate::{LIMIT, blocking};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command};
-use std::time::{Duration, Instant};
 use tempfile::TempDir;
-
-/// InfluxDB starts within a second.
-const START_TIME_MAX: Duration = Duration::from_secs(60);
-
-/// Longest wait for an answer.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// An `influxd` with ports and a folder of its own, which ends with the test.
 pub struct Influxd {
@@ -32,7 +26,7 @@ impl Influxd {
     /// The same with more settings in its table `[http]`.
     pub fn start_with(http: &'static str) -> Option<Influxd> {
         let folder = tempfile::tempdir().expect("a folder");
-        let process = match launch(folder.path(), "127.0.0.1:0", http) {
+        let process = match launch(folder.path(), &format!("127.0.0.1:{}", crate::free_port()), http) {
             Ok(process) => process,
             Err(error) => {
                 crate::skip(&format!(
@@ -55,16 +49,11 @@ impl Influxd {
 
     /// Waits until it listens.
     fn address(&self) -> String {
-        let started = Instant::now();
-        loop {
+        blocking::until("influxd to listen", || {
             let text = fs::read_to_string(self.folder.path().join("log")).expect("a log");
             let line = text.lines().find(|line| line.contains("Listening on HTTP"));
-            if let Some(address) = line.and_then(|line| line.split("addr=").nth(1)?.split(' ').next()) {
-                return address.to_owned();
-            }
-            assert!(started.elapsed() < START_TIME_MAX, "influxd does not start:\n{text}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+            line.and_then(|line| line.split("addr=").nth(1)?.split(' ').next()).map(str::to_owned).ok_or(text)
+        })
     }
 
     /// Kills it with SIGKILL.
@@ -82,7 +71,7 @@ impl Influxd {
     pub fn try_post(&self, path: &str, body: &str) -> Result<String, String> {
         let exchange = || -> std::io::Result<String> {
             let mut stream = TcpStream::connect(self.url.trim_start_matches("http://"))?;
-            stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
+            stream.set_read_timeout(Some(LIMIT))?;
             let length = body.len();
             write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}")?;
             let mut answer = String::new();

@@ -7,12 +7,20 @@ use std::process::Command;
 ///
 /// Panics if `FARAD_REQUIRE_FAULTS=1`, as in CI, where everything must be installed.
 pub fn skip(reason: &str) {
-    skip_unless_required("FARAD_REQUIRE_FAULTS", reason);
+    assert!(!is_enabled("FARAD_REQUIRE_FAULTS"), "FARAD_REQUIRE_FAULTS=1, but: {reason}");
+    report(reason);
 }
 
-/// Like [`skip`], for a prerequisite that another environment variable makes mandatory.
+/// Like [`skip`], for a prerequisite that another environment variable makes mandatory unless it is empty.
 pub fn skip_unless_required(variable: &str, reason: &str) {
-    assert!(!is_set(variable), "{variable}=1, but: {reason}");
+    assert!(
+        std::env::var_os(variable).is_none_or(|value| value.is_empty()),
+        "{variable} is set, but: {reason}"
+    );
+    report(reason);
+}
+
+fn report(reason: &str) {
     // The test harness names each thread after its test. The line is written in one call, so that concurrent tests
     // cannot split it, and without `eprintln!`, whose output the harness captures.
     let thread = std::thread::current();
@@ -39,9 +47,9 @@ pub fn has_python() -> bool {
 
 /// Returns whether `FARAD_TEST_ALL=1` asks for the long variants of tests.
 pub fn is_full_run() -> bool {
-    is_set("FARAD_TEST_ALL")
+    is_enabled("FARAD_TEST_ALL")
 }
 
-fn is_set(variable: &str) -> bool {
+fn is_enabled(variable: &str) -> bool {
     std::env::var_os(variable).is_some_and(|value| value == "1")
 }

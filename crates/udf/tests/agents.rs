@@ -9,12 +9,8 @@ use udf::{Agent, Begin, Data, EdgeKind, End, Error, Function, Init, Input, Outpu
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An agent of `agent.py`. `None` if there is no Python, so the test is skipped.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 fn function(arguments: &[&str]) -> Option<Function> {
-    let missing = "agents need python3 (make prerequisites-test)";
-    if let Err(error) = std::process::Command::new("python3").arg("--version").output() {
-        assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}: {error}");
-        eprintln!("skipped: {missing}");
+    if !test_support::has_python() {
         return None;
     }
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/agent.py");

@@ -1,6 +1,7 @@
 //! Agents that fail in every way. Each is an error that says why, and leaves no process behind.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::until;
 use tokio::task::JoinSet;
 use udf::{Agent, Data, End, Error, Function, Init};
 
@@ -54,11 +55,8 @@ async fn all_gone(mark: &str) {
         let is_marked = read("environ").split(|byte| *byte == 0).any(|variable| variable == mark.as_bytes());
         is_marked || String::from_utf8_lossy(&read("stat")).contains(&zombie)
     };
-    let end = Instant::now() + Duration::from_secs(60);
-    while std::fs::read_dir("/proc").expect("a list of processes").flatten().any(is_left) {
-        assert!(Instant::now() < end, "a process is left over");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    let has_leftovers = || std::fs::read_dir("/proc").expect("a list of processes").flatten().any(is_left);
+    until("all processes to end", || !has_leftovers()).await;
 }
 
 #[tokio::test]
@@ -69,49 +67,54 @@ async fn every_failure_has_a_reason() {
             "exits",
             long,
             "echo 'no module named x' >&2; exit 3",
-            "exit status: 3; its last words were: no module named x",
+            "exit status: 3; its last output was: no module named x",
         ),
         (
             "prints",
             long,
-            "echo Loading the model; exec sleep 60",
-            "it sent \"Loading the model\\n\", which is no message",
+            "echo Loading the model; exec sleep 180",
+            "it sent \"Loading the model\\n\", which is not a message",
         ),
-        ("never ends a length", long, r"exec tr '\0' '\377' </dev/zero", "which is no message"),
+        ("never ends a length", long, r"exec tr '\0' '\377' </dev/zero", "which is not a message"),
         (
             "sends too much at once",
             long,
-            r"printf '\200\200\200\200\4\212'; exec sleep 60",
+            r"printf '\200\200\200\200\4\212'; exec sleep 180",
             "a message of 1073741824 bytes, 4194304",
         ),
         (
             "sends a message with a bad end",
             long,
-            r"printf '\4\12\4\0\0'; exec sleep 60",
-            "which is no message",
+            r"printf '\4\12\4\0\0'; exec sleep 180",
+            "which is not a message",
         ),
-        ("sends nothing as a message", long, r"printf '\0\0'; exec sleep 60", "which is no message"),
-        ("gives a wrong answer", long, r"printf '\2\22\0'; exec sleep 60", "an answer that does not fit"),
-        ("never answers", short, "cat >/dev/null; :", "did not answer within 500ms"),
-        ("never reads", short, "exec sleep 60", "did not answer within 500ms"),
-        ("stops reading", short, "START exec sleep 60", "did not answer within 500ms"),
-        ("stops answering", short, "START cat >/dev/null; :", "did not answer within 500ms"),
-        ("gives up", long, r"START printf '\5\62\3\12\1x'; exec sleep 60", "reported an error: x"),
+        ("sends nothing as a message", long, r"printf '\0\0'; exec sleep 180", "which is not a message"),
+        ("gives a wrong answer", long, r"printf '\2\22\0'; exec sleep 180", "a response that does not match"),
+        ("never answers", short, "cat >/dev/null; :", "did not respond within 500ms"),
+        ("never reads", short, "exec sleep 180", "did not respond within 500ms"),
+        ("stops reading", short, "START exec sleep 180", "did not respond within 500ms"),
+        ("stops answering", short, "START cat >/dev/null; :", "did not respond within 500ms"),
+        ("gives up", long, r"START printf '\5\62\3\12\1x'; exec sleep 180", "reported an error: x"),
         (
             "sends a batch in a stream",
             long,
-            r"START printf '\3\202\1\0'; exec sleep 60",
+            r"START printf '\3\202\1\0'; exec sleep 180",
             "it provides a stream",
         ),
         (
             "closes its input and goes on",
             short,
             r"START exec <&-; while :; do printf '\3\212\1\0'; done",
-            "did not answer within 500ms",
+            "did not respond within 500ms",
         ),
         ("ends by itself", long, "START exit 0", "exit status: 0"),
-        ("leaves a process that holds its output", middle, "START sleep 60 & exit 4", "exit status: 4"),
-        ("closes its output", middle, "START exec >&-; exec sleep 60", "it closed its output and went on"),
+        ("leaves a process that holds its output", middle, "START sleep 180 & exit 4", "exit status: 4"),
+        (
+            "closes its output",
+            middle,
+            "START exec >&-; exec sleep 180",
+            "it closed its output and kept running",
+        ),
     ];
     let mut agents = JoinSet::new();
     for (name, timeout, script, expected) in cases {
@@ -136,7 +139,7 @@ async fn a_missing_program_is_named() {
 #[tokio::test]
 async fn an_agent_that_does_not_end_is_killed_with_its_children() {
     let mark = "does not end";
-    let script = format!("{START} trap '' TERM; sleep 60 & sleep 60");
+    let script = format!("{START} trap '' TERM; sleep 180 & sleep 180");
     let agent = function(&script, Duration::from_secs(5), mark);
     let (agent, input) = Agent::start(&agent, &Init::default(), None).await.expect("it starts");
     drop(input);

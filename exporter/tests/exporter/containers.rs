@@ -8,7 +8,6 @@ use crate::program::{Folder, LIMIT};
 use cluster_tests::docker::command::{run, within};
 use cluster_tests::docker::{Engine, REQUIRED};
 use cluster_tests::{Failure, Outcome, http, wait};
-use std::io::Write;
 use std::time::Duration;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_docker-stats-exporter");
@@ -23,13 +22,7 @@ const DOCKER: Duration = Duration::from_secs(120);
 fn docker_stats_exporter() {
     match attempt() {
         Ok(()) => {}
-        Err(Failure::Skipped(why)) if std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()) => {
-            // Not println: nobody would see it, as the test passes.
-            let _ = writeln!(
-                std::io::stderr(),
-                "skipped: docker-stats-exporter is not tried with containers: {why}"
-            );
-        }
+        Err(Failure::Skipped(why)) => test_support::skip_unless_required(REQUIRED, &why),
         Err(failure) => panic!("{failure}"),
     }
 }
@@ -93,7 +86,7 @@ impl Running<'_> {
             .replace("-d -d", "-d")
             .replace("-p 8081:8081", "-p 127.0.0.1::8081")
             .replace("/var/run/docker.sock:/var", &format!("{socket}:/var"))
-            .replace("cdewitt/docker-stats-exporter", IMAGE);
+            .replace("farad-docker-stats-exporter", IMAGE);
         let id = run(within(DOCKER, "sh").args(["-c", &command]).env("DOCKER_HOST", &self.engine.host))?;
         self.containers.push(id.clone());
         Ok(id)

@@ -1,6 +1,6 @@
 //! A fake HTTP server, behind a Unix socket as Docker or a port as Farad.
 
-use std::io::{Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::net::UnixListener;
 use std::path::Path;
@@ -86,26 +86,10 @@ impl Fake {
 }
 
 fn read(stream: &mut impl Read) -> Option<Request> {
-    let (mut bytes, mut chunk) = (Vec::new(), [0; 64 << 10]);
-    loop {
-        let text = String::from_utf8_lossy(&bytes);
-        if let Some((head, body)) = text.split_once("\r\n\r\n") {
-            let header = |name: &str| {
-                let mut headers = head.lines().filter_map(|line| line.split_once(": "));
-                headers.find(|header| header.0.eq_ignore_ascii_case(name)).map_or("", |header| header.1)
-            };
-            if body.len() >= header("content-length").parse().unwrap_or(0) {
-                let path = head.split(' ').nth(1)?.to_owned();
-                return Some(Request {
-                    path,
-                    idempotency_key: header("idempotency-key").to_owned(),
-                    body: body.to_owned(),
-                });
-            }
-        }
-        match stream.read(&mut chunk) {
-            Ok(count @ 1..) => bytes.extend_from_slice(&chunk[..count]),
-            _ => return None,
-        }
-    }
+    let request = test_support::http::Request::read(&mut BufReader::new(stream))?;
+    Some(Request {
+        path: request.target().to_owned(),
+        idempotency_key: request.header("idempotency-key").unwrap_or_default().to_owned(),
+        body: request.text().to_owned(),
+    })
 }

@@ -2,9 +2,9 @@
 //! InfluxDB itself computes, also when InfluxDB is killed meanwhile.
 
 use super::run::Fixture;
-use crate::support::{LIMIT, Site, until};
+use crate::support::{Site, until};
 use serde_json::Value;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 use test_support::influxd::Influxd;
 
 const SECOND: i64 = 1_000_000_000;
@@ -82,18 +82,13 @@ fn compare(influxd: &Influxd, (begin, end): (i64, i64), every: &str, shift: i64)
         expected.into_iter().map(|(tags, time, mean)| (tags, time + shift, mean)).collect();
     assert!(expected.len() >= 4, "{expected:?}");
     let own = range(begin + shift, end + shift);
-    let begun = Instant::now();
-    loop {
+    until(&format!("{expected:?}"), || {
         let found = means(influxd, &format!("SELECT usage_idle FROM telegraf.autogen.mean_cpu_idle {own} *"));
         let same = |(one, other): (&(String, i64, f64), &(String, i64, f64))| {
             (&one.0, one.1) == (&other.0, other.1) && (one.2 - other.2).abs() < 1e-9
         };
-        if found.len() == expected.len() && found.iter().zip(&expected).all(same) {
-            return;
-        }
-        assert!(begun.elapsed() < 2 * LIMIT, "found {found:#?}, expected {expected:#?}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        (found.len() == expected.len() && found.iter().zip(&expected).all(same)).then_some(()).ok_or(found)
+    });
 }
 
 /// The points of a measurement that the server has taken.
@@ -108,12 +103,10 @@ fn taken(fixture: &Fixture, measurement: &str) -> i64 {
 /// Waits until what is written to InfluxDB comes to the server. A point that comes before InfluxDB knows its
 /// subscriptions is not sent.
 fn subscribed(influxd: &Influxd, fixture: &Fixture, probe: &str) {
-    let begun = Instant::now();
-    while taken(fixture, probe) == 0 {
-        assert!(begun.elapsed() < 2 * LIMIT, "nothing comes from InfluxDB");
+    until("a point from InfluxDB", || {
         influxd.write("telegraf", &format!("{probe} v=1"));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        taken(fixture, probe) > 0
+    });
 }
 
 #[test]
@@ -136,11 +129,7 @@ fn a_stream_task_computes_what_influxdb_does() {
         influxd.write("telegraf", &lines);
         // InfluxDB sends with several connections: a point must not overtake the one before.
         let count = (at + 1) * 2;
-        let begun = Instant::now();
-        while taken(&fixture, "cpu") < count {
-            assert!(begun.elapsed() < LIMIT, "{} of {count} points came", taken(&fixture, "cpu"));
-            std::thread::sleep(Duration::from_millis(2));
-        }
+        until(&format!("{count} points"), || taken(&fixture, "cpu") >= count);
     }
     compare(&influxd, (begin, begin + 30 * MINUTE), "5m", 5 * MINUTE);
 
@@ -176,11 +165,7 @@ fn a_batch_task_computes_what_influxdb_does() {
     influxd.write("telegraf", &points.join("\n"));
     define(&fixture.site, "batch", BATCH);
     let written = || means(&influxd, "SELECT usage_idle FROM telegraf.autogen.mean_cpu_idle GROUP BY *");
-    let begun = Instant::now();
-    while written().len() < 6 {
-        assert!(begun.elapsed() < 2 * LIMIT, "{:?}", written());
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    until("six means", || written().len() >= 6);
     let first = written().iter().map(|(_, time, _)| *time).min().expect("six means");
     compare(&influxd, (first, first + 6 * SECOND), "2s", 0);
     fixture.server.terminate();

@@ -22,15 +22,8 @@ timeout = "20s"
 "#;
 
 /// The path of the agents, or `None` if there is no Python.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 fn conf() -> Option<String> {
-    let missing = "agents need python3 (make prerequisites-test)";
-    if std::process::Command::new("python3").arg("--version").output().is_err() {
-        assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-        eprintln!("skipped: {missing}");
-        return None;
-    }
-    Some(CONF.replace("$AGENT", AGENT))
+    test_support::has_python().then(|| CONF.replace("$AGENT", AGENT))
 }
 
 const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/udf/tests/agent.py");

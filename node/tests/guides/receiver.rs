@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
+use test_support::http::{Response, Server};
 
 /// Headers that every client sends and that say nothing about the alert.
 const IGNORED: [&str; 8] = [
@@ -53,10 +54,16 @@ pub fn tcp() -> (String, Received) {
 
 /// Answers each request with 200 and closes the connection.
 pub fn http() -> (String, Received) {
-    listen(|stream, received| {
-        // A connection may be opened long before it is used.
-        std::thread::spawn(move || request(&stream, &received));
-    })
+    let received = Received::default();
+    let keeper = received.clone();
+    let server = Server::start(move |request| {
+        let headers = request.headers().map(|(name, value)| (name.to_ascii_lowercase(), value.into()));
+        let headers: Map<String, Value> =
+            headers.filter(|(name, _)| !IGNORED.contains(&name.as_str())).collect();
+        keeper.push(json!({"path": request.target(), "headers": headers, "body": body(&request.body)}));
+        Response::closing(200, "")
+    });
+    (server.leak().address().to_string(), received)
 }
 
 /// A mail server that takes everything. Returns its host and port.
@@ -84,31 +91,6 @@ fn take_mail(mut stream: &TcpStream) -> Option<()> {
         stream.write_all(answer).ok()?;
     }
     Some(())
-}
-
-fn request(mut stream: &TcpStream, received: &Received) -> Option<()> {
-    let mut reader = BufReader::new(stream);
-    let mut line = String::new();
-    reader.read_line(&mut line).ok()?;
-    let path = line.split(' ').nth(1)?.to_owned();
-    let (mut headers, mut length) = (Map::new(), 0);
-    loop {
-        line.clear();
-        reader.read_line(&mut line).ok()?;
-        let Some((name, value)) = line.trim_end().split_once(": ") else { break };
-        let name = name.to_ascii_lowercase();
-        if name == "content-length" {
-            length = value.parse().ok()?;
-        }
-        if !IGNORED.contains(&name.as_str()) {
-            headers.insert(name, value.into());
-        }
-    }
-    let mut bytes = vec![0; length];
-    reader.read_exact(&mut bytes).ok()?;
-    // Kept before the answer, because the next request may follow at once.
-    received.push(json!({"path": path, "headers": headers, "body": body(&bytes)}));
-    stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").ok()
 }
 
 /// JSON if it parses, otherwise the text.

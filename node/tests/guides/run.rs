@@ -18,11 +18,9 @@
 
 use super::receiver::{self, Received};
 use super::script::{Block, blocks, fits};
-use crate::support::{LIMIT, Server, Site, lines};
+use crate::support::{Server, Site, lines, until};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
 
 /// A running server in its own folder, and receivers for its alerts.
 pub struct Fixture {
@@ -58,11 +56,8 @@ pub fn guide(name: &str) {
 }
 
 impl Fixture {
-    /// Starts a server with `more` at the end of its configuration. Servers start one after the other,
-    /// because anybody can take a free port until the server listens on it.
+    /// Starts a server with `more` at the end of its configuration.
     pub fn open(more: &str) -> Fixture {
-        static ALONE: Mutex<()> = Mutex::new(());
-        let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
         let (http, tcp) = (receiver::http(), receiver::tcp());
         let site = Site::new();
         let folder = site.path("").display().to_string();
@@ -147,15 +142,10 @@ fn same<T: std::fmt::Debug>(
     found: impl Fn() -> T,
     is_so: impl Fn(&T, &T) -> bool,
 ) {
-    let begun = Instant::now();
-    loop {
+    until(&format!("{place}\nexpected: {expected:#?}\nfound"), || {
         let found = found();
-        if is_so(expected, &found) {
-            return;
-        }
-        assert!(begun.elapsed() < LIMIT, "{place}\nexpected: {expected:#?}\n   found: {found:#?}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+        is_so(expected, &found).then_some(()).ok_or(found)
+    });
 }
 
 /// The series of an endpoint, sorted, because a guide does not fix their order.

@@ -96,19 +96,15 @@ impl Site {
         let mut command = self.command(&[&["run"], arguments].concat());
         let child = command.envs(environment.iter().copied()).stderr(log).stdout(Stdio::null()).spawn();
         let mut server = Server { child: child.expect("kapacitord starts"), port: self.port };
-        let begun = Instant::now();
-        while server
-            .try_request("GET", "/kapacitor/v1/ping", "")
-            .is_none_or(|answer| ![204, 401].contains(&answer.status))
-        {
-            let ended = server.child.try_wait().expect("its state");
+        until("the server to respond", || {
             assert!(
-                ended.is_none() && begun.elapsed() < LIMIT,
-                "the server does not answer:\n{}",
+                server.child.try_wait().expect("its state").is_none(),
+                "the server has exited:\n{}",
                 self.log()
             );
-            std::thread::sleep(Duration::from_millis(5));
-        }
+            let ping = server.try_request("GET", "/kapacitor/v1/ping", "");
+            ping.filter(|answer| [204, 401].contains(&answer.status)).ok_or_else(|| self.log())
+        });
         server
     }
 

@@ -8,9 +8,6 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// Longest wait of a request for its share.
-const WAIT_MAX: Duration = Duration::from_millis(if cfg!(test) { 500 } else { 10_000 });
-
 /// Bytes that one permit of the semaphore stands for. Shorter answers need none, so that they do not wait behind large
 /// ones.
 const UNIT: u64 = 64 << 10;
@@ -19,6 +16,8 @@ const UNIT: u64 = 64 << 10;
 pub struct AnswerMemory {
     units: Arc<Semaphore>,
     max: u32,
+    /// Longest wait of a request for its share.
+    wait_max: Duration,
     /// Requests that wait for their share have clones.
     waiting: Arc<()>,
 }
@@ -30,9 +29,9 @@ pub struct Share {
 }
 
 impl AnswerMemory {
-    pub fn new(bytes: u64) -> AnswerMemory {
+    pub fn new(bytes: u64, wait_max: Duration) -> AnswerMemory {
         let max = u32::try_from(bytes / UNIT).unwrap_or(u32::MAX).max(1);
-        AnswerMemory { units: Arc::new(Semaphore::new(max as usize)), max, waiting: Arc::default() }
+        AnswerMemory { units: Arc::new(Semaphore::new(max as usize)), max, wait_max, waiting: Arc::default() }
     }
 
     /// Reserves memory for an answer. One that needs more than there is gets all of it, so that it is sent alone.
@@ -40,12 +39,12 @@ impl AnswerMemory {
     pub async fn reserve(&self, bytes: usize) -> Result<Share, Reply> {
         let _waiting = self.waiting.clone();
         let units = u32::try_from(bytes as u64 / UNIT).unwrap_or(u32::MAX).min(self.max);
-        match timeout(WAIT_MAX, self.units.clone().acquire_many_owned(units)).await {
+        match timeout(self.wait_max, self.units.clone().acquire_many_owned(units)).await {
             Ok(Ok(permit)) => Ok(Share { _permit: permit }),
             // The semaphore is never closed.
             Ok(Err(_)) | Err(_) => {
                 let text = format!(
-                    "too many large answers at once: other clients are still reading {} bytes; try again, or ask for less at a time",
+                    "too many concurrent large responses: other clients are still reading {} bytes; try again, or request less data",
                     u64::from(self.max) * UNIT
                 );
                 Err(Reply::error(StatusCode::SERVICE_UNAVAILABLE, &text).retry_after(5))
@@ -83,13 +82,15 @@ mod tests {
 
     #[tokio::test]
     async fn answers_wait_for_their_turn() {
-        let memory = Arc::new(AnswerMemory::new(10 * UNIT));
+        let mut memory = AnswerMemory::new(10 * UNIT, Duration::from_millis(1));
         let units = |units: u64| (units * UNIT) as usize;
         let one = memory.reserve(units(6)).await.expect("room");
         let other = memory.reserve(units(4)).await.expect("room");
         let refused = memory.reserve(units(1)).await.expect_err("no room");
         assert_eq!((refused.status, refused.retry_after), (StatusCode::SERVICE_UNAVAILABLE, Some(5)));
         assert!(!memory.is_scarce());
+        memory.wait_max = test_support::LIMIT;
+        let memory = Arc::new(memory);
         let waiting = tokio::spawn({
             let memory = memory.clone();
             async move { memory.reserve(units(1_000_000)).await.is_ok() }

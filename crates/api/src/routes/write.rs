@@ -79,7 +79,7 @@ async fn write_to(mut call: Call, destination: Destination) -> Reply {
             Ok(summary) => {
                 call.server.health.log_written();
                 if call.server.settings.write_tracing {
-                    tracing::info!(%db, %rp, points = summary.points, bytes = summary.bytes, "took a write");
+                    tracing::info!(%db, %rp, points = summary.points, bytes = summary.bytes, "accepted a write");
                 }
                 return Reply::no_content();
             }
@@ -101,7 +101,7 @@ async fn write_to(mut call: Call, destination: Destination) -> Reply {
         reply = reply.into_json();
     }
     if call.server.settings.write_tracing {
-        tracing::info!(%db, status = reply.status.as_u16(), "refused a write");
+        tracing::info!(%db, status = reply.status.as_u16(), "rejected a write");
     }
     reply
 }
@@ -132,6 +132,7 @@ async fn take(call: &mut Call, max: u64, destination: &Destination) -> Result<Su
         points: &mut points,
         cpu: server.cpu.begin(),
         max,
+        timeout: server.settings.timeouts.request_body,
     };
     match gzip {
         true => reader.gzip(&mut call.body).await?,
@@ -145,7 +146,7 @@ fn explain(refusal: Refusal) -> Reply {
     match refusal {
         Refusal::TooLong(max) => {
             let text = format!(
-                "the body is longer than {max} bytes: write less at once, or raise [farad] max-body-bytes"
+                "the body is longer than {max} bytes: send smaller batches, or raise [farad] max-body-bytes"
             );
             Reply::text(StatusCode::PAYLOAD_TOO_LARGE, &text).closing()
         }

@@ -26,9 +26,6 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval_at, timeout};
 
-/// Interval at which a connection is checked for progress.
-const TICK: Duration = if cfg!(test) { Duration::from_millis(100) } else { Duration::from_secs(5) };
-
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// Bytes that are read ahead on one connection.
@@ -126,8 +123,10 @@ pub async fn run(
         // As Go writes them. Some clients compare names with their case.
         .title_case_headers(true);
     let mut connection = Repoll::new(builder.serve_connection(io, service));
-    let mut watch = Watch::new(Instant::now());
-    let mut ticks = interval_at(tokio::time::Instant::now() + TICK, TICK);
+    let timeouts = shared.settings.timeouts;
+    let mut watch = Watch::new(timeouts, Instant::now());
+    let mut ticks =
+        interval_at(tokio::time::Instant::now() + timeouts.check_interval, timeouts.check_interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut stopping = false;
     loop {
@@ -147,10 +146,10 @@ pub async fn run(
                 let now = Instant::now();
                 let why = watch.look(&pulse, now).or_else(|| {
                     let is_in_the_way = shared.answer_memory.is_scarce() && watch.is_unread(now);
-                    is_in_the_way.then_some("others wait for the memory of an answer that the client does not read")
+                    is_in_the_way.then_some("the client is not reading its response, and other requests need the memory")
                 });
                 if let Some(why) = why {
-                    tracing::debug!(%peer, why, "cut a connection");
+                    tracing::debug!(%peer, why, "closed a connection");
                     return;
                 }
             }

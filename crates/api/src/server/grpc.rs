@@ -1,7 +1,6 @@
 //! Serves the port of `[opentelemetry]`: gRPC, which is HTTP/2.
 
 use super::clients::network;
-use super::pulse::IDLE_MAX;
 use super::{ACCEPT_RETRY, Server, answer, told};
 use crate::reply::Reply;
 use crate::routes;
@@ -59,7 +58,7 @@ pub async fn serve(listener: TcpListener, server: Arc<Server>, mut stopped: watc
                     });
                 }
                 Err(error) => {
-                    tracing::error!(%error, "cannot accept a gRPC connection; trying again");
+                    tracing::error!(%error, "cannot accept a gRPC connection; retrying");
                     tokio::time::sleep(ACCEPT_RETRY).await;
                 }
             },
@@ -79,6 +78,7 @@ struct Connection {
 impl Connection {
     async fn run(self, connections: &ConnectionLimit, mut stopped: watch::Receiver<bool>) {
         let Connection { stream, peer, server, router } = self;
+        let idle_max = server.settings.timeouts.idle;
         let calls = Calls::default();
         let begun = calls.clone();
         let service = service_fn(move |request: Request<Incoming>| {
@@ -86,7 +86,7 @@ impl Connection {
             let mut head = server.clients.heads.reserve_half();
             let bytes = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
             let refusal = (!head.grow(bytes)).then(|| {
-                let text = "too many calls at once: there is no memory for their metadata; try again";
+                let text = "too many concurrent calls: there is no memory for their metadata; try again";
                 Reply::error(StatusCode::SERVICE_UNAVAILABLE, text).retry_after(1)
             });
             async move {
@@ -110,7 +110,7 @@ impl Connection {
                 connection.as_mut().graceful_shutdown();
                 connection.await
             }
-            () = calls.idle(connections) => {
+            () = calls.idle(connections, idle_max) => {
                 tracing::debug!(%peer, "closing an idle gRPC connection");
                 connection.as_mut().graceful_shutdown();
                 // One that never said anything would not end.
@@ -137,7 +137,7 @@ impl Calls {
     }
 
     /// Returns when there has been no call for too long, or when another connection needs the place.
-    async fn idle(&self, connections: &ConnectionLimit) {
+    async fn idle(&self, connections: &ConnectionLimit, idle_max: Duration) {
         let mut calls = self.0.subscribe();
         loop {
             let is_idle = *calls.borrow_and_update() == 0;
@@ -145,7 +145,7 @@ impl Calls {
             let changed = calls.changed();
             if !is_idle {
                 let _ = changed.await;
-            } else if !matches!(connections.idle(timeout(IDLE_MAX, changed)).await, Some(Ok(_))) {
+            } else if !matches!(connections.idle(timeout(idle_max, changed)).await, Some(Ok(_))) {
                 return;
             }
         }

@@ -2,22 +2,14 @@
 //! each read and each request would cost more than the request.
 
 use super::heads::HeadMemory;
+use crate::settings::Timeouts;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf, Take};
-
-/// Time for a client to send the head of a request.
-const HEAD_MAX: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 30 });
-
-/// Longest wait of a connection for its next request. Clients close idle connections after 90 seconds.
-pub const IDLE_MAX: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 180 });
-
-/// Longest time that a client may leave an answer unread.
-const UNREAD_MAX: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 60 });
 
 /// Counters of one connection.
 #[derive(Debug, Default)]
@@ -72,27 +64,28 @@ enum Waits {
 
 /// Watches a connection through its counters.
 pub struct Watch {
+    timeouts: Timeouts,
     waits: Waits,
     since: Instant,
 }
 
 impl Watch {
-    pub fn new(now: Instant) -> Watch {
-        Watch { waits: Waits::Head(0), since: now }
+    pub fn new(timeouts: Timeouts, now: Instant) -> Watch {
+        Watch { timeouts, waits: Waits::Head(0), since: now }
     }
 
     /// Compares the counters with the last look. Returns the reason when the connection must be cut.
     pub fn look(&mut self, pulse: &Pulse, now: Instant) -> Option<&'static str> {
         let waits = waits(pulse);
         if waits != self.waits {
-            *self = Watch { waits, since: now };
+            (self.waits, self.since) = (waits, now);
             return None;
         }
         let (limit, why) = match waits {
             Waits::Served => return None,
-            Waits::Unread(_) => (UNREAD_MAX, "the client does not read the answer"),
-            Waits::Head(_) => (HEAD_MAX, "the client does not finish its request"),
-            Waits::Idle(_) => (IDLE_MAX, "idle"),
+            Waits::Unread(_) => (self.timeouts.unread_response, "the client is not reading the response"),
+            Waits::Head(_) => (self.timeouts.request_headers, "the client does not finish its request"),
+            Waits::Idle(_) => (self.timeouts.idle, "idle"),
         };
         (now.duration_since(self.since) >= limit).then_some(why)
     }
@@ -197,18 +190,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     fn after(start: Instant, seconds: u64) -> Instant {
         start + Duration::from_secs(seconds)
     }
 
-    const IDLE: u64 = IDLE_MAX.as_secs();
-    const UNREAD: u64 = UNREAD_MAX.as_secs();
+    const HEAD_MAX: Duration = Duration::from_secs(30);
+    const IDLE: u64 = 180;
+    const UNREAD: u64 = 60;
 
     #[test]
     fn a_head_that_trickles_is_cut() {
         let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
-        let mut watch = Watch::new(start);
+        let mut watch = Watch::new(Timeouts::default(), start);
         for part in 0..10 {
             pulse.read.fetch_add(1, Relaxed);
             assert_eq!(watch.look(&pulse, start + HEAD_MAX * part / 10), None);
@@ -219,7 +214,7 @@ mod tests {
     #[test]
     fn a_request_may_take_its_time() {
         let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
-        let mut watch = Watch::new(start);
+        let mut watch = Watch::new(Timeouts::default(), start);
         let request = pulse.request();
         assert_eq!(watch.look(&pulse, after(start, 1)), None);
         assert_eq!(watch.look(&pulse, after(start, 10_000)), None);
@@ -232,7 +227,7 @@ mod tests {
     #[test]
     fn requests_one_after_the_other_are_not_idle() {
         let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
-        let mut watch = Watch::new(start);
+        let mut watch = Watch::new(Timeouts::default(), start);
         for second in 0..1000 {
             drop(pulse.request());
             assert_eq!(watch.look(&pulse, after(start, second)), None);
@@ -242,7 +237,7 @@ mod tests {
     #[test]
     fn an_answer_that_is_not_read_is_cut() {
         let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
-        let mut watch = Watch::new(start);
+        let mut watch = Watch::new(Timeouts::default(), start);
         let _running = pulse.request();
         pulse.stuck.store(1, Relaxed);
         assert_eq!(watch.look(&pulse, after(start, 1)), None);

@@ -16,17 +16,6 @@ async fn amtool(server: &Fixture, args: &[&str]) -> String {
     out.trim().to_owned()
 }
 
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
-fn has_amtool() -> bool {
-    let found = Command::new("amtool").arg("--version").output().is_ok();
-    let missing = "cannot start amtool; install it (apt-get install prometheus-alertmanager)";
-    assert!(found || std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-    if !found {
-        eprintln!("skipped: {missing}");
-    }
-    found
-}
-
 async fn get(server: &Fixture, path: &str) -> Value {
     let answer = server.get(path).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
@@ -35,7 +24,7 @@ async fn get(server: &Fixture, path: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn amtool_lists_alerts_and_silences_them() {
-    if !has_amtool() {
+    if !test_support::has_program("prometheus-alertmanager", "amtool", &["--version"]) {
         return;
     }
     let dir = tempfile::tempdir().expect("a folder");
@@ -124,7 +113,7 @@ async fn what_is_refused() {
             "/silences",
             silence(json!({"startsAt": "2000-01-01T00:00:00Z", "endsAt": "2000-01-02T00:00:00Z"})),
             400,
-            "over already",
+            "already expired",
         ),
         (
             "POST",

@@ -5,7 +5,7 @@ use super::fixture::{Fixture, Response};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use test_support::until_async;
 
 struct Case {
     method: String,
@@ -230,15 +230,11 @@ async fn check_as(server: &Fixture, headers: &[(&str, &str)], file: &str, at_lea
 
 /// Asks for a recording or a replay until it has ended, as clients do, unless the case is about one that runs.
 async fn ended(server: &Fixture, case: &Case, path: &str, headers: &[(&str, &str)]) -> Response {
-    let begun = Instant::now();
-    loop {
+    until_async(path, async || {
         let answer = server.send(&case.method, path, headers, case.body.as_bytes()).await;
-        if answer.status != 202 || case.status == 202 {
-            return answer;
-        }
-        assert!(begun.elapsed() < Duration::from_secs(20), "{path}: {}", answer.text());
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        if answer.status != 202 || case.status == 202 { Ok(answer) } else { Err(answer.text().to_owned()) }
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 
 use super::fixture::Fixture;
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use test_support::until;
 use tokio::io::AsyncWriteExt;
 
 async fn refused(server: &Fixture, definitions: &Value) -> Vec<(String, String)> {
@@ -96,14 +96,8 @@ async fn the_work_ends_when_the_client_leaves() {
     // The body takes memory until the request is done.
     let memory = &server.engine.options().incoming_memory;
     let becomes = async |free: bool| {
-        let begun = Instant::now();
-        while memory.reserve().grow(MEMORY as usize) != free {
-            assert!(
-                begun.elapsed() < Duration::from_secs(20),
-                "the memory of the request is not free: {free}"
-            );
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        let what = if free { "the memory of the request to be free" } else { "the request to take memory" };
+        until(what, || memory.reserve().grow(MEMORY as usize) == free).await;
     };
     becomes(false).await;
     drop(stream);

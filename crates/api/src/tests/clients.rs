@@ -6,7 +6,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use serde_json::json;
 use std::pin::pin;
-use std::time::{Duration, Instant};
+use test_support::until_async;
 use tokio::io::AsyncWriteExt;
 
 async fn start(connections: usize, requests: u64) -> Fixture {
@@ -27,10 +27,10 @@ async fn a_connection_too_many_is_refused() {
     assert_eq!((refused.status, refused.header("Retry-After")), (429, Some("1")));
     assert_eq!(refused.header("Content-Length"), Some(&*refused.body.len().to_string()));
     drop(open);
-    let begun = Instant::now();
-    while server.get("/kapacitor/v1/ping").await.status == 429 {
-        assert!(begun.elapsed() < Duration::from_secs(20), "connections that have ended still count");
-    }
+    until_async("closed connections not to count", async || {
+        server.get("/kapacitor/v1/ping").await.status != 429
+    })
+    .await;
     let metrics = server.get("/metrics").await;
     assert!(!metrics.text().contains("farad_http_refused_total{what=\"connections\"} 0"));
 }

@@ -2,12 +2,14 @@
 //! pages themselves, and `node/tests/console.rs` has a browser use them.
 
 use super::fixture::{Fixture, Response};
+use super::recordings::RECORDING_TIME;
 use super::silences::told;
 use super::users;
 use futures::future::join_all;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::{LIMIT, until, until_async};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -32,7 +34,7 @@ async fn from_data_to_an_alert() {
     let server = Fixture::start(0).await;
     assert_eq!(server.get("/").await.header("Location"), Some("/console"));
     let first = server.get("/console").await;
-    assert!(first.text().contains("Nothing has arrived yet"), "{}", first.text());
+    assert!(first.text().contains("No data has arrived yet"), "{}", first.text());
     assert!(
         first.header("Content-Security-Policy").is_some_and(|policy| policy.contains("script-src 'self'"))
     );
@@ -69,7 +71,7 @@ async fn from_data_to_an_alert() {
         "disk_used:host=db1 is CRITICAL: used is 95",
         "&quot;used&quot; &gt; 90.0",
         "used was <b>95</b></span> when the alert became CRITICAL",
-        "Nobody was told",
+        "No notification sent",
     ] {
         assert!(alerts.text().contains(part), "{part}: {}", alerts.text());
     }
@@ -86,7 +88,7 @@ async fn from_data_to_an_alert() {
     let silence = [("match", "host=nobody"), ("duration", "2h")];
     let made = send_form(&server, "/console/silence", &[], &silence).await;
     let made = server.get(made.header("Location").expect("it is made")).await;
-    assert!(made.text().contains("fits no alert now"), "{}", made.text());
+    assert!(made.text().contains("matches no alerts now"), "{}", made.text());
     let wrong = [("match", "host=db1\r\nhost"), ("duration", "8h"), ("comment", "repairs")];
     let refused = send_form(&server, "/console/silence", &[], &wrong).await;
     for part in ["role=\"alert\"", "host=db1", "value=\"8h\" selected", "value=\"repairs\""] {
@@ -100,7 +102,7 @@ async fn from_data_to_an_alert() {
     );
     for filter in ["task=other", "match=host%3Ddb2", "topic=other"] {
         let page = server.get(&format!("/console?{filter}")).await;
-        assert!(page.text().contains("Nothing is wrong that fits the filter"), "{filter}");
+        assert!(page.text().contains("No alerts match this filter"), "{filter}");
     }
     for (path, part) in [
         ("/console/history", "OK → "),
@@ -139,7 +141,7 @@ async fn scripts_are_checked_and_never_lost() {
     assert!(refused.text().contains("|lag()") && refused.text().contains("Line 3"), "{}", refused.text());
     let new = [("id", "t"), ("dbrp", ""), ("script", "stream|from()"), ("do", "create")];
     let refused = send_form(&server, "/console/edit", &[], &new).await;
-    assert!(refused.text().contains("Say what the task reads"), "{}", refused.text());
+    assert!(refused.text().contains("Specify what the task reads"), "{}", refused.text());
     for action in ["create", "try"] {
         let new = [("id", "t"), ("dbrp", "db"), ("script", "stream|from()"), ("do", action)];
         let refused = send_form(&server, "/console/edit", &[], &new).await;
@@ -162,7 +164,7 @@ async fn scripts_are_checked_and_never_lost() {
     };
     let old = save(task().modified - 1, "stream|from()|log()").await;
     assert!(
-        old.text().contains("Somebody has changed this task") && old.text().contains("|log()"),
+        old.text().contains("Someone has changed this task") && old.text().contains("|log()"),
         "{}",
         old.text()
     );
@@ -218,11 +220,7 @@ async fn nothing_half_made_is_left() {
     }
     assert_eq!(alerts.text().matches("Resolve</button>").count(), 2, "their hosts may be gone");
     assert_eq!(send_form(&server, "/console/tasks/cpu", &[], &[("do", "delete")]).await.status, 303);
-    let begun = Instant::now();
-    while !server.engine.catalog().ending().is_empty() {
-        assert!(begun.elapsed() < Duration::from_secs(20), "the task does not end");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until("the task to end", || server.engine.catalog().ending().is_empty()).await;
     let alerts = server.get("/console?topic=cpu").await;
     let form = alerts.text().split_once("action=\"/console/resolve\"").expect("a form").1;
     let matchers: Vec<(&str, &str)> = form
@@ -250,14 +248,14 @@ async fn with_recording() -> Fixture {
     let server = Fixture::start(0).await;
     let task = json!({"id": "t", "script": busy_above("5"), "dbrps": [{"db": "d", "rp": "r"}]});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
-    let stop = (jiff::Timestamp::now() + Duration::from_millis(300)).to_string();
+    let stop = (jiff::Timestamp::now() + RECORDING_TIME).to_string();
     let recording = json!({"id": "r1", "task": "t", "stop": stop}).to_string();
     assert_eq!(server.post("/kapacitor/v1/recordings/stream", &recording).await.status, 201);
     assert_eq!(server.post("/write?db=d&rp=r&precision=s", "m v=3 1\nm v=1 61").await.status, 204);
-    let begun = Instant::now();
-    while !server.get("/console/tasks/t").await.text().contains("value=\"recording:r1\"") {
-        assert!(begun.elapsed() < Duration::from_secs(20), "the recording cannot be chosen");
-    }
+    until_async("the recording to be offered", async || {
+        server.get("/console/tasks/t").await.text().contains("value=\"recording:r1\"")
+    })
+    .await;
     server
 }
 
@@ -343,7 +341,7 @@ async fn templates_are_tried_with_values_and_saved() {
     }
     let stored = || server.engine.catalog().template("busy").cloned().expect("a template");
     let refused = send("", "1", "save").await;
-    assert!(refused.text().contains("Somebody has changed this template"), "{}", refused.text());
+    assert!(refused.text().contains("Someone has changed this template"), "{}", refused.text());
     assert_eq!(stored().script, script("limit"));
     let saved = send("", &stored().modified.to_string(), "save").await;
     assert_eq!(saved.header("Location"), Some("/console/templates/busy?saved=yes"), "{}", saved.text());
@@ -418,7 +416,7 @@ async fn pages_need_a_login_and_the_permissions_of_the_api() {
     assert!(server.engine.catalog().task("t").is_none());
     for (cookie, may_write) in [(reader[0], false), (admin[0], true)] {
         let start = server.send("GET", "/console/start", &[cookie], b"").await;
-        assert_eq!(!start.text().contains("Your user may not send points"), may_write, "{}", start.text());
+        assert_eq!(!start.text().contains("Your user may not write points"), may_write, "{}", start.text());
         for (path, offer) in [("tasks", "New task</a>"), ("edit", "Save and enable"), ("edit", ">Try<")] {
             let page = server.send("GET", &format!("/console/{path}"), &[cookie], b"").await;
             assert_eq!(page.text().contains(offer), may_write, "{offer}: {}", page.text());
@@ -471,13 +469,17 @@ async fn an_open_page_hears_of_changes_until_the_server_stops() {
     stream.write_all(request).await.expect("sent");
     let mut heard = String::new();
     let mut hear = async |part: &str| {
-        let begun = Instant::now();
-        while !heard.contains(part) {
-            assert!(begun.elapsed() < Duration::from_secs(20), "{part}: {heard}");
-            let mut bytes = [0; 4096];
-            let read = tokio::time::timeout(Duration::from_secs(20), stream.read(&mut bytes)).await;
-            heard.push_str(&String::from_utf8_lossy(&bytes[..read.expect("in time").expect("a connection")]));
-        }
+        until_async(part, async || {
+            if !heard.contains(part) {
+                let mut bytes = [0; 4096];
+                let read = tokio::time::timeout(LIMIT, stream.read(&mut bytes)).await;
+                heard.push_str(&String::from_utf8_lossy(
+                    &bytes[..read.expect("in time").expect("a connection")],
+                ));
+            }
+            heard.contains(part).then_some(()).ok_or_else(|| heard.clone())
+        })
+        .await;
     };
     hear("text/event-stream").await;
     hear("0 tasks").await;
@@ -485,7 +487,7 @@ async fn an_open_page_hears_of_changes_until_the_server_stops() {
     assert_eq!(server.post("/kapacitor/v1/tasks", task).await.status, 200);
     hear("1 task").await;
     server.stop.send_replace(true);
-    tokio::time::timeout(Duration::from_secs(10), server.serving)
+    tokio::time::timeout(LIMIT, server.serving)
         .await
         .expect("it does not wait for the page")
         .expect("no panic");
@@ -505,14 +507,10 @@ async fn open_unread(address: SocketAddr) -> Option<TcpStream> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_that_nobody_reads_make_room() {
-    let server = Fixture::start(0).await;
+    let server = Fixture::start_timed(|timeouts| timeouts.unread_response = Duration::from_secs(5)).await;
     let points: String = (0..200).map(|number| format!("measurement{number} field=1\n")).collect();
     assert_eq!(server.post("/write?db=d&rp=r", &points).await.status, 204);
     let opened = join_all((0..60).map(|_| open_unread(server.address))).await;
     assert!(opened.iter().any(Option::is_none), "one address does not get all");
-    let begun = Instant::now();
-    while open_unread(server.address).await.is_none() {
-        assert!(begun.elapsed() < Duration::from_secs(60), "they stay");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    until_async("an unread page to be closed", async || open_unread(server.address).await).await;
 }

@@ -1,15 +1,14 @@
 //! Users of InfluxDB Enterprise, from a program that answers as a meta node does.
 
 use super::console::log_in;
-use super::fixture::{Fixture, read_request_head};
+use super::fixture::Fixture;
 use crate::{AuthSettings, Enterprise, Settings};
 use influx::{Credentials, MetaNode, Tls};
 use parking_lot::Mutex;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpListener;
+use test_support::http::{Response, Server};
 
 /// Requests of the server, and the users that it may ask for.
 #[derive(Default)]
@@ -21,43 +20,24 @@ struct Meta {
 }
 
 impl Meta {
-    /// Sends clients to the node that leads.
-    async fn follower(leader: String) -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_addr().expect("an address").to_string();
-        tokio::spawn(async move {
-            while let Ok((mut stream, _)) = listener.accept().await {
-                let head = read_request_head(&mut stream).await;
-                let path = head.split(' ').nth(1).unwrap_or_default();
-                let answer = format!(
-                    "HTTP/1.1 307 X\r\nLocation: http://{leader}{path}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
-                );
-                let _ = stream.write_all(answer.as_bytes()).await;
-            }
+    /// Redirects clients to the leader.
+    fn follower(leader: String) -> String {
+        let server = Server::start(move |request| {
+            Response::new(307, &[("Location", &format!("http://{leader}{}", request.target()))], "")
         });
-        address
+        server.leak().address().to_string()
     }
 
-    async fn start(self: Arc<Meta>) -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_addr().expect("an address").to_string();
-        tokio::spawn(async move {
-            while let Ok((mut stream, _)) = listener.accept().await {
-                let head = read_request_head(&mut stream).await;
-                let (status, body) = self.answer(&head);
-                let answer = format!(
-                    "HTTP/1.1 {status} X\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}",
-                    body.len()
-                );
-                let _ = stream.write_all(answer.as_bytes()).await;
-                self.requests.lock().push(head);
-            }
+    fn start(self: Arc<Meta>) -> String {
+        let server = Server::start(move |request| {
+            self.requests.lock().push(request.dump());
+            let (status, body) = self.answer(request.target());
+            Response::new(status, &[], body)
         });
-        address
+        server.leak().address().to_string()
     }
 
-    fn answer(&self, head: &str) -> (u16, String) {
-        let target = head.split(' ').nth(1).unwrap_or_default();
+    fn answer(&self, target: &str) -> (u16, String) {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let value = |key| crate::query::get(query, key).unwrap_or_default().into_owned();
         if path == "/authorized" {
@@ -103,7 +83,7 @@ async fn a_meta_node_knows_the_users() {
         {"name": "all", "hash": hash("d"), "permissions": {"": ["WriteData"]}},
         {"name": "nil", "hash": hash("e")},
     ]);
-    let server = start(&Meta::follower(meta.clone().start().await).await).await;
+    let server = start(&Meta::follower(meta.clone().start())).await;
     for (user, method, path, status) in [
         ("u=ann&p=a", "GET", "/kapacitor/v1/users", 200),
         ("u=ann&p=a", "GET", "/kapacitor/v1/config", 200),
@@ -140,7 +120,7 @@ async fn passwords_may_change_or_be_in_another_directory() {
     let meta = Arc::new(Meta::default());
     let users = |hash: &str| json!([{"name": "bob", "hash": hash, "permissions": {"": ["KapacitorAPI"]}}]);
     *meta.users.lock() = users(&hash("old"));
-    let server = start(&meta.clone().start().await).await;
+    let server = start(&meta.clone().start()).await;
     let login =
         async |password: &str| server.get(&format!("/kapacitor/v1/tasks?u=bob&p={password}")).await.status;
     assert_eq!([login("old").await, login("new").await], [200, 401]);
@@ -166,7 +146,7 @@ async fn they_can_log_in_to_the_console() {
     *meta.users.lock() = users(&hash("a"));
     *meta.directory.lock() = "ldap".into();
     // Nothing is remembered, as on a member that did not see the login.
-    let server = start_remembering(&meta.clone().start().await, Duration::ZERO).await;
+    let server = start_remembering(&meta.clone().start(), Duration::ZERO).await;
     assert_eq!(log_in(&server, "ann", "ldap").await, None);
     let ann = log_in(&server, "ann", "a").await.expect("a session");
     let bob = log_in(&server, "bob", "ldap").await.expect("a session");

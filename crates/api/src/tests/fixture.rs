@@ -1,12 +1,13 @@
 //! A server for one test, and a client that speaks HTTP by hand.
 
-use crate::{AuthSettings, ClientLimits, LogStreams, Origins, Settings, Tls, bind, serve};
+use crate::{AuthSettings, ClientLimits, LogStreams, Origins, Settings, Timeouts, Tls, bind, serve};
 use config::Config;
 use engine::incoming::MemoryBudget;
 use engine::{Engine, Options};
 use parking_lot::Mutex;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 use store::DataDir;
 use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -79,6 +80,20 @@ impl Fixture {
         Fixture::start_in(1 << 30, change, tls, Config::default()).await
     }
 
+    /// A server with a shorter timeout, for the test that waits for it.
+    pub async fn start_timed(shorten: impl FnOnce(&mut Timeouts)) -> Fixture {
+        Fixture::start_timed_with(1 << 30, shorten).await
+    }
+
+    /// The same, with a limit on the memory of request bodies.
+    pub async fn start_timed_with(body_bytes_max: u64, shorten: impl FnOnce(&mut Timeouts)) -> Fixture {
+        let change = |mut settings: Settings| {
+            shorten(&mut settings.timeouts);
+            settings
+        };
+        Fixture::start_in(body_bytes_max, change, None, Config::default()).await
+    }
+
     pub async fn start_configured(config: Config) -> Fixture {
         Fixture::start_in(1 << 30, |settings| settings, None, config).await
     }
@@ -116,6 +131,11 @@ impl Fixture {
             max_body_bytes: 0,
             answer_bytes_max: u64::MAX,
             client_limits: ClientLimits::default(),
+            timeouts: Timeouts {
+                check_interval: Duration::from_millis(100),
+                page_refresh: Duration::ZERO,
+                ..Timeouts::default()
+            },
             origins: Origins { allowed: vec!["https://dash.example".into()], hostname: "localhost".into() },
             auth: AuthSettings { bcrypt_cost: 4, ..AuthSettings::default() },
             opentsdb: ("tsdb".into(), "autogen".into()),
@@ -206,15 +226,6 @@ fn joined(mut chunks: &[u8]) -> Vec<u8> {
             }
         }
     }
-}
-
-/// Reads the head of a request without a body.
-pub async fn read_request_head(stream: &mut TcpStream) -> String {
-    let mut bytes = Vec::new();
-    while !bytes.ends_with(b"\r\n\r\n") {
-        bytes.push(stream.read_u8().await.expect("a request"));
-    }
-    String::from_utf8(bytes).expect("a head")
 }
 
 /// Reads one answer from a connection that goes on. It must have a length.

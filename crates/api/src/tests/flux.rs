@@ -3,7 +3,7 @@
 use super::fixture::Fixture;
 use config::Config;
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use test_support::until_async;
 
 const TASKS: &str = "/kapacitor/v1/api/v2/tasks";
 
@@ -32,16 +32,12 @@ async fn a_run_is_asked_for_and_tells_why_it_failed() {
     let run: Value = serde_json::from_slice(&asked.body).expect("JSON");
     assert_eq!((&run["status"], &run["scheduledFor"]), (&json!("scheduled"), &json!("2026-12-24T18:00:00Z")));
     let path = run["links"]["self"].as_str().expect("a link");
-    let begun = Instant::now();
-    let ended = loop {
+    let ended = until_async("the run to end", async || {
         let run = json_of(&server, path).await;
-        if run["finishedAt"].is_string() {
-            break run;
-        }
-        assert!(begun.elapsed() < Duration::from_secs(20), "{run}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    };
-    let why = "no InfluxDB is configured: add an [[influxdb]] table to the configuration";
+        if run["finishedAt"].is_string() { Ok(run) } else { Err(run) }
+    })
+    .await;
+    let why = "no InfluxDB is configured: add an [[influxdb]] section to the configuration";
     let messages = |events: &Value| -> Vec<String> {
         let events = events.as_array().expect("a list").iter();
         events.map(|event| event["message"].as_str().expect("a text").to_owned()).collect()

@@ -6,6 +6,7 @@ use flate2::write::GzEncoder;
 use serde_json::json;
 use std::io::Write;
 use std::time::Duration;
+use test_support::LIMIT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -60,7 +61,7 @@ async fn remote_write() {
     let points = server.points();
     for (path, body, status, text) in [
         (path, V1, 400, "cannot unpack snappy"),
-        (path, b"\xff\xff\xff\xff\x0f\0", 413, "send less at once"),
+        (path, b"\xff\xff\xff\xff\x0f\0", 413, "send smaller batches"),
         (path, &snappy(&V1[..20]), 400, "invalid protobuf"),
         ("/api/v1/prom/write", &snappy(V1), 400, "database is required"),
     ] {
@@ -81,7 +82,7 @@ async fn remote_write_takes_what_it_can() {
     assert_eq!(answer.status, 400);
     // Prometheus logs one line.
     let why = "\"prom_metric_not_specified\": a series has tags of more than 65535 bytes";
-    assert_eq!(answer.text(), format!("1 of 3 samples were not taken: {why}"));
+    assert_eq!(answer.text(), format!("1 of 3 samples were rejected: {why}"));
     assert_eq!(server.points(), 2);
     let lost = "farad_input_lost_total{input=\"prometheus\",protocol=\"http\",address=\"\",reason=\"unreadable\"} 1\n";
     let metrics = server.get("/metrics").await;
@@ -116,7 +117,7 @@ async fn little_that_becomes_much_is_refused() {
     ] {
         let answer = server.send("POST", path, headers, &body).await;
         let text = String::from_utf8_lossy(&answer.body);
-        assert!(answer.status == 413 && text.contains("send less at once"), "{} {text}", answer.status);
+        assert!(answer.status == 413 && text.contains("send smaller batches"), "{} {text}", answer.status);
         assert!(!text.contains('\n'), "{text}");
     }
     assert_eq!(server.points(), 0);
@@ -130,11 +131,11 @@ async fn little_that_becomes_much_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_grpc_connections_are_closed() {
-    let server = Fixture::start(0).await;
+    let server = Fixture::start_timed(|timeouts| timeouts.idle = Duration::from_millis(500)).await;
     for sent in [&b""[..], b"PRI", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"] {
         let mut stream = TcpStream::connect(server.grpc).await.expect("a connection");
         stream.write_all(sent).await.expect("sent");
-        let closed = timeout(Duration::from_secs(20), stream.read_to_end(&mut Vec::new())).await;
+        let closed = timeout(LIMIT, stream.read_to_end(&mut Vec::new())).await;
         assert!(closed.is_ok(), "still open after {sent:?}");
     }
 }

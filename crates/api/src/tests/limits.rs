@@ -2,11 +2,12 @@
 
 use super::fixture::{Fixture, read_one};
 use serde_json::json;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_head_that_does_not_end_is_cut() {
-    let server = Fixture::start(0).await;
+    let server = Fixture::start_timed(|timeouts| timeouts.request_headers = Duration::from_secs(3)).await;
     let mut silent = server.connect().await;
     let mut half = server.connect().await;
     half.write_all(b"GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\n").await.expect("sent");
@@ -123,7 +124,9 @@ async fn requests_may_follow_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_heads_leave_memory_to_others() {
     // An eighth of this is for heads, and half of that for one address: enough for one of them.
-    let server = Fixture::start_limited(0, 1 << 20, u64::MAX).await;
+    let server =
+        Fixture::start_timed_with(1 << 20, |timeouts| timeouts.request_headers = Duration::from_secs(3))
+            .await;
     let head = format!("GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\nX: {}", "x".repeat(60_000));
     let mut open = Vec::new();
     for _ in 0..10 {

@@ -4,6 +4,7 @@ use super::fixture::{Fixture, Response, read_one};
 use crate::LogLine;
 use crate::logs::{BUFFER_BYTES_MAX, STREAMS_MAX};
 use std::time::Duration;
+use test_support::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tracing::Level;
@@ -40,7 +41,7 @@ async fn rest(mut stream: TcpStream) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lines_are_followed_until_the_server_stops() {
-    let server = Fixture::start(0).await;
+    let server = Fixture::start_timed(|timeouts| timeouts.idle = Duration::from_millis(200)).await;
     let (logfmt, head) = follow(&server, "task=cpu", "*/*").await;
     assert_eq!((head.status, head.header("Content-Type")), (200, Some("application/logfmt")));
     assert_eq!((head.header("Transfer-Encoding"), head.header("Content-Encoding")), (Some("chunked"), None));
@@ -72,7 +73,10 @@ async fn a_stream_too_many_takes_the_place_of_another() {
     }
     publish(&server, "cpu");
     let replaced = rest(streams.remove(0)).await;
-    assert!(replaced.len() == 1 && replaced[0].contains("this stream ends for a new one"), "{replaced:?}");
+    assert!(
+        replaced.len() == 1 && replaced[0].contains("this stream was closed to admit a new one"),
+        "{replaced:?}"
+    );
     let mut text = Vec::new();
     while !text.ends_with(b"task=cpu\n") {
         text.push(other.read_u8().await.expect("the only stream of its address goes on"));
@@ -80,25 +84,18 @@ async fn a_stream_too_many_takes_the_place_of_another() {
     streams.push(other);
     // The server notices by itself that a client is gone.
     drop(streams);
-    let gone = async {
-        while server.log.streams.is_followed() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(10), gone).await.expect("no stream is open");
+    until("all streams to close", || !server.log.streams.is_followed()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_that_nobody_reads_ends() {
-    let server = Fixture::start(0).await;
+    let server = Fixture::start_timed(|timeouts| timeouts.unread_response = Duration::from_millis(200)).await;
     let (_unread, head) = follow(&server, "", "*/*").await;
     assert_eq!(head.status, 200);
     let text = "x".repeat(BUFFER_BYTES_MAX / 4);
-    let cut = async {
-        while server.log.streams.is_followed() {
-            publish(&server, &text);
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(20), cut).await.expect("it is cut");
+    until("the stream to be cut", || {
+        publish(&server, &text);
+        !server.log.streams.is_followed()
+    })
+    .await;
 }

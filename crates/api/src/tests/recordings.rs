@@ -2,20 +2,21 @@
 
 use super::fixture::Fixture;
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::until_async;
+
+/// A recording ends by the wall clock. This is ample for two requests on a busy machine.
+pub const RECORDING_TIME: Duration = Duration::from_secs(3);
 
 /// Asks until the status is not 202, as long as something runs.
 async fn ended(server: &Fixture, path: &str) -> Value {
-    let begun = Instant::now();
-    loop {
+    let answer = until_async(path, async || {
         let answer = server.get(path).await;
-        if answer.status != 202 {
-            assert_eq!(answer.status, 200, "{}", answer.text());
-            return serde_json::from_slice(&answer.body).expect("JSON");
-        }
-        assert!(begun.elapsed() < Duration::from_secs(20), "{}", answer.text());
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        if answer.status == 202 { Err(answer.text().to_owned()) } else { Ok(answer) }
+    })
+    .await;
+    assert_eq!(answer.status, 200, "{}", answer.text());
+    serde_json::from_slice(&answer.body).expect("JSON")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -24,7 +25,7 @@ async fn a_replay_shows_what_the_task_sends() {
     let script = "stream|from().measurement('m')|alert().crit(lambda: \"v\" > 1).post('http://127.0.0.1:1/')";
     let task = json!({"id": "t", "script": script, "dbrps": [{"db": "d", "rp": "r"}]});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
-    let stop = jiff::Timestamp::now() + Duration::from_millis(500);
+    let stop = jiff::Timestamp::now() + RECORDING_TIME;
     let recording = json!({"id": "r", "task": "t", "stop": stop.to_string()});
     assert_eq!(server.post("/kapacitor/v1/recordings/stream", &recording.to_string()).await.status, 201);
     assert_eq!(server.post("/write?db=d&rp=r&precision=s", "m v=1 1\nm v=2 2").await.status, 204);

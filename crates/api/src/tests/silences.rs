@@ -3,7 +3,7 @@
 use super::fixture::Fixture;
 use serde_json::{Value, json};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use test_support::{until, until_async};
 
 const ALERTS: &str = "/kapacitor/v1/alerts";
 
@@ -37,18 +37,14 @@ pub async fn write(server: &Fixture, points: &str) {
 
 /// Waits until the handler was told of so many events. Returns their levels.
 pub async fn told(file: &Path, count: usize) -> Vec<String> {
-    let begun = Instant::now();
-    loop {
+    until("the notifications", || {
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let events = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let levels: Vec<String> =
             events.map(|event| event["level"].as_str().unwrap_or_default().to_owned()).collect();
-        if levels.len() >= count {
-            return levels;
-        }
-        assert!(begun.elapsed() < Duration::from_secs(20), "{levels:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+        if levels.len() >= count { Ok(levels) } else { Err(levels) }
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -147,15 +143,11 @@ async fn a_lost_alert_says_so_until_it_is_resolved() {
     let task = json!({"id": "al", "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}]});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
     write(&server, "cpu v=3 1\n").await;
-    let begun = Instant::now();
-    let alert = loop {
+    let alert = until_async("the delivery to be refused", async || {
         let alert = ask(&server, "GET", "", &Value::Null).await.1["alerts"][0].clone();
-        if alert["suppressed"][0]["reason"] == "refused" {
-            break alert;
-        }
-        assert!(begun.elapsed() < Duration::from_secs(20), "{alert}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    };
+        if alert["suppressed"][0]["reason"] == "refused" { Ok(alert) } else { Err(alert) }
+    })
+    .await;
     let lost = &alert["suppressed"][0];
     assert_eq!((&lost["reason"], &lost["handlers"]), (&json!("refused"), &json!({"slack0": 1})));
     let error = lost["error"].as_str().unwrap_or_default();

@@ -4,7 +4,8 @@ use super::fixture::{Fixture, read_one};
 use crate::auth::tests::signed;
 use crate::{AuthSettings, LogLine, Settings};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::{LIMIT, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 fn guarded(settings: Settings) -> Settings {
@@ -24,11 +25,7 @@ fn guarded(settings: Settings) -> Settings {
 /// A server that asks for credentials, and has its first administrator.
 pub async fn start() -> Fixture {
     let server = Fixture::start_as(guarded, None).await;
-    let begun = Instant::now();
-    while server.engine.catalog().user("admin").is_none() {
-        assert!(begun.elapsed() < Duration::from_secs(20), "there is no administrator");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    until("the first administrator", || server.engine.catalog().user("admin").is_some()).await;
     server
 }
 
@@ -116,8 +113,7 @@ async fn who_may_no_longer_read_the_log_is_cut_off() {
         }
         let path = format!("/kapacitor/v1/users/ann?{admin}");
         assert!(server.send(method, &path, &[], change.as_bytes()).await.status < 300, "{change}");
-        let cut =
-            tokio::time::timeout(Duration::from_secs(20), streams[0].read_to_end(&mut Vec::new())).await;
+        let cut = tokio::time::timeout(LIMIT, streams[0].read_to_end(&mut Vec::new())).await;
         cut.expect("it is cut off").ok();
         server.log.streams.publish(LogLine::new(tracing::Level::INFO, "later", ""));
         let mut line = [0; 9];
@@ -141,7 +137,7 @@ async fn guesses_with_new_names_do_not_hold_up_others() {
         .collect();
     let mut refused = 0;
     while refused < 32 {
-        let status = tokio::time::timeout(Duration::from_secs(20), answers.recv()).await;
+        let status = tokio::time::timeout(LIMIT, answers.recv()).await;
         refused += u32::from(status.expect("too many wait") == Some(429));
     }
     let lines: String = (0..20_000).map(|number| format!("m,host=h{number} v=1\n")).collect();

@@ -6,6 +6,8 @@ use flate2::write::GzEncoder;
 use futures::future::Either;
 use std::io::Write;
 use std::pin::pin;
+use std::time::Duration;
+use test_support::LIMIT;
 use tokio::io::AsyncWriteExt;
 
 fn gzip(text: &[u8]) -> Vec<u8> {
@@ -79,7 +81,7 @@ async fn long_bodies_are_refused() {
     assert_eq!((answer.status, answer.header("Connection")), (413, Some("close")));
     assert_eq!(
         answer.text(),
-        "the body is longer than 1000 bytes: write less at once, or raise [farad] max-body-bytes\n"
+        "the body is longer than 1000 bytes: send smaller batches, or raise [farad] max-body-bytes\n"
     );
 
     // Without a length the server notices while it reads.
@@ -147,7 +149,7 @@ async fn half_a_body_is_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_client_is_cut() {
-    let server = Fixture::start(0).await;
+    let server = Fixture::start_timed(|timeouts| timeouts.request_body = Duration::from_millis(100)).await;
     let mut stream = server.connect().await;
     let request = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nm v=1 1\n";
     stream.write_all(request).await.expect("sent");
@@ -177,10 +179,10 @@ async fn bad_lines_refuse_all() {
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_after_the_stop_are_to_be_tried_again() {
     let server = Fixture::start(0).await;
-    server.engine.stop(std::time::Duration::from_secs(5)).await;
+    server.engine.stop(LIMIT).await;
     let answer = server.post("/kapacitor/v1/write?db=d", "m v=1").await;
     assert_eq!((answer.status, answer.header("Retry-After")), (503, Some("1")));
-    assert_eq!(answer.text(), "the server is stopping: write again to another member, or later\n");
+    assert_eq!(answer.text(), "the server is stopping: retry on another member or later\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]

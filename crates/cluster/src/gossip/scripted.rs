@@ -7,7 +7,8 @@ use super::seal::{DATAGRAM_BYTES_MAX, Seal};
 use super::{About, Gossip, Options};
 use proptest::prelude::*;
 use std::net::UdpSocket;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::blocking::until;
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -67,14 +68,6 @@ fn member() -> Gossip {
     Gossip::start(options, About { id: 1, ..About::default() }).unwrap()
 }
 
-fn until(mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < Duration::from_secs(10));
-        std::thread::yield_now();
-    }
-}
-
 #[test]
 fn a_clock_an_hour_behind_is_refused_until_it_answers() {
     let gossip = member();
@@ -90,9 +83,9 @@ fn a_clock_an_hour_behind_is_refused_until_it_answers() {
     // An answer without the right challenge is as old as any other datagram.
     let wrong = challenge.wrapping_add(1);
     scripted.say(&gossip, Body::Answer { card: scripted.card(), challenge: wrong, newest: 0 });
-    until(|| gossip.stats().rejected_too_old == 2);
+    until("the rejection", || gossip.stats().rejected_too_old == 2);
     scripted.say(&gossip, Body::Answer { card: scripted.card(), challenge, newest: 0 });
-    until(|| gossip.seen().len() == 1);
+    until("the member to be seen", || gossip.seen().len() == 1);
     scripted.say(&gossip, Body::Hello { card: scripted.card(), challenge: 7 });
     scripted.hear(|body| matches!(body, Body::Answer { challenge: 7, .. }).then_some(()));
     assert_eq!(gossip.stats().rejected_too_old, 2);
@@ -113,7 +106,7 @@ fn a_card_of_somebody_else_is_no_introduction() {
     let mut card = scripted.card();
     card.about.id = 3;
     scripted.say(&gossip, Body::Hello { card, challenge: 1 });
-    until(|| gossip.stats().rejected_malformed == 1);
+    until("the rejection", || gossip.stats().rejected_malformed == 1);
     assert!(gossip.seen().is_empty());
 }
 

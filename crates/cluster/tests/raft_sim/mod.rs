@@ -17,7 +17,10 @@ use futures::StreamExt;
 use self::story::Story;
 
 /// Number of seeds without `FARAD_SEEDS`.
-const SEEDS: u64 = 30;
+fn default_seeds() -> u64 {
+    if test_support::is_full_run() { 30 } else { 12 }
+}
+
 /// Clusters that run at once. They spend most of the time waiting.
 const AT_ONCE: usize = 6;
 
@@ -39,7 +42,7 @@ async fn play(seed: u64) -> (u64, usize, usize, Vec<String>) {
 async fn whatever_happens_the_members_agree_and_nothing_acknowledged_is_lost() {
     let seeds = match variable("FARAD_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..variable("FARAD_SEEDS").unwrap_or(SEEDS),
+        None => 0..variable("FARAD_SEEDS").unwrap_or_else(default_seeds),
     };
     let alone = seeds.end - seeds.start == 1;
     let played = futures::stream::iter(seeds).map(|seed| tokio::spawn(play(seed))).buffer_unordered(AT_ONCE);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::time::Duration;
+use test_support::LIMIT;
 
 use cluster::MemberId;
 use cluster::raft::{Error, Group, Timing};
@@ -10,8 +11,6 @@ use super::member::Member;
 use super::net::Net;
 use super::oracle::Oracle;
 use super::story::proposal;
-
-const LIMIT: Duration = Duration::from_secs(20);
 
 /// Starts three members. The first one founds the group with `voters`, and leads.
 async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>) {

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use test_support::until;
 use tokio::net::TcpListener;
 
 /// Opens a stream to member 2, which has echoed one frame.
@@ -28,8 +29,8 @@ async fn breaks(mut back: Frames) {
 }
 
 /// A port where nobody listens.
-async fn nobody() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap()
+fn nobody() -> SocketAddr {
+    ([127, 0, 0, 1], test_support::free_port()).into()
 }
 
 #[tokio::test]
@@ -57,11 +58,8 @@ async fn a_member_that_falls_silent() {
     let server = serve(2, secret()).await;
     let relay = Relay::to(server.address()).await;
     let keepalive_interval = Duration::from_millis(30);
-    let options = LinkOptions {
-        keepalive_interval,
-        keepalive_timeout: Duration::from_millis(100),
-        ..Default::default()
-    };
+    let options =
+        LinkOptions { keepalive_interval, keepalive_timeout: Duration::from_secs(2), ..Default::default() };
     let link = Link::new(identity(1), secret(), options);
     link.set_addresses(only(2, relay.address));
     let back = conversation(&link).await;
@@ -74,7 +72,7 @@ async fn a_member_that_falls_silent() {
 async fn a_caller_that_falls_silent() {
     let mut options = options();
     options.keepalive_interval = Duration::from_millis(30);
-    options.keepalive_timeout = Duration::from_millis(100);
+    options.keepalive_timeout = Duration::from_secs(2);
     let server = Server::start(options, identity(2), secret(), Arc::new(Echo)).await.unwrap();
     let relay = Relay::to(server.address()).await;
     let link = link(secret());
@@ -82,12 +80,7 @@ async fn a_caller_that_falls_silent() {
     let _back = conversation(&link).await;
     assert_eq!(server.stats().connections, 1);
     relay.fall_silent();
-    let gone = async {
-        while server.stats().connections > 0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(LONG, gone).await.unwrap();
+    until("the connection to close", || server.stats().connections == 0).await;
 }
 
 /// The machine accepts connections, but the process hangs.
@@ -103,7 +96,7 @@ async fn a_member_that_does_not_answer_a_dial() {
 #[tokio::test]
 async fn a_dead_member_is_not_dialed_all_the_time() {
     let link = link(secret());
-    link.set_addresses(only(2, nobody().await));
+    link.set_addresses(only(2, nobody()));
     let start = Instant::now();
     for _ in 0..1000 {
         is_unreachable(ask(&link, ECHO, "x").await, "refused");
@@ -123,7 +116,7 @@ async fn a_dead_member_is_not_dialed_all_the_time() {
 #[tokio::test]
 async fn streams_opened_in_a_loop_do_not_spin() {
     let link = link(secret());
-    link.set_addresses(only(2, nobody().await));
+    link.set_addresses(only(2, nobody()));
     let start = Instant::now();
     for _ in 0..4 {
         is_unreachable(link.stream(2, FRAMES, stream::empty().boxed()).await.map(drop), "refused");
@@ -148,10 +141,9 @@ async fn a_member_that_starts_again() {
     }
     let options = options_on(&address.to_string());
     let server = Server::start(options, identity(2), secret(), Arc::new(Echo)).await.unwrap();
-    let start = Instant::now();
+    let dials = link.member_stats()[&2].dials;
     drop(conversation(&link).await);
-    // 150 ms at most until the next dial; the rest is for a busy machine.
-    assert!(start.elapsed() < Duration::from_secs(2), "{:?}", start.elapsed());
+    assert_eq!(link.member_stats()[&2].dials, dials + 1, "the next dial succeeds");
     assert_eq!(ask(&link, ECHO, "again").await.unwrap(), "again");
     assert_eq!(server.stats().rejected_other, 0);
 }

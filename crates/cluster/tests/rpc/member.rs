@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Longer than anything takes, unless it hangs.
-pub const LONG: Duration = Duration::from_secs(20);
+pub const LONG: Duration = test_support::LIMIT;
 
 pub const SECRET: &str = "a secret that members share";
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-const REASON: &str = "it was interrupted, because the members could not agree on it: begin it again";
+const REASON: &str = "it was interrupted, because the members could not agree on it: start it again";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Lost {
@@ -26,7 +26,7 @@ pub async fn end_lost_jobs(engine: Weak<Engine>) {
         tokio::time::sleep(POLL_INTERVAL).await;
         let Some(engine) = engine.upgrade().filter(|engine| !engine.stopping.load(Relaxed)) else { return };
         if let Err(error) = engine.end_lost().await {
-            tracing::warn!(%error, "interrupted recordings or replays are still shown as running; it is tried again");
+            tracing::warn!(%error, "interrupted recordings or replays are still shown as running; retrying");
         }
     }
 }
@@ -74,7 +74,6 @@ mod tests {
     use super::*;
     use crate::options::Options;
     use catalog::{Recording, Replay, TaskKind};
-    use std::time::Instant;
     use store::DataDir;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -116,11 +115,8 @@ mod tests {
             engine.propose(Command::BeginRecording { recording }).await.expect("it is taken");
         }
         engine.propose(Command::BeginReplay { replay }).await.expect("it is taken");
-        let begun = Instant::now();
-        while engine.catalog().replay("p").is_none_or(|replay| replay.status == status) {
-            assert!(begun.elapsed() < Duration::from_secs(20), "they run for ever");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let has_ended = || engine.catalog().replay("p").is_some_and(|replay| replay.status != status);
+        test_support::until("the replay to end", has_ended).await;
         let ends: Vec<_> = engine.catalog().recordings().map(|one| (one.status, one.error.clone())).collect();
         let running = (status, String::new());
         assert_eq!(ends, [running.clone(), running, (JobStatus::Failed, REASON.to_owned())]);

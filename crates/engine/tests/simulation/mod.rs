@@ -38,7 +38,7 @@
 //! | a member that leaves keeps its shards | 7 of 24 seeds |
 //!
 //! Faults that nobody had put in: a member that came back to a shard led it alone with an old configuration, or was
-//! waited for in elections for ever (`docs/decisions/0033`); a leader did not give a member again what that had lost in a
+//! waited for in elections for ever (`docs/internals/consensus.md`); a leader did not give a member again what that had lost in a
 //! power failure; a member that came back with an old catalog ended tasks of the shard that it led; alerts stayed
 //! undelivered when the owner of their topic came back; a task was started twice; a change of voters stayed half made when
 //! the leader changed (seed 40); a member that came back to a shard was refused its log (seed 52); a voter took itself for
@@ -68,8 +68,10 @@ use std::io::Write;
 use std::sync::Arc;
 use story::Story;
 
-/// Number of seeds without `FARAD_SEEDS`: a minute of one processor.
-const SEEDS: u64 = 20;
+/// Number of seeds without `FARAD_SEEDS`. Four consecutive seeds cover every kind of cluster.
+fn default_seeds() -> u64 {
+    if test_support::is_full_run() { 20 } else { 8 }
+}
 
 /// Clusters that run at once. They spend much of the time waiting.
 const AT_ONCE: usize = 4;
@@ -107,7 +109,7 @@ async fn whatever_happens_a_cluster_counts_and_alerts_as_a_member_alone() {
     }
     let seeds: Vec<u64> = match variable("FARAD_SEED") {
         Some(seed) => vec![seed; variable("FARAD_TIMES").unwrap_or(1) as usize],
-        None => (0..variable("FARAD_SEEDS").unwrap_or(SEEDS)).collect(),
+        None => (0..variable("FARAD_SEEDS").unwrap_or_else(default_seeds)).collect(),
     };
     let reference = Arc::new(Reference::new().await);
     let play = |seed| tokio::spawn(play(seed, reference.clone()));

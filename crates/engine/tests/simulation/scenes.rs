@@ -15,9 +15,7 @@ use engine::status::{ClusterStatus, Role};
 use std::time::{Duration, Instant};
 use store::Sync;
 use test_support::chance::Chance;
-
-/// Longest wait for something that must happen.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use test_support::{LIMIT, until_async};
 
 /// Time in which something must not happen.
 const WATCH_TIME: Duration = Duration::from_millis(500);
@@ -49,18 +47,6 @@ async fn end(mut story: Story) {
     let told = story.log.text();
     story.close().await;
     assert!(wrong.is_empty(), "{}\nWhat happened:\n{told}", wrong.join("\n"));
-}
-
-/// Returns the first answer of `look`.
-async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
-    loop {
-        if let Some(found) = look().await {
-            return found;
-        }
-        assert!(begun.elapsed() < TIMEOUT, "{what} takes longer than {TIMEOUT:?}");
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
 }
 
 /// The catalog is flushed at once. The logs of the shards are not, and lose the starts of the tasks.
@@ -119,7 +105,7 @@ async fn cast(story: &Story) -> Parts {
         let next = clients.iter().find(|client| !place.replicas.contains(&client.id)).cloned()?;
         Some(Parts { shard: 0, leader, voter: client(voter)?, follower, next })
     };
-    until("the placement", cast).await
+    until_async("the placement", cast).await
 }
 
 /// The catalog places a shard elsewhere when it has not heard yet that a member has become a voter of its group.
@@ -129,10 +115,10 @@ async fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
     story.define_tasks().await.unwrap();
     story.join().await.unwrap();
     let Parts { shard, leader, voter, follower, next } = cast(&story).await;
-    until("a write", async || write(&voter, 0, 0).await.ok()).await;
+    until_async("a write", async || write(&voter, 0, 0).await.ok()).await;
     // The leader does not hear what the catalog says from now on.
     let to = name(next.id);
-    until("the new leader of the control group", async || {
+    until_async("the new leader of the control group", async || {
         let (client, to) = (leader.clone(), to.clone());
         client.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
         (status(&next).await.control.role == Role::Leader).then_some(())
@@ -143,7 +129,7 @@ async fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
     // Only the leader and the voter have what is written now.
     net.cut(leader.id, follower.id, true);
     net.cut(follower.id, leader.id, true);
-    until("a write", async || write(&voter, 0, 1).await.ok()).await;
+    until_async("a write", async || write(&voter, 0, 1).await.ok()).await;
 
     let replicas = vec![leader.id, follower.id, next.id];
     let (epoch, places_before) = places(&next).await;
@@ -152,9 +138,9 @@ async fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
     let voters = vec![leader.id, follower.id];
     for command in [Command::ShardVoters { shard, voters }, Command::Place { epoch, shards }] {
         let topic = Topic { kind: kind::PROPOSE, group: 0 };
-        net.carrier(voter.id).call(next.id, topic, command.encode().into(), TIMEOUT).await.unwrap();
+        net.carrier(voter.id).call(next.id, topic, command.encode().into(), LIMIT).await.unwrap();
     }
-    until("the new placement", async || {
+    until_async("the new placement", async || {
         let (_, places) = places(&voter).await;
         let place = &places[shard as usize];
         (!place.replicas.contains(&voter.id) && !place.voters.contains(&voter.id)).then_some(())
@@ -172,7 +158,7 @@ async fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
     story.members[at].kill(false).await;
     story.list_clients();
     net.heal();
-    until("the return of what was written", async || {
+    until_async("the return of what was written", async || {
         let rows = rows(&voter).await.ok()?;
         (rows["visits"].len() == 2 * VISITORS as usize).then_some(())
     })
@@ -186,7 +172,7 @@ async fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
 async fn members_wait_for_a_founder_that_went_away() {
     let mut story = open(3, Sync::Interval(Duration::from_secs(60))).await;
     let clients = story.clients.lock().clone();
-    let founded = until("the founding", async || cluster_id(&clients[0]).await).await;
+    let founded = until_async("the founding", async || cluster_id(&clients[0]).await).await;
     story.members[0].kill(false).await;
     story.list_clients();
     story.join().await.unwrap();
@@ -235,16 +221,16 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
     };
     others.iter().for_each(cut);
     let is_alone = async || member.ask(|engine| async move { engine.is_alone() }).await?.then_some(());
-    until("the time alone", is_alone).await;
+    until_async("the time alone", is_alone).await;
     for number in 0..20 {
-        until("a write", async || write(member, 0, number).await.ok()).await;
+        until_async("a write", async || write(member, 0, number).await.ok()).await;
     }
     story.members[0].kill(false).await;
 
     // The member hears a majority, but not the leader of a shard.
-    let unheard = until("the leader of a shard", async || leader(others, Some(0)).await).await;
+    let unheard = until_async("the leader of a shard", async || leader(others, Some(0)).await).await;
     let heard = others.iter().find(|other| other.id != unheard.id).expect("there are two");
-    until("the leader of the control group", async || {
+    until_async("the leader of the control group", async || {
         let (leads, to) = (leader(others, None).await?, name(heard.id));
         if leads.id != heard.id {
             leads.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
@@ -256,12 +242,13 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
     cut(&unheard);
     story.members[0].start().await.unwrap();
     story.list_clients();
-    until("the attempt to bring the points", async || story.members[0].uses_alone_dir().then_some(())).await;
+    until_async("the attempt to bring the points", async || story.members[0].uses_alone_dir().then_some(()))
+        .await;
     cut(heard);
-    until("its end", async || (!story.members[0].uses_alone_dir()).then_some(())).await;
+    until_async("its end", async || (!story.members[0].uses_alone_dir()).then_some(())).await;
     net.heal();
     let member = story.members[0].client().expect("it runs");
-    until("a write", async || write(&member, 0, 20).await.ok()).await;
+    until_async("a write", async || write(&member, 0, 20).await.ok()).await;
     story.write_all();
     end(story).await;
 }
@@ -269,7 +256,7 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
 /// All lose their power. One member kept points that the others have lost, and is alone when they are written again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
-    let mut story = open_with(3, Sync::Interval(TIMEOUT), Some(Duration::from_millis(300))).await;
+    let mut story = open_with(3, Sync::Interval(LIMIT), Some(Duration::from_millis(300))).await;
     story.define_tasks().await.unwrap();
     assert!(story.catch_up().await);
     let clients = story.clients.lock().clone();
@@ -277,7 +264,7 @@ async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost()
     // Nothing that is written now gets to their disks.
     others.iter().for_each(|other| other.with_disk(|log, _| log.slow_down(FLUSH_TIME)));
     for number in 0..20 {
-        until("a write", async || write(member, 0, number).await.ok()).await;
+        until_async("a write", async || write(member, 0, number).await.ok()).await;
     }
     let ended: Vec<_> = story.members.iter_mut().map(|member| member.switch_off(member.id > 1)).collect();
     for (member, engine) in story.members.iter().zip(ended) {
@@ -287,7 +274,7 @@ async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost()
     story.members[0].start().await.unwrap();
     let member = story.members[0].client().expect("it runs");
     for number in 0..21 {
-        until("a write", async || write(&member, 0, number).await.ok()).await;
+        until_async("a write", async || write(&member, 0, number).await.ok()).await;
     }
     let net = story.cluster.net.clone();
     for other in others {
@@ -299,10 +286,10 @@ async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost()
     story.is_late = true;
     let others = story.clients.lock()[1..].to_vec();
     for shard in 0..SHARDS as usize {
-        until("a leader without that member", async || leader(&others, Some(shard)).await).await;
+        until_async("a leader without that member", async || leader(&others, Some(shard)).await).await;
     }
     net.heal();
-    until("the return of what was written", async || {
+    until_async("the return of what was written", async || {
         let rows = rows(&member).await.ok()?;
         (rows["visits"].len() == 21 * VISITORS as usize).then_some(())
     })

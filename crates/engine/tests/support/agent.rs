@@ -14,17 +14,6 @@ pub fn function(kind: &str, timeout: Duration) -> udf::Function {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
-pub fn has_python() -> bool {
-    let missing = "agents need python3 (make prerequisites-test)";
-    let found = std::process::Command::new("python3").arg("--version").output().is_ok();
-    assert!(found || std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-    if !found {
-        eprintln!("skipped: {missing}");
-    }
-    found
-}
-
 pub fn kill(pid: i64) {
     // SAFETY: a plain system call; the process is an agent that this test has started.
     assert_eq!(unsafe { libc::kill(pid as libc::pid_t, libc::SIGKILL) }, 0);

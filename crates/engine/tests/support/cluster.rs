@@ -2,7 +2,6 @@
 #![allow(dead_code, reason = "each test file uses its part")]
 
 use engine::{ClusterOptions, Options};
-use std::net::{TcpListener, UdpSocket};
 use std::time::Duration;
 
 const SECRET: &str = "of this test, 73c1e0a94f6bd258";
@@ -17,10 +16,8 @@ pub fn three() -> Vec<Address> {
 }
 
 fn address(member: usize) -> Address {
-    let host = format!("127.91.0.{member}");
-    let gossip = UdpSocket::bind((host.as_str(), 0)).expect("a free port").local_addr().expect("an address");
-    let rpc = TcpListener::bind((host.as_str(), 0)).expect("a free port").local_addr().expect("an address");
-    (gossip.to_string(), rpc.to_string())
+    let address = || format!("127.91.0.{member}:{}", test_support::free_port());
+    (address(), address())
 }
 
 /// Makes the member with a number, from 1, one of those at the addresses.

@@ -14,11 +14,11 @@ use catalog::{Catalog, Command};
 use engine::{Comparison, Engine, NewTask, Options, TaskError, TrialData};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use store::{Batch, DataDir, Family, State};
+use test_support::{blocking, until_async};
 
-/// Longest wait for anything: far above what a busy machine needs.
-pub const LIMIT: Duration = Duration::from_secs(20);
+pub use test_support::{LIMIT, until};
 
 /// An engine on a data directory, as the server opens it.
 pub struct Member {
@@ -32,10 +32,8 @@ struct Folder(PathBuf);
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        let begun = Instant::now();
-        while !std::thread::panicking() && !is_free(&self.0) {
-            assert!(begun.elapsed() < LIMIT, "{} is still in use", self.0.display());
-            std::thread::sleep(Duration::from_millis(2));
+        if !std::thread::panicking() {
+            blocking::until(&format!("{} to be released", self.0.display()), || is_free(&self.0));
         }
     }
 }
@@ -122,15 +120,11 @@ impl Member {
 
     /// Waits until a recording has ended.
     pub async fn recorded(&self, id: &str) -> engine::RecordingView {
-        let begun = Instant::now();
-        loop {
+        until_async("the recording to end", async || {
             let view = self.engine.recording(id).await.expect("a recording");
-            if view.recording.status != catalog::JobStatus::Running {
-                return view;
-            }
-            assert!(begun.elapsed() < LIMIT, "{view:?}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+            if view.recording.status == catalog::JobStatus::Running { Err(view) } else { Ok(view) }
+        })
+        .await
     }
 
     /// Compares a script with that of a task.
@@ -146,15 +140,11 @@ impl Member {
 
     /// Waits until a replay has ended.
     pub async fn replayed(&self, id: &str) -> engine::ReplayView {
-        let begun = Instant::now();
-        loop {
+        until_async("the replay to end", async || {
             let view = self.engine.replay_view(id).await.expect("a replay");
-            if view.replay.status != catalog::JobStatus::Running {
-                return view;
-            }
-            assert!(begun.elapsed() < LIMIT, "{view:?}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+            if view.replay.status == catalog::JobStatus::Running { Err(view) } else { Ok(view) }
+        })
+        .await
     }
 
     /// Ends without stopping: no checkpoint, no drain. The next start replays the log.
@@ -188,10 +178,7 @@ pub async fn three(dirs: &[tempfile::TempDir; 3], change: impl Fn(&mut Options))
 /// Waits until members form a cluster that takes writes, and goes on when it loses one of them.
 pub async fn formed(members: &[Member]) {
     for member in members {
-        let begun = Instant::now();
-        while let Err(error) = member.engine.ready().await {
-            assert!(begun.elapsed() < LIMIT, "{error}");
-        }
+        until_async("the member to accept writes", async || member.engine.ready().await).await;
         let status = || member.engine.local_status();
         let led = || status().shards.iter().filter(|s| s.group.leader.is_some()).count();
         until("the shards to have leaders", || led() == 4).await;
@@ -224,15 +211,6 @@ pub fn change_catalog(dir: &Path, commands: impl FnOnce(&Catalog) -> Vec<Command
 /// Waits until nobody holds the data directory, nor the state in it: a thread that ends may keep that a moment longer.
 pub async fn released(dir: &Path) {
     until("the data directory to be released", || is_free(dir)).await;
-}
-
-/// Waits for something, and fails the test when it does not come.
-pub async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < LIMIT, "waited {LIMIT:?} for {what}");
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
 }
 
 /// A row as the API prints it.

@@ -7,16 +7,16 @@ use handler::{Deliverer, Handlers, Report, Services, Settings};
 use model::{Event, EventState, Identity, Level, Purpose, Row, TagSet, Value};
 use serde_json::{Value as Json, json};
 use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use test_support::http::{Response, Server};
+use test_support::until;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// Nothing here should take this long; a test that does has failed.
-pub const LIMIT: Duration = Duration::from_secs(10);
+pub use test_support::LIMIT;
+pub use test_support::http::Request;
 
 pub fn now() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
@@ -150,102 +150,43 @@ impl Rig {
     }
 }
 
-#[derive(Clone, Debug)]
-pub struct Request {
-    pub head: Vec<String>,
-    pub body: String,
-}
-
-impl Request {
-    pub fn header(&self, name: &str) -> Option<&str> {
-        let mut lines = self.head.iter().filter_map(|line| line.split_once(": "));
-        lines.find(|(given, _)| given.eq_ignore_ascii_case(name)).map(|(_, value)| value)
-    }
-}
-
-/// An HTTP server that gives each request the next of its answers, and 200 after the last.
-#[derive(Clone)]
+/// An HTTP server that gives each request the next of its answers, and 200 after the last. An answer is a response
+/// without its leading `HTTP/1.1`, or `never`.
 pub struct Receiver {
     pub address: SocketAddr,
-    requests: Arc<Mutex<Vec<Request>>>,
-    arrived: Arc<tokio::sync::Notify>,
+    server: &'static Server,
 }
 
 impl Receiver {
-    pub async fn start(answers: &[&str]) -> Receiver {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        Receiver::on(listener, answers)
+    pub fn start(answers: &[&str]) -> Receiver {
+        Receiver::on(TcpListener::bind("127.0.0.1:0").expect("a free port"), answers)
     }
 
     pub fn on(listener: TcpListener, answers: &[&str]) -> Receiver {
-        let address = listener.local_addr().expect("bound");
-        let answers: VecDeque<String> = answers.iter().map(|answer| (*answer).to_owned()).collect();
-        let answers = Arc::new(Mutex::new(answers));
-        let receiver = Receiver { address, requests: Arc::default(), arrived: Arc::default() };
-        let serving = receiver.clone();
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serving.clone().serve(stream, answers.clone()));
-            }
-        });
-        receiver
+        let response = |answer: &&str| match *answer {
+            "never" => Response::never(),
+            answer => Response::raw(format!("HTTP/1.1 {answer}")),
+        };
+        let responses: Mutex<VecDeque<Response>> = Mutex::new(answers.iter().map(response).collect());
+        let next = move |_: &Request| {
+            responses.lock().expect("not poisoned").pop_front().unwrap_or_else(|| Response::status(200))
+        };
+        let server = Server::on(listener, next).leak();
+        Receiver { address: server.address(), server }
     }
 
     pub fn url(&self) -> String {
         format!("http://{}/a?b=c", self.address)
     }
 
-    async fn serve(self, stream: TcpStream, answers: Arc<Mutex<VecDeque<String>>>) {
-        let mut stream = BufReader::new(stream);
-        while let Some(request) = read(&mut stream).await {
-            self.requests.lock().expect("not poisoned").push(request);
-            self.arrived.notify_waiters();
-            let answer = answers.lock().expect("not poisoned").pop_front();
-            let answer = answer.unwrap_or_else(|| "200 OK\r\ncontent-length: 0\r\n\r\n".to_owned());
-            if answer == "never" {
-                std::future::pending::<()>().await;
-            }
-            if stream.write_all(format!("HTTP/1.1 {answer}").as_bytes()).await.is_err() {
-                return;
-            }
-        }
-    }
-
     /// All requests, once there are at least `count`.
     pub async fn requests(&self, count: usize) -> Vec<Request> {
-        let enough = async {
-            loop {
-                let arrived = self.arrived.notified();
-                let requests = self.requests.lock().expect("not poisoned").clone();
-                if requests.len() >= count {
-                    return requests;
-                }
-                arrived.await;
-            }
-        };
-        timeout(LIMIT, enough).await.expect("the requests in time")
+        until(&format!("{count} requests"), || {
+            let requests = self.server.requests();
+            if requests.len() >= count { Ok(requests) } else { Err(requests.len()) }
+        })
+        .await
     }
-}
-
-async fn read(stream: &mut BufReader<TcpStream>) -> Option<Request> {
-    let (mut head, mut length) = (Vec::new(), 0);
-    loop {
-        let mut line = String::new();
-        if stream.read_line(&mut line).await.ok()? == 0 {
-            return None;
-        }
-        let line = line.trim_end();
-        if line.is_empty() {
-            break;
-        }
-        if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length: ") {
-            length = value.parse().ok()?;
-        }
-        head.push(line.to_owned());
-    }
-    let mut body = vec![0; length];
-    stream.read_exact(&mut body).await.ok()?;
-    Some(Request { head, body: String::from_utf8(body).ok()? })
 }
 
 pub fn post(id: &str, url: &str) -> Arc<HandlerSpec> {

@@ -61,23 +61,9 @@ impl Drop for Peer {
     }
 }
 
-/// False on machines that cannot run the test. `package` is what they need.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
-pub async fn has(package: &str, program: &str, args: &[&str]) -> bool {
-    // Some programs live where only root looks.
-    let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
-    let found = Command::new(program).args(args).env("PATH", path).output().await;
-    if found.is_ok_and(|output| output.status.success()) {
-        return true;
-    }
-    let missing = format!("the test needs {package} (make prerequisites-test)");
-    assert!(std::env::var("FARAD_REQUIRE_FAULTS").as_deref() != Ok("1"), "{missing}");
-    eprintln!("skipped: {missing}");
-    false
-}
-
-pub async fn has_module(package: &str, module: &str) -> bool {
-    has(package, PYTHON, &["-c", &format!("import {module}")]).await
+/// False on machines without a Python module. `package` is what they need.
+pub fn has_module(package: &str, module: &str) -> bool {
+    test_support::has_program(package, PYTHON, &["-c", &format!("import {module}")])
 }
 
 /// A certificate for `localhost`, in files.

@@ -205,12 +205,12 @@ mod tests {
             };
             (parts, status, body.to_owned())
         });
-        let url = fake::serve(answers).await;
+        let url = fake::serve(answers);
         let found = look(&url, "good&").await.expect("machines");
         assert_eq!(found, ["10.0.0.4:9100", "10.0.1.4:9100"]);
         let error = look(&url, "hidden").await.expect_err("no machines");
         let expected = format!(
-            "{url}/t/oauth2/v2.0/token answers 401 Unauthorized: AADSTS7000215: Invalid client secret."
+            "{url}/t/oauth2/v2.0/token returned 401 Unauthorized: AADSTS7000215: Invalid client secret."
         );
         assert_eq!(error, expected);
     }

@@ -51,7 +51,7 @@ async fn find(region: Arc<Region>) -> Result<Vec<String>, String> {
 /// The addresses in an answer, and the token of the next page.
 fn parse(answer: &str, port: i64) -> Result<(Vec<String>, String), String> {
     if !answer.contains("<DescribeInstancesResponse") {
-        return Err("EC2 answers something else".to_owned());
+        return Err("EC2 returned an unexpected response".to_owned());
     }
     // The first private address is that of the instance, those of its interfaces follow. One that has ended has none.
     let instances = answer.split("<instanceId>").skip(1);
@@ -129,13 +129,12 @@ mod tests {
             (asked.to_owned(), 200, FIRST.to_owned()),
             ("Credential=ODD/".to_owned(), 200, "hello".to_owned()),
             (String::new(), 403, DENIED.to_owned()),
-        ])
-        .await;
+        ]);
         let found = look(url.clone(), "GOOD").await.expect("instances");
         assert_eq!(found, ["10.0.0.1:9100", "10.0.0.3:9100"]);
         for (access_key, expected) in [
             ("BAD", "403 UnauthorizedOperation: You are not authorized to perform this operation."),
-            ("ODD", "EC2 answers something else"),
+            ("ODD", "EC2 returned an unexpected response"),
         ] {
             let error = look(url.clone(), access_key).await.expect_err("no instances");
             assert!(error.contains(expected) && !error.contains("hidden"), "{error}");

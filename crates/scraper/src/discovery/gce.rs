@@ -73,7 +73,7 @@ impl Zone {
         let Gce { project, zone, filter, .. } = table;
         require("gce", &[("project", project), ("zone", zone)])?;
         let url = format!("{api}/compute/v1/projects/{project}/zones/{zone}/instances?fields={FIELDS}");
-        let mut instances = Url::parse(&url).map_err(|error| format!("{url:?} is no URL: {error}"))?;
+        let mut instances = Url::parse(&url).map_err(|error| format!("{url:?} is not a URL: {error}"))?;
         if !filter.is_empty() {
             instances.query_pairs_mut().append_pair("filter", filter);
         }
@@ -91,7 +91,7 @@ impl Zone {
                 format!("GOOGLE_APPLICATION_CREDENTIALS is not set, and this machine has no account: {why}")
             });
         };
-        let unusable = |why: String| format!("{path} is no key of a service account: {why}");
+        let unusable = |why: String| format!("{path} is not a service account key: {why}");
         let file =
             files::read(path, files::BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))?;
         let account: Account = serde_json::from_slice(&file).map_err(|error| unusable(error.to_string()))?;
@@ -221,8 +221,7 @@ mod tests {
             (format!("{asked} … &filter=status%3DRUNNING&pageToken=p%2F2 HTTP … Bearer own"), 200, SECOND.to_owned()),
             (format!("{asked} … &filter=status%3DRUNNING HTTP … Bearer own"), 200, FIRST.to_owned()),
             (format!("{asked} … Bearer other"), 403, DENIED.to_owned()),
-        ])
-        .await;
+        ]);
         let table = Gce {
             project: "shop".into(),
             zone: "europe-west1-b".into(),
@@ -254,9 +253,9 @@ mod tests {
         for (key, expected) in [
             (
                 file("good", &account(&url)),
-                "/instances answers 403 Forbidden: Required 'compute.instances.list' permission",
+                "/instances returned 403 Forbidden: Required 'compute.instances.list' permission",
             ),
-            (file("bad", &bad), "bad is no key of a service account: private_key cannot be read"),
+            (file("bad", &bad), "bad is not a service account key: private_key cannot be read"),
             ("/none".to_owned(), "cannot read /none"),
         ] {
             let error = look(Some(key)).await.expect_err("no instances");

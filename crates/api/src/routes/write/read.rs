@@ -8,6 +8,7 @@ use bytes::Bytes;
 use engine::incoming::{Reservation, write_bytes};
 use flate2::write::MultiGzDecoder;
 use std::io::{self, Write};
+use std::time::Duration;
 
 /// Bytes that are parsed in one step.
 const STEP_BYTES: usize = 64 << 10;
@@ -20,11 +21,13 @@ pub struct Reader<'r, 'e> {
     pub cpu: CpuSlice<'r>,
     /// Longest body in bytes, before and after decompression; 0 for no limit.
     pub max: u64,
+    /// Longest pause of the client.
+    pub timeout: Duration,
 }
 
 impl Reader<'_, '_> {
     pub async fn plain(mut self, body: &mut Body) -> Result<(), Refusal> {
-        while let Some(chunk) = next(&mut self.cpu, body).await? {
+        while let Some(chunk) = next(&mut self.cpu, body, self.timeout).await? {
             for step in chunk.chunks(STEP_BYTES) {
                 feed(self.target, (self.memory, self.points), self.max, step)?;
                 self.cpu.yield_if_due().await;
@@ -39,7 +42,7 @@ impl Reader<'_, '_> {
             Text { target: self.target, memory: (self.memory, self.points), max: self.max, refusal: None };
         let mut decoder = MultiGzDecoder::new(text);
         let mut compressed = 0;
-        while let Some(chunk) = next(&mut self.cpu, body).await? {
+        while let Some(chunk) = next(&mut self.cpu, body, self.timeout).await? {
             compressed += chunk.len() as u64;
             check(compressed, self.max)?;
             let mut rest = &chunk[..];
@@ -55,8 +58,8 @@ impl Reader<'_, '_> {
     }
 }
 
-async fn next(cpu: &mut CpuSlice<'_>, body: &mut Body) -> Result<Option<Bytes>, Refusal> {
-    cpu.idle(body::next(body)).await.map_err(Refusal::Unreadable)
+async fn next(cpu: &mut CpuSlice<'_>, body: &mut Body, timeout: Duration) -> Result<Option<Bytes>, Refusal> {
+    cpu.idle(body::next(body, timeout)).await.map_err(Refusal::Unreadable)
 }
 
 /// `memory` is that of the body, and what its points take beyond it.
