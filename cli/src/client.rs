@@ -225,12 +225,12 @@ impl Client {
             )
         } else if error.is_connect() {
             format!(
-                "cannot connect to {server}: {cause}; check that kapacitord runs there, or name another server with -url or KAPACITOR_URL"
+                "cannot connect to {server}: {cause}; check that kapacitord is running there, or specify another server with -url or KAPACITOR_URL"
             )
         } else if error.is_timeout() {
-            format!("no answer from {server} within {:?}; look at the server's log", self.limit)
+            format!("no response from {server} within {:?}; check the server's log", self.limit)
         } else {
-            format!("no answer from {server}: {cause}; check that it is a kapacitord")
+            format!("no response from {server}: {cause}; check that it is a kapacitord")
         };
         ClientError::Transport(text)
     }

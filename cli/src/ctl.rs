@@ -57,7 +57,7 @@ const MAIN_FLAGS: &[Flag] = &[
     Flag {
         name: "url",
         kind: Kind::Text,
-        doc: "The URL http(s)://host:port of any member of the cluster; a user and a password may stand in it, also as ?u=USER&p=PASSWORD. Defaults to the KAPACITOR_URL environment variable or http://localhost:9092 if not set.",
+        doc: "The URL http(s)://host:port of any member of the cluster; it may include a user name and password, also as ?u=USER&p=PASSWORD. Defaults to the KAPACITOR_URL environment variable or http://localhost:9092 if not set.",
     },
     Flag {
         name: "skipVerify",
@@ -68,7 +68,7 @@ const MAIN_FLAGS: &[Flag] = &[
     Flag {
         name: "timeout",
         kind: Kind::Text,
-        doc: "How long to wait for an answer, and for a new member to be there, like 30s or 5m. Defaults to 3m.",
+        doc: "How long to wait for a response, or for a new member to join, such as 30s or 5m. Defaults to 3m.",
     },
 ];
 
@@ -183,7 +183,7 @@ fn timeout(text: &str) -> Result<Duration, Failure> {
     let nanos = tick::duration::parse_influx(text).ok().and_then(|nanos| u64::try_from(nanos).ok());
     match nanos.filter(|nanos| *nanos > 0) {
         Some(nanos) => Ok(Duration::from_nanos(nanos)),
-        None => Err(Failure::Usage(format!("-timeout {text} is no time span; write it like 30s or 5m"))),
+        None => Err(Failure::Usage(format!("-timeout {text} is not a duration; write it like 30s or 5m"))),
     }
 }
 

@@ -37,7 +37,8 @@ impl Definition {
             (Kind::Template | Kind::Task, load_dir::Format::Tick) => {
                 let program = tick::parse(&file.text).map_err(|wrong| wrong.one_line(&file.text))?;
                 if file.kind == Kind::Task && tick::dbrps(&program).is_empty() {
-                    let missing = r#"it does not say what it reads: begin it with dbrp "telegraf"."autogen", for example"#;
+                    let missing =
+                        r#"it declares no database: begin it with dbrp "telegraf"."autogen", for example"#;
                     return Err(missing.to_owned());
                 }
                 (file.stem.clone(), Map::from_iter([("script".to_owned(), json!(file.text))]))
@@ -108,7 +109,7 @@ fn handler(text: &str) -> Result<(String, Map<String, Value>), String> {
         .collect();
     let text = |name: &str| {
         let text = request.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
-        text.ok_or_else(|| format!("it has no {name}; it needs topic, id and kind as texts"))
+        text.ok_or_else(|| format!("it has no {name}; it needs topic, id and kind as strings"))
     };
     text("kind")?;
     Ok((format!("{}/{}", text("topic")?, text("id")?), request))

@@ -52,13 +52,13 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
                 let server = json!({"name": "kapacitor", "version": crate::commands::version::version()});
                 Ok(json!({"capabilities": capabilities(), "serverInfo": server}))
             }
-            (_, Phase::New) => Err((codes::NOT_INITIALIZED, "initialize comes first".to_owned())),
+            (_, Phase::New) => Err((codes::NOT_INITIALIZED, "the server is not initialized".to_owned())),
             (Shutdown::METHOD, Phase::Running) => {
                 phase = Phase::Over;
                 Ok(Value::Null)
             }
             (_, Phase::Running) => documents.answer(&method, params),
-            (_, Phase::Over) => Err((codes::INVALID_REQUEST, "the session is over".to_owned())),
+            (_, Phase::Over) => Err((codes::INVALID_REQUEST, "the server has been shut down".to_owned())),
         };
         connection.answer(&id, answer)?;
     }

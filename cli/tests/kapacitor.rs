@@ -160,7 +160,7 @@ fn no_server() {
     assert!(err.starts_with(&format!("Error: cannot connect to http://{address}: ")), "{err}");
     assert!(
         err.ends_with(
-            "check that kapacitord runs there, or name another server with -url or KAPACITOR_URL\n"
+            "check that kapacitord is running there, or specify another server with -url or KAPACITOR_URL\n"
         ),
         "{err}"
     );

@@ -92,7 +92,7 @@ fn waiting_ends() {
     let (code, out, err) =
         run(&["-url", &url, "-timeout", "200ms", "member", "add", "k-4:9091"], &surroundings());
     assert_eq!((code, out.as_str()), (1, ""));
-    assert!(err.contains("Error: k-4 is not alive after 200ms, it goes on joining"), "{err}");
+    assert!(err.contains("Error: k-4 is not alive after 200ms, and is still joining"), "{err}");
 }
 
 #[test]
@@ -152,14 +152,13 @@ setting    smtp           taken
 handler    cpu/log        taken
 template   generic        taken
 task       from-template  refused   missing value for var
-task       named          known     it was there already, and stays as it is
+task       named          known     it already exists and was left unchanged
 task       plain          taken
 task       spoilt         left out  it cannot be read: it is damaged, or too long
 flux task  hourly         taken
 ";
     assert_eq!(out, expected, "{err}");
-    let refused =
-        "Error: the server refused 1 object: see above, and import again when the reasons are gone\n";
+    let refused = "Error: the server rejected 1 object: fix the errors above and import again\n";
     assert_eq!((code, err.as_str()), (1, refused));
     let requests = fake.requests();
     assert!(requests[2].starts_with("POST /kapacitor/v1/alerts/topics/cpu/events\n"), "{}", requests[2]);

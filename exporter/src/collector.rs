@@ -94,7 +94,8 @@ impl Collector {
                     gone.insert(id);
                 }
                 Err(Error::TooLarge) => {
-                    let why = || format!("{id}: Docker tells more than {LARGE_ANSWER_BYTES_MAX} bytes of it");
+                    let why =
+                        || format!("{id}: Docker returned more than {LARGE_ANSWER_BYTES_MAX} bytes for it");
                     first = first.or_else(|| Some(why()));
                 }
                 Err(Error::Failed(why)) => first = first.or(Some(why)),

@@ -63,7 +63,7 @@ impl Docker {
             Err(Error::TooLarge) => {
                 Err(format!("{} lists containers in more than {LIST_BYTES_MAX} bytes", self.address))
             }
-            Err(Error::Gone) => Err(format!("{} is not the Docker API: it answers 404", self.address)),
+            Err(Error::Gone) => Err(format!("{} is not the Docker API: it returned 404", self.address)),
         }
     }
 
@@ -84,13 +84,13 @@ impl Docker {
             Ok((status, http_client::beginning(answer, bytes_max + 1).await))
         };
         let answered = tokio::time::timeout(LIMIT, answered).await;
-        let answered = answered.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())));
+        let answered = answered.unwrap_or_else(|_| Err(format!("no response within {} s", LIMIT.as_secs())));
         let failed = |why: String| Error::Failed(format!("Docker at {}: GET {path}: {why}", self.address));
         match answered {
             Ok((StatusCode::NOT_FOUND, _)) => Err(Error::Gone),
             Ok((_, body)) if body.len() > bytes_max => Err(Error::TooLarge),
             Ok((status, body)) if status.is_success() => serde_json::from_slice(&body)
-                .map_err(|error| failed(format!("the answer is not that of the Docker API: {error}"))),
+                .map_err(|error| failed(format!("the response is not from the Docker API: {error}"))),
             Ok((status, body)) => Err(failed(format!("{status}: {}", message(&body)))),
             Err(why) => Err(failed(format!("{why}{}", advice(&why)))),
         }

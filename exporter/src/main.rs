@@ -24,7 +24,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 const USAGE: &str = "Usage: docker-stats-exporter
 
-Answers GET /metrics with what the containers of a Docker engine use. Its settings are environment variables:
+Serves GET /metrics with the resource usage of a Docker engine's containers. Its settings are environment variables:
 
 ";
 
@@ -58,7 +58,7 @@ async fn run() -> Result<(), String> {
         Settings::read(&|name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()))?;
     let log = tracing_subscriber::fmt().with_max_level(settings.log_level).with_writer(std::io::stderr);
     log.with_ansi(std::io::stderr().is_terminal()).init();
-    let no_signals = |error| format!("cannot take over signals: {error}");
+    let no_signals = |error| format!("cannot install signal handlers: {error}");
     let mut terminated = signal(SignalKind::terminate()).map_err(no_signals)?;
     let mut interrupted = signal(SignalKind::interrupt()).map_err(no_signals)?;
     let cache = Arc::new(Cache::new(Collector::new(&settings)?));

@@ -88,8 +88,8 @@ fn own(out: &mut String, snapshot: &Snapshot, pushed: &Counters) {
         &snapshot.failed,
     );
     single("collect_seconds", Kind::Gauge, "Time that reading took.", &snapshot.duration.as_secs_f64());
-    single("pushed_lines_total", Kind::Counter, "Lines that Farad took.", &pushed.taken.load(Relaxed));
-    single("dropped_lines_total", Kind::Counter, "Lines that were given up.", &pushed.dropped.load(Relaxed));
+    single("pushed_lines_total", Kind::Counter, "Lines that Farad accepted.", &pushed.taken.load(Relaxed));
+    single("dropped_lines_total", Kind::Counter, "Lines that were dropped.", &pushed.dropped.load(Relaxed));
 }
 
 fn header(name: &str, kind: Kind, help: &str) -> String {

@@ -106,7 +106,7 @@ impl Queue {
         while batches.iter().map(|batch| batch.body.len()).sum::<usize>() > WAITING_BYTES_MAX {
             let lines = batches.pop_front().map_or(0, |oldest| oldest.lines);
             self.counters.dropped.fetch_add(lines, Relaxed);
-            tracing::warn!(lines, "gave up the oldest lines: too many wait for Farad");
+            tracing::warn!(lines, "dropped the oldest lines: the queue for Farad is full");
         }
         self.filled.notify_one();
     }
@@ -142,18 +142,18 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
             Ok(()) => {
                 queue.done(&batch, &queue.counters.taken);
                 if std::mem::take(&mut failing) {
-                    tracing::info!("Farad takes lines again");
+                    tracing::info!("Farad accepts lines again");
                 }
                 wait = RETRY_MIN;
             }
             Err(Failure::Refused(why)) => {
                 queue.done(&batch, &queue.counters.dropped);
-                tracing::error!(lines = batch.lines, "gave up lines that Farad refuses: {why}");
+                tracing::error!(lines = batch.lines, "dropped lines that Farad rejected: {why}");
             }
             Err(Failure::Retry(why, asked)) => {
                 // The same trouble is told once.
                 if !std::mem::replace(&mut failing, true) {
-                    tracing::warn!("cannot write to Farad, trying again: {why}");
+                    tracing::warn!("cannot write to Farad, retrying: {why}");
                 }
                 sleep(asked.unwrap_or(wait).min(RETRY_MAX)).await;
                 wait = (wait * 2).min(RETRY_MAX);

@@ -87,7 +87,7 @@ pub async fn serve(listener: TcpListener, server: Server) {
                 connections.push(Connection { task, has_request });
             }
             Err(error) => {
-                tracing::error!(%error, "cannot accept a connection; trying again");
+                tracing::error!(%error, "cannot accept a connection; retrying");
                 sleep(ACCEPT_RETRY).await;
             }
         }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 /// Name, default and meaning of each variable. The first six are those of the original docker-stats-exporter.
 const VARIABLES: &[(&str, &str, &str)] = &[
-    ("REFRESH_INTERVAL", "60", "seconds for which /metrics gives the same answer"),
-    ("CONTAINER_REFRESH_INTERVAL", "120", "seconds between two looks at the list of containers"),
-    ("DOCKER_CLIENT_URL", "unix://var/run/docker.sock", "the Docker API; without it, DOCKER_HOST counts"),
+    ("REFRESH_INTERVAL", "60", "seconds for which the /metrics response is cached"),
+    ("CONTAINER_REFRESH_INTERVAL", "120", "seconds between refreshes of the container list"),
+    ("DOCKER_CLIENT_URL", "unix://var/run/docker.sock", "the Docker API; defaults to DOCKER_HOST"),
     ("USE_PSEUDO_FILES", "false", "read control groups and /proc instead of Docker's statistics"),
     ("CGROUP_DIRECTORY", "/sys/fs/cgroup", "where the host's control groups are mounted"),
     ("PROC_DIRECTORY", "/proc", "where the host's /proc is mounted"),
@@ -23,7 +23,7 @@ const VARIABLES: &[(&str, &str, &str)] = &[
     (
         "PUSH_URL",
         "",
-        "Farad, or its members with commas between: http://farad:9092. Nothing is pushed without it",
+        "URL of Farad, or comma-separated URLs of its members: http://farad:9092. Nothing is pushed without it",
     ),
     ("PUSH_DATABASE", "telegraf", "the database of the points"),
     ("PUSH_RETENTION_POLICY", "autogen", "the retention policy of the points"),

@@ -23,14 +23,14 @@ const CONFIG: Flag = Flag {
 const HOSTNAME: Flag = Flag {
     name: "hostname",
     kind: Kind::Text,
-    doc: "Override the hostname; the 'hostname' configuration option is not used then.",
+    doc: "Override the hostname; the 'hostname' configuration option is then ignored.",
 };
 
 /// To add a command, add a line here.
 const COMMANDS: &[Command] = &[
     Command {
         name: "config",
-        summary: "display the configuration of the file and the environment",
+        summary: "display the configuration from the file and the environment",
         flags: &[CONFIG, HOSTNAME],
         argument: None,
         main: config,
@@ -52,7 +52,7 @@ const COMMANDS: &[Command] = &[
             Flag {
                 name: "memprofile",
                 kind: Kind::Text,
-                doc: "Has no effect: there are no profiles of the memory.",
+                doc: "Has no effect: memory profiles are not supported.",
             },
             Flag {
                 name: "disable-handlers",
@@ -70,14 +70,14 @@ const COMMANDS: &[Command] = &[
     },
     Command {
         name: "restore",
-        summary: "bring a backup into an empty data directory",
+        summary: "restore a backup into an empty data directory",
         flags: &[CONFIG],
         argument: Some("FILE"),
         main: restore,
     },
     Command {
         name: "downgrade",
-        summary: "say how to go back to Kapacitor",
+        summary: "explain how to go back to Kapacitor",
         flags: &[CONFIG],
         argument: None,
         main: downgrade,
@@ -155,7 +155,7 @@ fn help(rest: &[String]) -> Result<(), String> {
 fn version(_: &Parsed) -> Result<(), String> {
     let commit = option_env!("FARAD_COMMIT").unwrap_or("unknown");
     let branch = option_env!("FARAD_BRANCH").unwrap_or("unknown");
-    println(&format!("Kapacitor OSS version {} (git: {branch} {commit})\n", run::VERSION));
+    println(&format!("Kapacitor OSS version {0} (git: {branch} {commit})\nFarad {0}\n", run::VERSION));
     Ok(())
 }
 
@@ -183,7 +183,7 @@ fn restore(flags: &Parsed) -> Result<(), String> {
 
 fn downgrade(_: &Parsed) -> Result<(), String> {
     let text = "downgrade: there is nothing to convert, because this server never changes the database of a Kapacitor.
-To go back, stop this server and start Kapacitor with its old data directory. To take along what you have defined since, use
+To go back, stop this server and start Kapacitor with its old data directory. To carry over what you have defined since, use
 kapacitor export and apply: see \"Go back\" in docs/manual/moving.md.
 For a Kapacitor before 1.7, convert the database with the kapacitord of the later Kapacitor.";
     Err(text.to_owned())
@@ -196,8 +196,8 @@ fn serve(flags: &Parsed) -> Result<(), String> {
         loaded.warnings.push(Problem {
             origin: Origin::Check,
             key: String::new(),
-            message: "-memprofile has no effect: there are no profiles of the memory".to_owned(),
-            help: Some("/metrics and kapacitor show TASK say what takes it".to_owned()),
+            message: "-memprofile has no effect: memory profiles are not supported".to_owned(),
+            help: Some("/metrics and kapacitor show TASK report memory usage".to_owned()),
         });
     }
     let networks = flags.text("blacklist-cidrs");

@@ -34,7 +34,7 @@ impl ProfileFile {
             }
             let profile = profile.finish().map_err(|error| error.to_string());
             match profile.and_then(|bytes| file.write_all(&bytes).map_err(|error| error.to_string())) {
-                Ok(()) => tracing::info!(path = %path.display(), "wrote the profile of the processor time"),
+                Ok(()) => tracing::info!(path = %path.display(), "wrote the CPU profile"),
                 Err(error) => tracing::error!(path = %path.display(), error, "cannot write the profile"),
             }
         });

@@ -70,7 +70,7 @@ pub fn start(config: &Logging) -> Result<Handle, String> {
 fn cannot_open(path: &str, error: &std::io::Error) -> String {
     match Path::new(path).parent() {
         Some(folder) if !folder.as_os_str().is_empty() && !folder.exists() => {
-            format!("cannot open the log file {path}: there is no folder {}", folder.display())
+            format!("cannot open the log file {path}: there is no directory {}", folder.display())
         }
         _ => format!("cannot open the log file {path}: {error}"),
     }

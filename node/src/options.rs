@@ -115,7 +115,7 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
             let mut config = config.clone();
             // What this member receives comes through the member itself.
             config.influxdb.iter_mut().for_each(|table| table.disable_subscriptions = true);
-            let scalers = Scalers::refusing("this member is alone: others may scale at the same time");
+            let scalers = Scalers::refusing("this member has no quorum: others may scale at the same time");
             Ok(Configured { scalers, ..configure.call(&config, server)? })
         });
         options.set(options.configure.call(&own, &server)?);

@@ -31,7 +31,7 @@ pub fn all(config: &Config) -> Result<Scalers, String> {
             ..Tls::default()
         };
         let swarm = Swarm::new(&table.servers, &tls)
-            .map_err(|why| format!("cannot use the [[swarm]] table {:?}: {why}", table.id))?;
+            .map_err(|why| format!("cannot use the [[swarm]] section {:?}: {why}", table.id))?;
         scalers.add(Platform::Swarm, table.id.clone(), Scaler::Swarm(swarm));
     }
     for table in config.ec2.iter().filter(|table| table.enabled) {
@@ -42,7 +42,7 @@ pub fn all(config: &Config) -> Result<Scalers, String> {
             profile: table.profile.clone(),
         };
         let group = Ec2::new(settings, Box::new(variable))
-            .map_err(|why| format!("cannot use the [[ec2]] table {:?}: {why}", table.id))?;
+            .map_err(|why| format!("cannot use the [[ec2]] section {:?}: {why}", table.id))?;
         scalers.add(Platform::Ec2, table.id.clone(), Scaler::Ec2(Box::new(group)));
     }
     Ok(scalers)

@@ -10,7 +10,7 @@ pub(super) const ACK: Command = Command {
     summary: "Acknowledge alerts, so that they are not repeated.",
     usage: "Usage: kapacitor ack [options] [alert ID]...
 
-	Tell everybody that you take care of an alert. Its handlers are told again when its level changes.
+	Mark an alert as being handled. Its handlers are notified again when its level changes.
 
 		$ kapacitor ack 'cpu db1'
 		$ kapacitor ack -comment 'new disk is on its way' -match host=db1 -match level=CRITICAL
@@ -25,9 +25,9 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Many,
         doc: "A matcher, as for kapacitor alerts. All of them must match.",
     },
-    Flag { name: "comment", kind: Kind::Text, doc: "What you do about it." },
-    Flag { name: "author", kind: Kind::Text, doc: "Who takes care (default your user name)." },
-    Flag { name: "undo", kind: Kind::Switch, doc: "Take the acknowledgement back." },
+    Flag { name: "comment", kind: Kind::Text, doc: "A comment on what is being done." },
+    Flag { name: "author", kind: Kind::Text, doc: "Who acknowledges the alert (default your user name)." },
+    Flag { name: "undo", kind: Kind::Switch, doc: "Remove the acknowledgement." },
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {

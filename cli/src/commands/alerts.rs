@@ -13,13 +13,13 @@ pub(super) const ALERTS: Command = Command {
     summary: "Find alerts, and see who silenced or acknowledged them.",
     usage: "Usage: kapacitor alerts [options] [matcher]...
 
-	List the alerts that are not OK, the worst first. Each matcher names a topic, an id, a level or a tag:
+	List the alerts that are not OK, most severe first. Each matcher selects by topic, id, level or tag:
 
 		$ kapacitor alerts
 		$ kapacitor alerts host=db1 'level!=INFO'
 		$ kapacitor alerts 'topic=~main:.*' 'id=cpu db1'
 
-	Or what happened, the latest first:
+	List the alert history, most recent first:
 
 		$ kapacitor alerts -history -last 1d host=db1
 ",
@@ -34,18 +34,18 @@ const FLAGS: &[Flag] = &[
         doc: "The lowest level to list: OK, INFO (default), WARNING or CRITICAL.",
     },
     Flag { name: "limit", kind: Kind::Text, doc: "How many alerts to list (default 100)." },
-    Flag { name: "history", kind: Kind::Switch, doc: "List the changes of levels instead." },
+    Flag { name: "history", kind: Kind::Switch, doc: "List level changes instead." },
     Flag {
         name: "last",
         kind: Kind::Text,
-        doc: "With -history, only changes in this time, such as 2h or 1d.",
+        doc: "With -history, only changes within this period, such as 2h or 1d.",
     },
     Flag {
         name: "start",
         kind: Kind::Text,
-        doc: "With -history, only changes since then, such as 2026-12-24T18:00:00Z.",
+        doc: "With -history, only changes since this time, such as 2026-12-24T18:00:00Z.",
     },
-    Flag { name: "stop", kind: Kind::Text, doc: "With -history, only changes before then." },
+    Flag { name: "stop", kind: Kind::Text, doc: "With -history, only changes before this time." },
     JSON,
 ];
 
@@ -86,11 +86,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     }
     if found.total > found.alerts.len() {
-        writeln!(
-            out,
-            "{} more: name what you look for, or give a higher -limit",
-            found.total - found.alerts.len()
-        )?;
+        writeln!(out, "{} more: add a matcher, or raise -limit", found.total - found.alerts.len())?;
     }
     Ok(())
 }
@@ -121,11 +117,7 @@ fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         }
     }
     if found.total > found.changes.len() {
-        writeln!(
-            out,
-            "{} more: name what you look for, or give a higher -limit",
-            found.total - found.changes.len()
-        )?;
+        writeln!(out, "{} more: add a matcher, or raise -limit", found.total - found.changes.len())?;
     }
     Ok(())
 }

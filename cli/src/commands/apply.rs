@@ -21,7 +21,7 @@ use crate::shapes::Finding;
 const FILES: Flag = Flag {
     name: "f",
     kind: Kind::Many,
-    doc: "A folder with tasks, templates and handlers, one of its files, or - for standard input. The flag can be specified multiple times.",
+    doc: "A directory with tasks, templates and handlers, one of its files, or - for standard input. The flag can be specified multiple times.",
 };
 const PRUNE: Flag = Flag {
     name: "prune",
@@ -29,16 +29,16 @@ const PRUNE: Flag = Flag {
     doc: "Delete what matches this pattern and is in no file, such as 'tasks/team-a.*' or 'handlers/cpu/*'. The flag can be specified multiple times.",
 };
 const DRY_RUN: Flag =
-    Flag { name: "dry-run", kind: Kind::Switch, doc: "Only show the difference, as kapacitor diff does." };
-const YES: Flag = Flag { name: "yes", kind: Kind::Switch, doc: "Do not ask." };
+    Flag { name: "dry-run", kind: Kind::Switch, doc: "Only show the differences, as kapacitor diff does." };
+const YES: Flag = Flag { name: "yes", kind: Kind::Switch, doc: "Do not ask for confirmation." };
 
 pub(super) const APPLY: Command = Command {
     name: "apply",
-    summary: "Define tasks, templates and handlers as files say.",
+    summary: "Define tasks, templates and handlers from files.",
     usage: "Usage: kapacitor apply -f <path> [options]
 
-	Make the server what the files say: show the difference, ask if that is possible, and change what differs. What no
-	file mentions is left alone, and so is everything that is as its file says.
+	Make the server match the files: show the differences, ask for confirmation if interactive, and apply them.
+	Definitions that are unchanged, or that no file mentions, are left alone.
 
 		$ ls kapacitor/*
 		kapacitor/handlers:  chat.yaml
@@ -46,8 +46,8 @@ pub(super) const APPLY: Command = Command {
 		kapacitor/templates: disk.tick
 		$ kapacitor apply -f kapacitor
 
-	The folders and files are those of the server's load directory. New tasks are enabled. A task that runs is reloaded
-	if it has changed, and nodes that are unchanged keep their state. One that is disabled stays so.
+	The layout is that of the server's load directory. New tasks are enabled. A running task is reloaded
+	if it has changed, and its unchanged nodes keep their state. A disabled task stays disabled.
 ",
     flags: &[FILES, PRUNE, DRY_RUN, YES],
     run: |session, args| run(session, &flags::parse_anywhere(APPLY.flags, args)?, false),
@@ -58,9 +58,9 @@ pub(super) const DIFF: Command = Command {
     summary: "Show what apply would change.",
     usage: "Usage: kapacitor diff -f <path> [options]
 
-	Show how the server differs from what files say, and change nothing. See 'kapacitor help apply'.
+	Show how the server differs from the files, without changing anything. See 'kapacitor help apply'.
 
-	Exit codes: 0 nothing differs, 1 something does, above 1 it could not be compared.
+	Exit codes: 0 no differences, 1 differences found, above 1 the comparison failed.
 ",
     flags: &[FILES, PRUNE],
     run: |session, args| run(session, &flags::parse_anywhere(DIFF.flags, args)?, true),
@@ -68,7 +68,7 @@ pub(super) const DIFF: Command = Command {
 
 fn run(session: &mut Session<'_>, given: &Parsed, is_diff: bool) -> Result<(), Failure> {
     if let Some(extra) = given.rest.first() {
-        return Err(Failure::Arguments(format!("unexpected argument {extra}; name files with -f")));
+        return Err(Failure::Arguments(format!("unexpected argument {extra}; specify files with -f")));
     }
     let definitions = read(session, given)?;
     let changes = compare(session, definitions, given)?;
@@ -105,13 +105,13 @@ fn read(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<Definition>, Fa
         files.extend(found.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?);
     }
     if given.all("f").next().is_none() {
-        return Err(Failure::Arguments("Must name files with -f".to_owned()));
+        return Err(Failure::Arguments("Must specify files with -f".to_owned()));
     }
     let (mut definitions, mut wrong): (Vec<Definition>, usize) = (Vec::new(), 0);
     for file in &files {
         let read = Definition::read(file).and_then(|new| {
             match definitions.iter().find(|other| (other.kind, &other.id) == (new.kind, &new.id)) {
-                Some(other) => Err(format!("{} defines the same: remove one of the two", other.path)),
+                Some(other) => Err(format!("{} defines the same ID: remove one of the two", other.path)),
                 None => Ok(new),
             }
         });
@@ -158,7 +158,7 @@ fn compare(
                 if !old.failure.is_empty() {
                     writeln!(
                         session.err,
-                        "{} does not run: {}",
+                        "{} is not running: {}",
                         new.path,
                         escape(&old.failure, Lines::Many)
                     )?;
@@ -170,7 +170,7 @@ fn compare(
             // Kapacitor would take the word for the secret.
             Some(old) if old.lacks_secrets() || !new.lacks_secrets() => Change::Update(old, new),
             _ if new.lacks_secrets() => {
-                let text = format!("{} has (hidden) in place of secrets: write them there", new.path);
+                let text = format!("{} has (hidden) in place of secrets: fill in the real values", new.path);
                 return Err(Failure::Failed(text));
             }
             _ => Change::Create(new),
@@ -220,7 +220,7 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     }
     match checked.refused.len() {
         0 => Ok(()),
-        wrong => Err(Failure::Failed(format!("files that the server refuses: {wrong}; nothing was changed"))),
+        wrong => Err(Failure::Failed(format!("files that the server rejects: {wrong}; nothing was changed"))),
     }
 }
 
@@ -246,7 +246,7 @@ fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failu
                 let definition = change.definition();
                 refuse(session, &definition.path, definition.script(), why)?;
             }
-            return Err(Failure::Failed(format!("changes that the server refused: {before}")));
+            return Err(Failure::Failed(format!("changes that the server rejected: {before}")));
         }
         changes = refused.into_iter().map(|(change, _)| change).collect();
     }

@@ -10,9 +10,9 @@ pub(super) const BACKUP: Command = Command {
     summary: "Backup the Kapacitor database.",
     usage: "Usage: kapacitor backup <FILE>
 
-	Write a backup of the server, or of its cluster, to FILE. It runs on meanwhile.
+	Write a backup of the server, or of its cluster, to FILE. The server keeps running.
 
-	'kapacitord restore FILE' brings the backup into an empty data directory.
+	'kapacitord restore FILE' restores the backup into an empty data directory.
 ",
     flags: &[],
     run,
@@ -50,9 +50,7 @@ fn write(session: &mut Session<'_>, unfinished: &str, file: &str) -> Result<(), 
     let missing =
         answer.headers().get("x-farad-missing").and_then(|value| value.to_str().ok()).map(str::to_owned);
     answer.copy_to(&mut out).map_err(|error| {
-        Failure::Failed(format!(
-            "the backup was not finished: {error}; look at the server's log, and try again"
-        ))
+        Failure::Failed(format!("the backup did not complete: {error}; check the server's log and try again"))
     })?;
     if unfinished != file {
         out.sync_all().and_then(|()| fs::rename(unfinished, file)).map_err(failed)?;
@@ -60,7 +58,7 @@ fn write(session: &mut Session<'_>, unfinished: &str, file: &str) -> Result<(), 
     if let Some(missing) = missing {
         writeln!(
             session.err,
-            "This member keeps no replica of {missing}: windows and counters that are there begin anew when the backup is restored."
+            "This member has no replica of {missing}: their windows and counters are reset when the backup is restored."
         )?;
     }
     Ok(())

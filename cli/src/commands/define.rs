@@ -15,7 +15,11 @@ use crate::vars::{self, Format};
 const FLAGS: &[Flag] = &[
     Flag { name: "tick", kind: Kind::Text, doc: "Path to the TICKscript" },
     Flag { name: "type", kind: Kind::Text, doc: "The task type (stream|batch)" },
-    Flag { name: "template", kind: Kind::Text, doc: "The ID of the template whose script the task has" },
+    Flag {
+        name: "template",
+        kind: Kind::Text,
+        doc: "The ID of the template that provides the task's script",
+    },
     Flag { name: "vars", kind: Kind::Text, doc: "Optional path to a JSON vars file" },
     Flag {
         name: "file",
@@ -36,23 +40,23 @@ pub(super) const DEFINE: Command = Command {
     summary: "Create/update a task.",
     usage: "Usage: kapacitor define <task ID> [options]
 
-	Create a task, or change one that exists. What no option names stays as it is.
+	Create a task, or update an existing one. Properties that are not specified stay unchanged.
 
-	An enabled task is reloaded, so that it runs as it is now defined, unless -no-reload is given. Nodes that
-	are unchanged keep their state; -reset starts all of them anew.
+	An enabled task is reloaded with its new definition, unless -no-reload is given. Nodes that
+	are unchanged keep their state; -reset clears the state of all nodes.
 
-	A new task needs a script, and databases with retention policies unless the script has them:
+	A new task needs a script, and databases with retention policies unless the script declares them:
 
 		$ kapacitor define my_task -tick path/to/TICKscript -type stream -dbrp mydb.myrp
 
-	Later a single property can be changed:
+	Individual properties can be updated later:
 
 		$ kapacitor define my_task -tick path/to/TICKscript
 		$ kapacitor define my_task -dbrp mydb.myrp -dbrp otherdb.default
 
-	NOTE: the -dbrp options given replace all that the task had.
+	NOTE: the -dbrp options replace all existing databases and retention policies of the task.
 
-	A task can have the script of a template (see define-template), and values for its variables:
+	A task can use a template (see define-template), with values for its variables:
 
 		$ kapacitor define my_task -template my_template -vars path/to/vars.json -dbrp mydb.myrp
 
@@ -171,7 +175,7 @@ pub(super) fn kind(given: &str) -> Result<Option<&str>, Failure> {
     match given {
         "" => Ok(None),
         "stream" | "batch" => Ok(Some(given)),
-        other => Err(Failure::Arguments(format!("invalid task type {other}; it is stream or batch"))),
+        other => Err(Failure::Arguments(format!("invalid task type {other}; expected stream or batch"))),
     }
 }
 

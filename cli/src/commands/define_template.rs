@@ -22,14 +22,14 @@ pub(super) const DEFINE_TEMPLATE: Command = Command {
     summary: "Create/update a template.",
     usage: "Usage: kapacitor define-template <template ID> [options]
 
-	Create a template, or change one that exists. A template is a script that several tasks share, each with its
+	Create a template, or update an existing one. A template is a script that several tasks share, each with its
 	own variables.
 
 		$ kapacitor define-template my_template -tick path/to/TICKscript
 		$ kapacitor define my_task -template my_template -vars path/to/vars.json -dbrp mydb.myrp
 
-	A new script goes to all tasks of the template, and those that run are reloaded: nodes that are unchanged keep
-	their state, the others are named. If one of them cannot run with it, for example because it lacks a variable,
+	A new script applies to all tasks of the template, and running tasks are reloaded: unchanged nodes keep
+	their state, and the others are listed. If any task cannot run with it, for example because it lacks a variable,
 	nothing changes.
 ",
     flags: FLAGS,

@@ -13,7 +13,7 @@ pub(super) const DEFINE_TOPIC_HANDLER: Command = Command {
     summary: "Create/update an alert handler for a topic.",
     usage: "Usage: kapacitor define-topic-handler <path to a YAML or JSON file>
 
-	Put a handler on a topic, or change the one that has the ID:
+	Add a handler to a topic, or update the handler with the same ID:
 
 		$ cat chat.yaml
 		topic: cpu
@@ -24,7 +24,7 @@ pub(super) const DEFINE_TOPIC_HANDLER: Command = Command {
 		  channel: '#alerts'
 		$ kapacitor define-topic-handler chat.yaml
 
-	Without match, the handler gets all events of the topic.
+	Without match, the handler receives all events of the topic.
 ",
     flags: &[],
     run,
@@ -44,7 +44,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         let found = handler.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
         let text = found.and_then(|(_, value)| value.as_str()).filter(|text| !text.is_empty());
         text.ok_or_else(|| {
-            Failure::Failed(format!("{path} has no {name}; it needs topic, id and kind as texts"))
+            Failure::Failed(format!("{path} has no {name}; it needs topic, id and kind as strings"))
         })
     };
     let (topic, id) = (text("topic")?, text("id")?);

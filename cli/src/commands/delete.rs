@@ -11,8 +11,8 @@ pub(super) const DELETE: Command = Command {
     usage:
         "Usage: kapacitor delete (tasks|templates|recordings|replays|topics|topic-handlers) [ID or pattern]...
 
-	Delete tasks, templates, recordings, replays, topics or handlers. What runs is stopped first. The tasks of a
-	template stay, with its script. A topic forgets its events and keeps its handlers.
+	Delete tasks, templates, recordings, replays, topics or handlers. Anything running is stopped first. The tasks of a
+	template are kept, with its script. Deleting a topic removes its events and keeps its handlers.
 
 	Each argument is an ID or a glob over IDs:
 
@@ -21,7 +21,7 @@ pub(super) const DELETE: Command = Command {
 		$ kapacitor delete templates my_template
 		$ kapacitor delete recordings '*'
 
-	Handlers belong to topics, so that the topic comes first:
+	Handlers belong to topics, so the topic comes first:
 
 		$ kapacitor delete topic-handlers system slack
 ",

@@ -16,9 +16,9 @@ use crate::session::{Failure, Session};
 pub(super) const EXPORT: Command = Command {
     name: "export",
     summary: "Write tasks, templates and handlers to files for apply.",
-    usage: "Usage: kapacitor export [folder]
+    usage: "Usage: kapacitor export [directory]
 
-	Write all tasks, templates and handlers to files in a new folder, or print them as one text. Both are for apply:
+	Write all tasks, templates and handlers to files in a new directory, or print them as one document. apply reads both:
 
 		$ kapacitor export kapacitor
 		$ kapacitor -url http://old:9092 export | kapacitor -url http://new:9092 apply -f -
@@ -37,8 +37,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         [_, extra, ..] => return Err(Failure::Arguments(format!("unexpected argument {extra}"))),
     };
     if let Some(folder) = folder.filter(|folder| FOLDERS.iter().any(|name| folder.join(name).exists())) {
-        let text =
-            format!("{} has tasks, templates or handlers already: name a new folder", folder.display());
+        let text = format!(
+            "{} already contains tasks, templates or handlers: specify a new directory",
+            folder.display()
+        );
         return Err(Failure::Failed(text));
     }
     let (files, left_out) = files(session)?;
@@ -48,7 +50,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             .map_err(|error| Failure::Failed(format!("cannot write to {}: {error}", folder.display())))?,
     }
     if left_out > 0 {
-        Err(Failure::Failed(format!("definitions that were left out: {left_out}")))
+        Err(Failure::Failed(format!("definitions that were skipped: {left_out}")))
     } else {
         Ok(())
     }
@@ -71,17 +73,17 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
             // It may have been deleted just now.
             let Some(found) = found else { continue };
             let is_taken = files.contains_key(&found.path);
-            let taken = is_taken.then_some("another definition has this file: rename one of the two");
+            let taken = is_taken.then_some("another definition has the same file name: rename one of them");
             if let Some(why) = found.left_out().or(taken) {
                 left_out += 1;
-                writeln!(session.err, "{} is left out: {why}", escape(&found.path, Lines::One))?;
+                writeln!(session.err, "{} was skipped: {why}", escape(&found.path, Lines::One))?;
                 continue;
             }
             if found.request.get("status").is_some_and(|status| status == "disabled" || status == "inactive")
             {
                 writeln!(
                     session.err,
-                    "{} is disabled, and no file can say that: where it is new, apply enables it",
+                    "{} is disabled, which a file cannot express: apply enables it on a server where it does not exist yet",
                     escape(&id, Lines::One)
                 )?;
             }

@@ -17,14 +17,14 @@ pub(super) const FLUX: Command = Command {
     summary: "Manage Flux tasks.",
     usage: "Usage: kapacitor flux task (create|list|update|delete|retry-failed|log|run) [options]
 
-	Manage scripts in Flux that InfluxDB runs on a schedule. A script is a file, an argument, or standard input.
+	Manage Flux scripts that InfluxDB runs on a schedule. A script is a file, an argument, or standard input.
 
 		$ kapacitor flux task create --file cpu.flux
 		$ kapacitor flux task list
 		$ kapacitor flux task update --id 0796a2e4b3fd8000 --status inactive
 		$ kapacitor flux task delete --id 0796a2e4b3fd8000
 
-	Runs and what they log:
+	Runs and their logs:
 
 		$ kapacitor flux task run list --task-id 0796a2e4b3fd8000
 		$ kapacitor flux task run retry --task-id 0796a2e4b3fd8000 --run-id 0796a2f02b3d8000
@@ -50,10 +50,10 @@ const FLAGS: &[Flag] = &[
         doc: "With list, only tasks that this user has defined; also -n.",
     },
     Flag { name: "n", kind: Kind::Text, doc: "" },
-    Flag { name: "limit", kind: Kind::Text, doc: "Longest list (default 500 tasks, 100 runs)." },
+    Flag { name: "limit", kind: Kind::Text, doc: "Maximum number to list (default 500 tasks, 100 runs)." },
     Flag { name: "after", kind: Kind::Text, doc: "Only runs after this time, such as 2026-12-24T18:00:00Z." },
     Flag { name: "before", kind: Kind::Text, doc: "Only runs before this time." },
-    Flag { name: "dry-run", kind: Kind::Switch, doc: "With retry-failed, only say what would be run again." },
+    Flag { name: "dry-run", kind: Kind::Switch, doc: "With retry-failed, only show what would be retried." },
     Flag { name: "task-limit", kind: Kind::Text, doc: "With retry-failed, how many tasks (default 100)." },
     Flag {
         name: "run-limit",
@@ -88,13 +88,13 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         ["task", "run", "list" | "find" | "ls"] => runs::list(session, &given),
         ["task", "run", "retry"] => runs::retry(session, &given),
         _ => {
-            Err(Failure::Arguments("Must name something to do, such as: kapacitor flux task list".to_owned()))
+            Err(Failure::Arguments("Must specify a subcommand, such as: kapacitor flux task list".to_owned()))
         }
     };
     done.map_err(|failure| match failure {
         // So answers a path that is no route, not a missing task.
         Failure::Failed(text) if text == "Not Found" => Failure::Failed(
-            "this server has no Flux tasks: set enabled = true in its table [fluxtask]".to_owned(),
+            "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section".to_owned(),
         ),
         other => other,
     })
@@ -139,7 +139,7 @@ fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<Strin
         }
         ("", [script]) => script.strip_prefix('@').map_or_else(|| Ok((*script).to_owned()), of_file),
         (file, []) => of_file(file),
-        _ => Err(Failure::Arguments("Must give one script, as a file or as an argument".to_owned())),
+        _ => Err(Failure::Arguments("Must provide one script, as a file or as an argument".to_owned())),
     }
 }
 

@@ -8,7 +8,7 @@ pub(super) const LEVEL: Command = Command {
     summary: "Sets the logging level on the kapacitord server.",
     usage: "Usage: kapacitor level (debug|info|error)
 
-	Set the lowest level that the server logs, until it starts again. In a cluster only the member that is asked
+	Set the server's log level until it restarts. In a cluster, only the member that receives the request
 	changes its level.
 ",
     flags: &[],

@@ -13,10 +13,10 @@ pub(super) const LIST: Command = Command {
     summary: "List information about tasks, templates, recordings, replays, topics, topic-handlers or service-tests.",
     usage: "Usage: kapacitor list (tasks|templates|recordings|replays|topics|topic-handlers|service-tests) [ID or pattern]...
 
-	List tasks, templates, recordings, replays, topics, handlers or tests of services; all of them without a
+	List tasks, templates, recordings, replays, topics, handlers or service tests. All are listed if there is no
 	pattern.
 
-	Handlers belong to topics, so that a pattern over topics comes before those over handlers:
+	Handlers belong to topics, so the topic pattern comes before the handler patterns:
 
 		$ kapacitor list topic-handlers [topic ID or pattern] [ID or pattern]...
 

@@ -15,11 +15,11 @@ const FLAGS: &[Flag] = &[Flag {
 
 pub(super) const LSP: Command = Command {
     name: "lsp",
-    summary: "Help editors with TICKscripts.",
+    summary: "Run the TICKscript language server.",
     usage: "Usage: kapacitor lsp
 
-	Speak the Language Server Protocol over standard input and output. Editors start this command by themselves:
-	docs/manual/editors.md says how to set them up.
+	Serve the Language Server Protocol over standard input and output. Editors start this command automatically:
+	docs/manual/editors.md explains how to set them up.
 ",
     flags: FLAGS,
     run,
@@ -36,7 +36,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         Ok(true) => Ok(()),
         Ok(false) => Err(Failure::Differs),
         Err(error) if error.kind() == ErrorKind::InvalidData => {
-            Err(Failure::Failed(format!("the editor does not keep to the protocol: {error}")))
+            Err(Failure::Failed(format!("the editor violated the protocol: {error}")))
         }
         Err(error) => Err(error.into()),
     }

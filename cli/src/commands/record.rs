@@ -9,34 +9,28 @@ use crate::shapes::Job;
 
 const TASK: Flag = Flag { name: "task", kind: Kind::Text, doc: "The task whose data is recorded" };
 const NO_WAIT: Flag =
-    Flag { name: "no-wait", kind: Kind::Switch, doc: "Return at once, while the recording goes on" };
+    Flag { name: "no-wait", kind: Kind::Switch, doc: "Return immediately, while the recording continues" };
 const ID: Flag = Flag {
     name: "recording-id",
     kind: Kind::Text,
-    doc: "A name for the recording. Without it the server makes one up",
+    doc: "An ID for the recording. By default the server generates one",
 };
-pub(super) const START: Flag = Flag {
-    name: "start",
-    kind: Kind::Text,
-    doc: "Begin of the time that is asked for, as 2026-12-24T18:00:00Z",
-};
+pub(super) const START: Flag =
+    Flag { name: "start", kind: Kind::Text, doc: "Start of the time range, such as 2026-12-24T18:00:00Z" };
 pub(super) const STOP: Flag =
-    Flag { name: "stop", kind: Kind::Text, doc: "End of the time that is asked for. Without it that is now" };
-pub(super) const PAST: Flag = Flag {
-    name: "past",
-    kind: Kind::Text,
-    doc: "Length of the time that is asked for, up to now. Takes the place of -start",
-};
-pub(super) const QUERY: Flag = Flag { name: "query", kind: Kind::Text, doc: "A query in InfluxQL" };
+    Flag { name: "stop", kind: Kind::Text, doc: "End of the time range. Defaults to now" };
+pub(super) const PAST: Flag =
+    Flag { name: "past", kind: Kind::Text, doc: "Length of the time range, ending now. Replaces -start" };
+pub(super) const QUERY: Flag = Flag { name: "query", kind: Kind::Text, doc: "An InfluxQL query" };
 pub(super) const CLUSTER: Flag = Flag {
     name: "cluster",
     kind: Kind::Text,
-    doc: "The InfluxDB that is asked, by its name in the configuration",
+    doc: "The name of the InfluxDB to query, as in the configuration",
 };
 
 const DURATION: Flag =
-    Flag { name: "duration", kind: Kind::Text, doc: "How long to record, as 60s or 1h30m" };
-const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "What the answer becomes: stream or batch" };
+    Flag { name: "duration", kind: Kind::Text, doc: "How long to record, such as 60s or 1h30m" };
+const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "The type of the recording: stream or batch" };
 
 const FLAGS: &[Flag] = &[TASK, DURATION, START, STOP, PAST, QUERY, TYPE, CLUSTER, NO_WAIT, ID];
 const OF_STREAM: &[Flag] = &[TASK, DURATION, PAST, NO_WAIT, ID];
@@ -45,16 +39,16 @@ const OF_QUERY: &[Flag] = &[QUERY, TYPE, CLUSTER, NO_WAIT, ID];
 
 pub(super) const RECORD: Command = Command {
     name: "record",
-    summary: "Record points, or answers of InfluxDB, for replays.",
+    summary: "Record points or InfluxDB query results for replays.",
     usage: "Usage: kapacitor record (stream|batch|query) [options]
 
 	Record data for replays, and print the ID of the recording.
 
-	Record what is written for a stream task during a minute; the task need not be enabled:
+	Record the points written for a stream task for one minute; the task need not be enabled:
 
 		$ kapacitor record stream -task cpu_alert -duration 60s
 
-	Record what a running task has received in the last ten minutes. It has no points that the task does not read:
+	Record what a running task has received in the last ten minutes. Only points that the task reads are included:
 
 		$ kapacitor record stream -task cpu_alert -past 10m
 
@@ -62,7 +56,7 @@ pub(super) const RECORD: Command = Command {
 
 		$ kapacitor record batch -task cpu_idle -past 24h
 
-	Record the answer to a query as points, or as the batches of a task with one query:
+	Record the result of a query as points, or as the batches of a task with one query:
 
 		$ kapacitor record query -type stream -query 'SELECT usage_idle FROM \"telegraf\".\"autogen\".\"cpu\"'
 

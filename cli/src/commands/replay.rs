@@ -12,30 +12,33 @@ use crate::shapes::{Effects, Job};
 /// Effects that are printed.
 const SHOWN_MAX: usize = 50;
 
-pub(super) const TASK: Flag = Flag { name: "task", kind: Kind::Text, doc: "The task that runs" };
-pub(super) const REAL_CLOCK: Flag =
-    Flag { name: "real-clock", kind: Kind::Switch, doc: "Play the data as slowly as it was recorded" };
+pub(super) const TASK: Flag = Flag { name: "task", kind: Kind::Text, doc: "The task to run" };
+pub(super) const REAL_CLOCK: Flag = Flag {
+    name: "real-clock",
+    kind: Kind::Switch,
+    doc: "Replay the data at the speed at which it was recorded",
+};
 pub(super) const REC_TIME: Flag = Flag {
     name: "rec-time",
     kind: Kind::Switch,
-    doc: "Keep the recorded times. Without it the first point is now",
+    doc: "Use the recorded timestamps. By default the first point is shifted to now",
 };
 pub(super) const NO_WAIT: Flag =
-    Flag { name: "no-wait", kind: Kind::Switch, doc: "Return at once, while the replay goes on" };
+    Flag { name: "no-wait", kind: Kind::Switch, doc: "Return immediately, while the replay continues" };
 pub(super) const ID: Flag = Flag {
     name: "replay-id",
     kind: Kind::Text,
-    doc: "A name for the replay. Without it the server makes one up",
+    doc: "An ID for the replay. By default the server generates one",
 };
 pub(super) const EXECUTE: Flag = Flag {
     name: "execute",
     kind: Kind::Switch,
-    doc: "Send the alerts, posts and points of the task. Without it they are only shown",
+    doc: "Send the alerts, posts and points of the task. By default they are only shown",
 };
 
 const FLAGS: &[Flag] = &[
     TASK,
-    Flag { name: "recording", kind: Kind::Text, doc: "The recording that is played" },
+    Flag { name: "recording", kind: Kind::Text, doc: "The recording to replay" },
     REAL_CLOCK,
     REC_TIME,
     NO_WAIT,
@@ -50,7 +53,7 @@ pub(super) const REPLAY: Command = Command {
 
 	Run a task over a recording, and print the ID of the replay.
 
-	The task runs apart from the live one, enabled or not. What it wants to send is shown, and only the files of
+	The replay is isolated from the live task, enabled or not. What it would send is shown, and only the files of
 	log handlers are written:
 
 		$ kapacitor replay -task cpu_alert -recording $rid

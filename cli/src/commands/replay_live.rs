@@ -15,17 +15,17 @@ const OF_QUERY: &[Flag] = &[TASK, QUERY, CLUSTER, REAL_CLOCK, REC_TIME, NO_WAIT,
 
 pub(super) const REPLAY_LIVE: Command = Command {
     name: "replay-live",
-    summary: "Run a task over data of InfluxDB.",
+    summary: "Run a task over data from InfluxDB.",
     usage: "Usage: kapacitor replay-live (batch|query) [options]
 
-	Run a task over data of InfluxDB, and print the ID of the replay. See 'kapacitor help replay' for what the
+	Run a task over data from InfluxDB, and print the ID of the replay. See 'kapacitor help replay' for what the
 	task sends.
 
 	What the queries of a batch task return for the last day:
 
 		$ kapacitor replay-live batch -task cpu_idle -past 24h
 
-	The answer to a query:
+	The result of a query:
 
 		$ kapacitor replay-live query -task cpu_alert -query 'SELECT usage_idle FROM \"telegraf\".\"autogen\".\"cpu\"'
 

@@ -7,17 +7,17 @@ use crate::session::{Failure, Session};
 
 pub(super) const RESOLVE: Command = Command {
     name: "resolve",
-    summary: "End alerts that no task will end.",
+    summary: "Resolve alerts manually.",
     usage: "Usage: kapacitor resolve [options] [alert ID]...
 
-	End an alert whose host is gone, or whose task was deleted or has other IDs now. Its handlers are told that it is
-	OK.
+	Resolve an alert whose host is gone, or whose task was deleted or now uses other IDs. Its handlers receive an OK
+	event.
 
 		$ kapacitor resolve 'cpu db1'
 		$ kapacitor resolve -comment 'db1 is switched off' -match host=db1
 
-	Where the task still finds it wrong, the alert comes again when its level changes, or with the next point if the
-	task has no stateChangesOnly.
+	If the task's condition is still true, the alert fires again when its level changes, or with the next point if the
+	task does not use stateChangesOnly.
 ",
     flags: FLAGS,
     run,
@@ -29,8 +29,8 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Many,
         doc: "A matcher, as for kapacitor alerts. All of them must match.",
     },
-    Flag { name: "comment", kind: Kind::Text, doc: "Why. The handlers are told." },
-    Flag { name: "author", kind: Kind::Text, doc: "Who ends it (default your user name)." },
+    Flag { name: "comment", kind: Kind::Text, doc: "A comment, which is included in the notification." },
+    Flag { name: "author", kind: Kind::Text, doc: "Who resolves the alert (default your user name)." },
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {

@@ -37,7 +37,7 @@ const OUTPUT_BYTES: usize = 64 << 10;
 pub(super) const DBRP: Flag = Flag {
     name: "dbrp",
     kind: Kind::Many,
-    doc: "Database and retention policy of the points, as telegraf.autogen, if the script does not name them.",
+    doc: "Database and retention policy of the points, such as telegraf.autogen, if the script does not declare them.",
 };
 pub(super) const VARS: Flag = Flag {
     name: "vars",
@@ -52,29 +52,29 @@ pub(super) const CONFIG: Flag = Flag {
 pub(super) const SIDELOAD: Flag = Flag {
     name: "sideload",
     kind: Kind::Text,
-    doc: "The folder that sideload nodes read. Without it they read the folder that the script names.",
+    doc: "The directory that sideload nodes read. Defaults to the directory in the script.",
 };
 pub(super) const PRECISION: Flag = Flag {
     name: "precision",
     kind: Kind::Text,
-    doc: "Unit of the times in line protocol: ns, u, ms, s, m or h. Without it they are nanoseconds.",
+    doc: "Precision of line protocol timestamps: ns, u, ms, s, m or h. Defaults to nanoseconds.",
 };
 
 pub(super) const RUN: Command = Command {
     name: "run",
-    summary: "Put points through a script, without a server.",
+    summary: "Run a script over points, without a server.",
     usage: "Usage: kapacitor run [options] <script> <file>...
 
-	Put line protocol through a script, and print its alerts and results. Nothing is sent to anybody. The clock is the
-	time of the points, which should be in the order of their times.
+	Run a script over line protocol, and print its alerts and results. No notifications are sent. The clock follows the
+	timestamps of the points, which should be in time order.
 
 		$ kapacitor run cpu.tick points.lp.gz
 		2026-12-24T18:00:10Z alert2 CRITICAL cpu:host=a is CRITICAL
 		$ tail -f points.lp | kapacitor run cpu.tick -
 
-	Files may be compressed with gzip or zstd. Recordings (.srpl and .brpl) will do, too, and - is standard input.
+	Files may be compressed with gzip or zstd. Recordings (.srpl and .brpl) are also accepted, and - is standard input.
 
-	Without -node, results are what the last nodes of chains send on that do nothing else.
+	Without -node, the results are the output of the last node of each chain, unless that node has side effects.
 ",
     flags: &[
         Flag {
@@ -95,10 +95,12 @@ pub(super) const RUN: Command = Command {
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(RUN.flags, args)?;
     let [path, files @ ..] = given.rest.as_slice() else {
-        return Err(Failure::Arguments("Must name a script and files with points.".to_owned()));
+        return Err(Failure::Arguments("Must specify a script and files with points.".to_owned()));
     };
     if files.is_empty() {
-        return Err(Failure::Arguments("Must name files with points, or - for standard input.".to_owned()));
+        return Err(Failure::Arguments(
+            "Must specify files with points, or - for standard input.".to_owned(),
+        ));
     }
     let (script, precision) = (script(path, &given)?, precision(&given)?);
     let nodes: Vec<String> = given.all("node").map(str::to_owned).collect();
@@ -219,7 +221,7 @@ pub(super) fn precision(given: &Parsed) -> Result<Precision, Failure> {
     match given.text("precision") {
         text @ ("" | "ns" | "n" | "u" | "ms" | "s" | "m" | "h") => Ok(Precision::parse(text)),
         other => Err(Failure::Arguments(format!(
-            "invalid precision {}; it is ns, u, ms, s, m or h",
+            "invalid precision {}; expected ns, u, ms, s, m or h",
             tick::quote(other)
         ))),
     }
@@ -262,8 +264,10 @@ impl Listener for Shown<'_, '_> {
         printer.flush();
         let (clock, busiest) = (time(clock), busiest(self.text, &self.prepared.task));
         // It is only for people who wait.
-        let _ =
-            writeln!(printer.err, "busy with the same points, at {clock}: {busiest}. Ctrl-C ends the run");
+        let _ = writeln!(
+            printer.err,
+            "still processing the same points, at {clock}: {busiest}. Ctrl-C stops the run"
+        );
     }
 }
 

@@ -8,9 +8,9 @@ pub(super) const SERVICE_TESTS: Command = Command {
     summary: "Test a service.",
     usage: "Usage: kapacitor service-tests <service name or pattern>...
 
-	Send a test alert to services, as the server is configured for them.
+	Send a test alert to services, using the server's configuration.
 
-	Test Slack, and all services of PagerDuty:
+	Test Slack and all PagerDuty services:
 
 		$ kapacitor service-tests slack
 		$ kapacitor service-tests 'pagerduty*'

@@ -63,7 +63,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     }
     if !task.lost_alerts.is_empty() {
-        writeln!(out, "Alerts that did not arrive, the latest first:")?;
+        writeln!(out, "Failed deliveries, most recent first:")?;
         writeln!(out, "{:<26}{:<20}Alert and reason", "Date", "Handler")?;
     }
     for lost in &task.lost_alerts {

@@ -10,15 +10,15 @@ use serde_json::{Map, Value, json};
 
 pub(super) const SILENCE: Command = Command {
     name: "silence",
-    summary: "Silence alerts for some time, list silences or end them.",
+    summary: "Silence alerts temporarily, or list or end silences.",
     usage: "Usage: kapacitor silence [options] [matcher]...
        kapacitor silence list
        kapacitor silence end [ID]...
 
-	While a silence is active, no handler is told of the alerts that it matches. Their topics still change. Who
-	is still to know is told when the silence is over.
+	While a silence is active, handlers are not notified of the alerts that it matches. Their topics are still
+	updated. Notifications that are still relevant are sent when the silence expires.
 
-	A matcher names a topic, an id, a level or a tag; all of them must match:
+	A matcher selects by topic, id, level or tag; all of them must match:
 
 		$ kapacitor silence -for 2h -comment 'new disk' host=db1
 		$ kapacitor silence -for 30m 'topic=~main:.*' 'level!=CRITICAL'
@@ -32,18 +32,18 @@ pub(super) const SILENCE: Command = Command {
 };
 
 const FLAGS: &[Flag] = &[
-    Flag { name: "for", kind: Kind::Text, doc: "How long it lasts, such as 90m or 2h (default 1h)." },
-    Flag {
-        name: "start",
-        kind: Kind::Text,
-        doc: "When it begins, such as 2026-12-24T18:00:00Z (default now).",
-    },
-    Flag { name: "end", kind: Kind::Text, doc: "When it ends, in place of -for." },
-    Flag { name: "every", kind: Kind::Text, doc: "Repeat it after this time, such as 1d or 1w." },
-    Flag { name: "until", kind: Kind::Text, doc: "When it is repeated no more." },
+    Flag { name: "for", kind: Kind::Text, doc: "Duration of the silence, such as 90m or 2h (default 1h)." },
+    Flag { name: "start", kind: Kind::Text, doc: "Start time, such as 2026-12-24T18:00:00Z (default now)." },
+    Flag { name: "end", kind: Kind::Text, doc: "End time, instead of -for." },
+    Flag { name: "every", kind: Kind::Text, doc: "Repeat the silence at this interval, such as 1d or 1w." },
+    Flag { name: "until", kind: Kind::Text, doc: "Stop repeating at this time." },
     Flag { name: "comment", kind: Kind::Text, doc: "Why." },
-    Flag { name: "author", kind: Kind::Text, doc: "Who silences (default your user name)." },
-    Flag { name: "id", kind: Kind::Text, doc: "Its ID. A silence with this ID is replaced." },
+    Flag { name: "author", kind: Kind::Text, doc: "Who creates the silence (default your user name)." },
+    Flag {
+        name: "id",
+        kind: Kind::Text,
+        doc: "The ID of the silence. An existing silence with this ID is replaced.",
+    },
     Flag { name: "json", kind: Kind::Switch, doc: "With list, print JSON instead of text." },
 ];
 

@@ -12,7 +12,7 @@ pub(super) const ENABLE: Command = Command {
     summary: "Enable and start running a task with live data.",
     usage: "Usage: kapacitor enable [task ID...]
 
-	Start tasks on live data; they start again whenever the server does.
+	Start tasks on live data; they resume automatically after a server restart.
 
 	Each argument is the ID of a task or a glob over IDs:
 
@@ -44,8 +44,8 @@ pub(super) const RELOAD: Command = Command {
     summary: "Reload a running task with an updated task definition.",
     usage: "Usage: kapacitor reload [task ID...]
 
-	Have tasks run as they are now defined. Windows, counts and alerts go on where they were; nodes that were
-	changed, and those below them, begin anew and are named.
+	Run tasks with their current definitions. Windows, counts and alerts keep their state; nodes that were
+	changed, and the nodes downstream of them, are reset and listed.
 
 	Each argument is the ID of a task or a glob over IDs:
 
@@ -61,8 +61,11 @@ pub(super) const RELOAD: Command = Command {
     },
 };
 
-pub(super) const RESET: Flag =
-    Flag { name: "reset", kind: Kind::Switch, doc: "Reload with empty state: no window or count goes on" };
+pub(super) const RESET: Flag = Flag {
+    name: "reset",
+    kind: Kind::Switch,
+    doc: "Reload with empty state: all windows and counts are reset",
+};
 
 /// Has a task run as it is now defined, and names the nodes that begin anew.
 pub(super) fn reload(session: &mut Session<'_>, id: &str, path: &str, reset: bool) -> Result<(), Failure> {
@@ -74,7 +77,7 @@ pub(super) fn reload(session: &mut Session<'_>, id: &str, path: &str, reset: boo
 /// Names the nodes of a task that begin anew.
 pub(super) fn tell_new(session: &mut Session<'_>, id: &str, nodes: &[String]) -> Result<(), Failure> {
     if !nodes.is_empty() {
-        writeln!(session.out, "{id}: begins anew: {}", nodes.join(", "))?;
+        writeln!(session.out, "{id}: state reset: {}", nodes.join(", "))?;
     }
     Ok(())
 }

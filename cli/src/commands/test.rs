@@ -23,9 +23,9 @@ const POLL: Duration = Duration::from_millis(200);
 pub(super) const TEST: Command = Command {
     name: "test",
     summary: "Run tests of alert rules, without a server.",
-    usage: "Usage: kapacitor test [options] [file or folder]...
+    usage: "Usage: kapacitor test [options] [file or directory]...
 
-	Run tests of alert rules. They need no server and no network, and take no time: the clock is that of the data.
+	Run tests of alert rules. They need no server and no network, and never wait: the clock follows the data.
 
 		$ cat cpu_test.yaml
 		script: cpu.tick
@@ -37,24 +37,28 @@ pub(super) const TEST: Command = Command {
 		        - {time: 10s, level: CRITICAL}
 		$ kapacitor test
 
-	Without arguments, all files below this folder are run whose names end with _test.yaml.
+	Without arguments, all *_test.yaml files below the current directory are run.
 
-	Exit codes: 0 all tests pass, 1 a test fails, 2 a file has a mistake.
+	Exit codes: 0 all tests pass, 1 a test fails, 2 a file has an error.
 ",
     flags: &[
         Flag {
             name: "timeout",
             kind: Kind::Text,
-            doc: "Time that a test may take, such as 5m, if it does not say it itself. The default is 30s.",
+            doc: "Timeout for tests that do not set their own, such as 5m. The default is 30s.",
         },
-        Flag { name: "run", kind: Kind::Text, doc: "Run only tests whose name matches this regular expression." },
+        Flag {
+            name: "run",
+            kind: Kind::Text,
+            doc: "Run only tests whose name matches this regular expression.",
+        },
         Flag { name: "watch", kind: Kind::Switch, doc: "Run the tests again whenever a file changes." },
         Flag {
             name: "update",
             kind: Kind::Switch,
-            doc: "Write what the scripts do to the test files, as what is expected.",
+            doc: "Update the expectations in the test files to the actual results.",
         },
-        Flag { name: "junit", kind: Kind::Text, doc: "Also write the results to this file, as JUnit's XML." },
+        Flag { name: "junit", kind: Kind::Text, doc: "Also write the results to this file, as JUnit XML." },
         Flag {
             name: "coverage",
             kind: Kind::Switch,
@@ -78,7 +82,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let pattern = match given.text("run") {
         "" => None,
         pattern => Some(Regex::new(pattern).map_err(|error| {
-            Failure::Arguments(format!("{} is no regular expression: {error}", tick::quote(pattern)))
+            Failure::Arguments(format!("{} is not a regular expression: {error}", tick::quote(pattern)))
         })?),
     };
     let timeout = match given.text("timeout") {
@@ -104,7 +108,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             Err(other) => return Err(other),
         }
         session.out.flush()?;
-        writeln!(session.err, "Waiting for a change. Ctrl-C ends.")?;
+        writeln!(session.err, "Waiting for a change. Ctrl-C exits.")?;
         let (before, now) = (tests.state(), SystemTime::now());
         let changed_meanwhile =
             before.iter().any(|(_, changed)| changed.is_some_and(|at| (begun..now).contains(&at)));
@@ -143,7 +147,7 @@ impl Tests<'_> {
         let failed = results.iter().flat_map(|(_, outcomes)| outcomes).filter(|one| !one.passed()).count();
         match (mistakes, all, failed) {
             (0, 0, _) => {
-                let none = "there are no tests: name files that end with _test.yaml, or look at -run";
+                let none = "there are no tests: specify files that end with _test.yaml, or check -run";
                 Err(Failure::Mistake(none.to_owned(), Vec::new()))
             }
             (0, _, 0) => Ok(writeln!(session.out, "{all} passed")?),
@@ -152,7 +156,7 @@ impl Tests<'_> {
                 Err(Failure::Differs)
             }
             (mistakes, ..) => Err(Failure::Mistake(
-                format!("files with mistakes: {mistakes}; their tests were not run"),
+                format!("files with errors: {mistakes}; their tests were not run"),
                 Vec::new(),
             )),
         }

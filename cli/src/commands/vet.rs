@@ -14,20 +14,20 @@ use crate::flags::{self, Flag, Kind};
 use crate::session::{Failure, Session};
 
 const FLAGS: &[Flag] =
-    &[Flag { name: "strict", kind: Kind::Switch, doc: "Exit with 1 if there are warnings, too." }, JSON];
+    &[Flag { name: "strict", kind: Kind::Switch, doc: "Also exit with 1 if there are warnings." }, JSON];
 
 pub(super) const VET: Command = Command {
     name: "vet",
-    summary: "Find mistakes in TICKscripts.",
-    usage: "Usage: kapacitor vet <file or folder>... [options]
+    summary: "Check TICKscripts for errors and likely bugs.",
+    usage: "Usage: kapacitor vet <file or directory>... [options]
 
-	Say what the server would refuse in the scripts, and warn of what is valid but does not do what it looks like.
-	No server is needed. Of a folder, all files *.tick are read, also those in folders within it; - is standard input.
+	Report what the server would reject in the scripts, and warn about code that is valid but probably wrong.
+	No server is needed. Directories are searched recursively for *.tick files; - is standard input.
 
 		$ kapacitor vet cpu.tick
 		$ kapacitor vet -strict tasks/
 
-	A comment above a line switches a warning off for it:
+	A comment above a line suppresses a warning for it:
 
 		// vet: allow V005
 
@@ -40,7 +40,7 @@ pub(super) const VET: Command = Command {
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let parsed = flags::parse_anywhere(FLAGS, args)?;
     if parsed.rest.is_empty() {
-        return Err(Failure::Arguments("Must provide a script, or a folder with scripts.".to_owned()));
+        return Err(Failure::Arguments("Must provide a script, or a directory with scripts.".to_owned()));
     }
     let (mut has_mistake, mut rows) = (false, Vec::new());
     for path in &parsed.rest {

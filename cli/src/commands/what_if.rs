@@ -18,9 +18,10 @@ use crate::session::{Failure, Session};
 const INFLUXDB: Flag = Flag {
     name: "influxdb",
     kind: Kind::Text,
-    doc: "Take the data of this InfluxDB, as http://user:password@host:8086. It needs -past, or -start and -stop.",
+    doc: "Read the data from this InfluxDB, such as http://user:password@host:8086. Requires -past, or -start and -stop.",
 };
-const SVG: Flag = Flag { name: "svg", kind: Kind::Text, doc: "Also draw the alerts to this file." };
+const SVG: Flag =
+    Flag { name: "svg", kind: Kind::Text, doc: "Also write a timeline chart of the alerts to this file." };
 
 pub(super) const WHAT_IF: Command = Command {
     name: "what-if",
@@ -28,13 +29,13 @@ pub(super) const WHAT_IF: Command = Command {
     usage: "Usage: kapacitor what-if [options] <old script> <new script> [file]...
 
 	Run two versions of a script over the same data, without a server, and show which alerts appear, disappear, move or
-	have another level.
+	change level.
 
-	Over recordings or files of line protocol, also compressed ones:
+	Over recordings or line protocol files, which may be compressed:
 
 		$ kapacitor what-if cpu.tick cpu_new.tick yesterday.srpl
 
-	Over the last day of an InfluxDB:
+	Over the last day of data in InfluxDB:
 
 		$ kapacitor what-if cpu.tick cpu_new.tick -influxdb http://localhost:8086 -past 24h -svg cpu.svg
 ",
@@ -45,12 +46,12 @@ pub(super) const WHAT_IF: Command = Command {
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(WHAT_IF.flags, args)?;
     let [old, new, files @ ..] = given.rest.as_slice() else {
-        return Err(Failure::Arguments("Must name the old and the new script.".to_owned()));
+        return Err(Failure::Arguments("Must specify the old and the new script.".to_owned()));
     };
     let data = match (given.text("influxdb"), files) {
         ("", []) => {
             return Err(Failure::Arguments(
-                "Must name files with data, or an InfluxDB with -influxdb.".to_owned(),
+                "Must specify files with data, or an InfluxDB with -influxdb.".to_owned(),
             ));
         }
         ("", files) => Data::Files(files.iter().map(PathBuf::from).collect(), precision(&given)?),
@@ -75,7 +76,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     print(session, &compared, &zone)?;
     let left_out = before.left_out + after.left_out;
     if left_out > 0 {
-        writeln!(session.err, "{left_out} changes of levels are left out: choose a shorter time")?;
+        writeln!(session.err, "{left_out} level changes are omitted: choose a shorter time range")?;
     }
     Ok(())
 }

@@ -16,17 +16,17 @@ use std::path::Path;
 pub(super) const IMPORT: Command = Command {
     name: "import",
     arguments: "[-disabled] FILE",
-    summary: "Take over the tasks and alerts of a Kapacitor.",
+    summary: "Import the tasks and alerts of a Kapacitor.",
     more: "
-	FILE is the kapacitor.db of a Kapacitor that is stopped, in /var/lib/kapacitor as a rule, or a
-	copy that `kapacitor backup FILE` has made of a running one. It is only read.
+	FILE is the kapacitor.db of a stopped Kapacitor, usually in /var/lib/kapacitor, or a
+	copy that `kapacitor backup FILE` has made of a running one. It is not modified.
 
-	Templates, tasks, topic handlers, the levels of alerts and settings that were made over the API are
-	defined in the server, and enabled tasks begin to run. What is there already stays as it is, so the command can be run again.
+	Templates, tasks, topic handlers, alert levels and configuration overrides are imported into the server, and
+	enabled tasks start running. Existing definitions are left unchanged, so the command can be run again.
 
 		$ kapacitorctl import /var/lib/kapacitor/kapacitor.db
 ",
-    flags: &[Flag { name: "disabled", kind: Kind::Switch, doc: "Define all tasks disabled." }],
+    flags: &[Flag { name: "disabled", kind: Kind::Switch, doc: "Import all tasks as disabled." }],
     run,
 };
 
@@ -61,7 +61,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     match done.iter().filter(|(.., outcome)| matches!(outcome, Outcome::Refused(_))).count() {
         0 => Ok(()),
         refused => Err(Failure::Failed(format!(
-            "the server refused {}: see above, and import again when the reasons are gone",
+            "the server rejected {}: fix the errors above and import again",
             count(refused, "object")
         ))),
     }
@@ -154,7 +154,7 @@ fn without_warnings(taken: bool) -> Option<Vec<String>> {
 fn report(session: &mut Session<'_>, done: &[(&str, String, Outcome)]) -> Result<(), Failure> {
     let word = |outcome: &Outcome| match outcome {
         Outcome::Taken(warnings) => ("taken", warnings.join("; ")),
-        Outcome::Known => ("known", "it was there already, and stays as it is".to_owned()),
+        Outcome::Known => ("known", "it already exists and was left unchanged".to_owned()),
         Outcome::Left(why) => ("left out", why.clone()),
         Outcome::Refused(why) => ("refused", why.clone()),
     };

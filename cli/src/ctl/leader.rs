@@ -10,32 +10,28 @@ use serde_json::{Map, Value, json};
 pub(super) const TRANSFER: Command = Command {
     name: "leader transfer",
     arguments: "[-from MEMBER] [-to MEMBER] [control|shard-N|shards|all]",
-    summary: "Hand the leadership of groups over to other members.",
+    summary: "Transfer the leadership of Raft groups to other members.",
     more: "
-	Members are named by their id or name. Nothing is lost: writes wait for a moment.
+	Members are identified by id or name. No data is lost: writes pause briefly.
 
-	The control group to any other member, and to a certain one:
+	The control group to any other member, and to a specific one:
 
 		$ kapacitorctl leader transfer control
 		$ kapacitorctl leader transfer -to kapacitor-2 control
 
-	One shard; all shards back to the members that should lead them:
+	One shard; all shards back to their preferred leaders:
 
 		$ kapacitorctl leader transfer -to kapacitor-3 shard-7
 		$ kapacitorctl leader transfer shards
 
-	Everything that a member leads, for example before its machine is looked after (a member that
-	is stopped in order does this by itself):
+	Everything that a member leads, for example before maintenance (a member that
+	shuts down gracefully does this automatically):
 
 		$ kapacitorctl leader transfer -from kapacitor-1 all
 ",
     flags: &[
         Flag { name: "from", kind: Kind::Text, doc: "Only groups that this member leads." },
-        Flag {
-            name: "to",
-            kind: Kind::Text,
-            doc: "The member that is to lead. Defaults to the one that fits best.",
-        },
+        Flag { name: "to", kind: Kind::Text, doc: "The new leader. Defaults to the most suitable member." },
     ],
     run,
 };
@@ -53,7 +49,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             order.insert(name.to_owned(), json!(member));
         }
     }
-    session.progress(&format!("Handing over {}...", described(group)));
+    session.progress(&format!("Transferring leadership of {}...", described(group)));
     session.client.order(&format!("{BASE}/leader"), &Value::Object(order))?;
     let (value, cluster) = session.cluster()?;
     if session.json {

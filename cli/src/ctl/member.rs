@@ -19,7 +19,7 @@ pub(super) const LIST: Command = Command {
     arguments: "",
     summary: "List the members of the cluster.",
     more: "
-	Statuses: alive; down (it does not answer); left (it was stopped in order); joining.
+	Statuses: alive; down (not responding); left (shut down gracefully); joining.
 ",
     flags: &[],
     run: list,
@@ -28,13 +28,13 @@ pub(super) const LIST: Command = Command {
 pub(super) const ADD: Command = Command {
     name: "member add",
     arguments: "[-no-wait] ADDRESS",
-    summary: "Take a new member into the cluster.",
+    summary: "Add a member to the cluster.",
     more: "
-	ADDRESS is the host:port at which the RPC of the new member listens: 9091 as a rule. Run this
+	ADDRESS is the host:port of the new member's RPC listener, usually port 9091. Run this
 	against a member of the cluster. The new one must be running with [cluster] enabled and the
 	same shared secret, on an empty data directory.
 
-	It is told the cluster's id and state, and is then given replicas of shards, in the background.
+	It receives the cluster's id and state, and then shard replicas in the background.
 	The command waits until the member is alive.
 
 		$ kapacitorctl -url http://kapacitor-1:9092 member add kapacitor-4:9091
@@ -46,12 +46,12 @@ pub(super) const ADD: Command = Command {
 pub(super) const REMOVE: Command = Command {
     name: "member remove",
     arguments: "ID",
-    summary: "Let a member go, for good.",
+    summary: "Remove a member permanently.",
     more: "
 	ID is the member's id or name as member list shows it. Run this against another member.
 
-	What the removed member led and kept is given to others. A member that was removed while it was
-	down stays outside when it comes back; to use the machine again, empty its data directory and
+	Its leadership and replicas move to other members. A member that was removed while it was
+	down cannot rejoin when it comes back; to use the machine again, empty its data directory and
 	add it as a new member. To restart a member, or to stop it for a while, do not remove it.
 ",
     flags: &[],
@@ -105,11 +105,11 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     }
     let begun = Instant::now();
     let server = session.client.server();
-    session.progress(&format!("Asking {server} to take in {address}..."));
+    session.progress(&format!("Asking {server} to add {address}..."));
     let mut answer = session.client.order(&format!("{BASE}/members"), &json!({"address": address}))?;
     let mut member: Member = serde_json::from_value(answer.clone()).map_err(ClientError::Decode)?;
     session.progress(&format!(
-        "{} is member {}. It learns what the cluster knows; then shards move to it in the background.",
+        "{} is member {}. It is catching up with the cluster; then shards move to it in the background.",
         shown(&member),
         member.id
     ));
@@ -148,7 +148,7 @@ fn wait(session: &mut Session<'_>, mut member: Member, begun: Instant) -> Result
         }
         if begun.elapsed() > session.timeout {
             return Err(Failure::Failed(format!(
-                "{} is not alive after {:?}, it goes on joining: look at its log, and at kapacitorctl member list; wait longer with -timeout",
+                "{} is not alive after {:?}, and is still joining: check its log and kapacitorctl member list; wait longer with -timeout",
                 shown(&member),
                 session.timeout
             )));
@@ -166,7 +166,7 @@ fn remove(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let known = cluster.members.iter().find(|known| known.id == id || known.name == id);
     match known {
         Some(member) => session.progress(&format!(
-            "Removing {} ({}): others take over {} that it leads and {} that it keeps...",
+            "Removing {} ({}): others take over {} that it leads and {} that it holds...",
             shown(member),
             member.status,
             count(member.leads as usize, "shard"),

@@ -9,19 +9,19 @@ use serde_json::json;
 pub(super) const RECOVER: Command = Command {
     name: "recover",
     arguments: "[-yes]",
-    summary: "Begin a new cluster from the one member that is left.",
+    summary: "Bootstrap a new cluster from the only remaining member.",
     more: "
-	Only for a majority that will never return: start the other members again if that is possible
-	at all. Run this against the member that is left and goes on alone. Without -yes it says what
+	Use this only if quorum is permanently lost: restart the other members instead if at all
+	possible. Run it against the remaining member, which continues without quorum. Without -yes it reports what
 	may be lost.
 
-	What that member has becomes the beginning of a new cluster: tasks, silences, alerts and the
-	points that it took. The server restarts by itself. Others may join with empty data directories;
-	those of before must not come back with their data.
+	That member's data becomes the initial state of a new cluster: tasks, silences, alerts and the
+	points that it accepted. The server restarts automatically. Others may join with empty data directories;
+	former members must not come back with their data.
 
 		$ kapacitorctl -url http://kapacitor-3:9092 recover -yes
 ",
-    flags: &[Flag { name: "yes", kind: Kind::Switch, doc: "Do it." }],
+    flags: &[Flag { name: "yes", kind: Kind::Switch, doc: "Confirm the recovery." }],
     run,
 };
 
@@ -31,14 +31,14 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         let (_, cluster) = session.cluster()?;
         let others = cluster.members.len().saturating_sub(1);
         let text = format!(
-            "Only if the other members are off and will never come back: those that still run somewhere would be a second cluster.\nLost for good: what {} agreed on in the last moments before the others went away, their recordings,\nand points that only they have. If that must be, run this again with -yes.\n",
+            "Proceed only if the other members are permanently stopped: any that still run would form a second cluster.\nPermanently lost: what {} committed just before the other members failed, their recordings,\nand points that only they have. To proceed, run this again with -yes.\n",
             count(others + 1, "member")
         );
         return Ok(session.out.write_all(text.as_bytes())?);
     }
-    session.progress("Beginning a new cluster...");
+    session.progress("Bootstrapping a new cluster...");
     session.client.order(&format!("{BASE}/recover"), &json!({}))?;
-    Ok(session
-        .out
-        .write_all(b"The member starts again as the first one of a new cluster: kapacitorctl status\n")?)
+    Ok(session.out.write_all(
+        b"The member is restarting as the first member of a new cluster. Check with: kapacitorctl status\n",
+    )?)
 }

@@ -43,7 +43,7 @@ impl From<ClientError> for Failure {
             // An older server, or Kapacitor, has no such routes.
             ClientError::Refused { status, message } if status.as_u16() == 404 && message == "Not Found" => {
                 Failure::Failed(
-                    "the server knows nothing of clusters: it is no Farad, or an old one".to_owned(),
+                    "the server has no cluster API: it is not Farad, or is an old version".to_owned(),
                 )
             }
             _ => Failure::Failed(error.to_string()),

@@ -9,11 +9,11 @@ use serde_json::json;
 pub(super) const SHARDS: Command = Command {
     name: "shards",
     arguments: "",
-    summary: "List the shards: leaders, replicas, how far each is.",
+    summary: "List the shards with their leaders, replicas and lag.",
     more: "
-	A star behind the leader: another member should lead (see leader transfer shards).
-	Moving: members that get (+) or give away (-) a replica. Lag: entries that the slowest
-	follower misses. Behind: entries that the shard's tasks have yet to run.
+	A star after the leader: it is not the preferred leader (see leader transfer shards).
+	Moving: members that gain (+) or lose (-) a replica. Lag: entries that the slowest
+	follower is missing. Behind: entries that the shard's tasks have not processed yet.
 ",
     flags: &[],
     run,
@@ -30,7 +30,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         }));
     }
     if cluster.state == "standalone" {
-        writeln!(session.out, "This server is not clustered: it keeps and runs all shards itself.")?;
+        writeln!(session.out, "This server is not clustered: it stores and runs all shards itself.")?;
         return Ok(());
     }
     Ok(session.out.write_all(table(&cluster).as_bytes())?)

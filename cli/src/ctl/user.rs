@@ -8,12 +8,11 @@ use crate::flags::{Flag, Kind};
 use serde_json::{Map, Value, json};
 use std::fs;
 
-const TYPE: Flag =
-    Flag { name: "type", kind: Kind::Text, doc: "normal, or admin for who may do everything." };
+const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "normal, or admin for full access." };
 const PERMISSIONS: Flag = Flag {
     name: "permissions",
     kind: Kind::Text,
-    doc: "What a normal user may do, with commas: write_points, read_api, api, config_api, all or none.",
+    doc: "Comma-separated permissions of a normal user: write_points, read_api, api, config_api, all or none.",
 };
 const PASSWORD_FILE: Flag = Flag {
     name: "password-file",
@@ -35,7 +34,7 @@ pub(super) const ADD: Command = Command {
     arguments: "[-type TYPE] [-permissions LIST] NAME",
     summary: "Add a user of the API.",
     more: "
-	Asks for the password. Without a terminal it is the first line of standard input.
+	Prompts for the password. Without a terminal, it is read from the first line of standard input.
 
 		$ kapacitorctl user add -permissions write_points telegraf
 ",
@@ -48,7 +47,7 @@ pub(super) const SET: Command = Command {
     arguments: "[-password] [-type TYPE] [-permissions LIST] NAME",
     summary: "Change the password, type or permissions of a user.",
     more: "
-	What no option names stays as it is. The permissions that are given replace all that the user had.
+	Properties that are not specified stay unchanged. The given permissions replace all existing ones.
 
 		$ kapacitorctl user set -password admin
 		$ kapacitorctl user set -permissions api,write_points ann
@@ -57,7 +56,7 @@ pub(super) const SET: Command = Command {
         Flag {
             name: "password",
             kind: Kind::Switch,
-            doc: "Ask for a new password, or read it from standard input.",
+            doc: "Prompt for a new password, or read it from standard input.",
         },
         TYPE,
         PERMISSIONS,
@@ -107,7 +106,7 @@ fn set(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         user.insert("password".to_owned(), json!(password(session, given, name)?));
     }
     if user.is_empty() {
-        return Err(Failure::Usage("name what to change: -password, -type or -permissions".to_owned()));
+        return Err(Failure::Usage("specify what to change: -password, -type or -permissions".to_owned()));
     }
     session.client.update_user(name, &Value::Object(user)).map_err(explained)?;
     done(session, "Changed", name)
@@ -148,7 +147,7 @@ fn password(session: &Session<'_>, given: &Given, name: &str) -> Result<String, 
     } else if surroundings.is_interactive() {
         let ask = |what: &str| rpassword::prompt_password(format!("{what} for {name}: ")).map_err(failed);
         let password = ask("Password")?;
-        if ask("The same again")? != password {
+        if ask("Repeat password")? != password {
             return Err(Failure::Failed("the two passwords differ: nothing was changed".to_owned()));
         }
         Ok(password)
@@ -165,7 +164,8 @@ fn explained(error: ClientError) -> Failure {
     match &error {
         ClientError::Refused { status, message } if status.as_u16() == 404 && message == "Not Found" => {
             Failure::Failed(
-                "the server has no users: switch them on with [http] auth-enabled = true".to_owned(),
+                "authentication is disabled on the server: enable it with [http] auth-enabled = true"
+                    .to_owned(),
             )
         }
         _ => Failure::Failed(error.to_string()),

@@ -21,15 +21,15 @@ pub fn read(given: &str, surroundings: &Surroundings) -> Result<Vec<File>, Strin
         let below = |file: File| File { path: place.join(&file.path).display().to_string(), ..file };
         return Ok(contents.files.into_iter().map(below).collect());
     }
-    let text = load_dir::text(place)?.ok_or("it is neither a file nor a folder")?;
+    let text = load_dir::text(place)?.ok_or("it is neither a file nor a directory")?;
     // The folder of a file says what it defines.
     let whole = path::absolute(place).unwrap_or_else(|_| place.to_owned());
     let folder = whole.parent().and_then(Path::file_name).unwrap_or_default();
     let name = whole.file_name().unwrap_or_default();
     match File::new(&format!("{}/{}", folder.display(), name.display()), String::new()) {
         Some(file) => Ok(vec![File { text, path: given.to_owned(), ..file }]),
-        None if given.ends_with(".flux") => Err("it must be in a folder tasks".to_owned()),
-        None if given.ends_with(".tick") => Err("it must be in a folder tasks or templates".to_owned()),
+        None if given.ends_with(".flux") => Err("it must be in a tasks directory".to_owned()),
+        None if given.ends_with(".tick") => Err("it must be in a tasks or templates directory".to_owned()),
         None => printed(&text),
     }
 }
@@ -40,7 +40,7 @@ fn printed(text: &str) -> Result<Vec<File>, String> {
         // The content of a YAML file may stand there as it is, because JSON is YAML as well.
         let text = if let Value::String(text) = content { text } else { content.to_string() };
         File::new(&path, text).ok_or_else(|| {
-            format!("{path:?} is no file of a load directory, such as tasks/cpu.tick or handlers/chat.yaml")
+            format!("{path:?} is not a valid path in a load directory, such as tasks/cpu.tick or handlers/chat.yaml")
         })
     });
     files.collect()

@@ -6,7 +6,7 @@ use crate::printable::{Lines, escape};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-const NONE: &str = "this server has no Flux tasks: set enabled = true in its table [fluxtask]";
+const NONE: &str = "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section";
 
 /// The task with a name, as the server shows it. Fails if there are several.
 pub fn shown(client: &Client, name: &str) -> Result<Option<Value>, ClientError> {

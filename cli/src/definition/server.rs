@@ -84,7 +84,7 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
             templates.into_iter().map(|template| (Kind::Template, template.id)).collect()
         }
         ["tasks", file] if file.ends_with(".flux") => {
-            let wrong = |error| Failure::Arguments(format!("{pattern} is no pattern: {error}"));
+            let wrong = |error| Failure::Arguments(format!("{pattern} is not a valid pattern: {error}"));
             let names = Pattern::new(&file[..file.len() - ".flux".len()]).map_err(wrong)?;
             let found = flux::names(client)?.into_iter().filter(|name| names.matches(name));
             found.map(|name| (Kind::Flux, name)).collect()
@@ -103,7 +103,7 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
         }
         _ => {
             let text =
-                format!("{pattern} is no pattern such as tasks/team-a.*, templates/* or handlers/cpu/*");
+                format!("{pattern} is not a pattern such as tasks/team-a.*, templates/* or handlers/cpu/*");
             return Err(Failure::Arguments(text));
         }
     })

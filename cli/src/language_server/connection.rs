@@ -98,7 +98,7 @@ impl<'o> Connection<'o> {
         let id = message.params.get("id").filter(|id| !id.is_null());
         let cancelled = self.waiting.iter().position(|request| id.is_some() && request.id.as_ref() == id);
         match cancelled.and_then(|at| self.waiting.remove(at)?.id) {
-            Some(id) => self.answer(&id, Err((codes::CANCELLED, "the client has cancelled it".to_owned()))),
+            Some(id) => self.answer(&id, Err((codes::CANCELLED, "cancelled by the client".to_owned()))),
             // It was answered before.
             None => Ok(()),
         }
@@ -134,7 +134,7 @@ fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
         if head.read_line(&mut line)? == 0 {
             return match head.limit() {
                 HEAD_BYTES_MAX => Ok(None),
-                _ => Err(wrong("the head of a message has no end".to_owned())),
+                _ => Err(wrong("the message headers are not terminated".to_owned())),
             };
         }
         if line.trim_end().is_empty() {
@@ -142,7 +142,7 @@ fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
         }
         let shown = || line.chars().take(40).collect::<String>();
         let (name, value) =
-            line.split_once(':').ok_or_else(|| wrong(format!("{:?} begins no message", shown())))?;
+            line.split_once(':').ok_or_else(|| wrong(format!("{:?} is not a message header", shown())))?;
         if name.eq_ignore_ascii_case("content-length") {
             let number = value.trim().parse::<u64>();
             length = Some(number.map_err(|_| wrong(format!("{:?} has no number", shown())))?);

@@ -22,7 +22,7 @@ pub struct Ack {
 pub fn check(author: &str, comment: &str) -> Result<(), Error> {
     if author.len() > AUTHOR_BYTES_MAX || comment.len() > COMMENT_BYTES_MAX {
         return Err(Error::Silence(format!(
-            "the author has at most {AUTHOR_BYTES_MAX} bytes and the comment {COMMENT_BYTES_MAX}: write less"
+            "the author is limited to {AUTHOR_BYTES_MAX} bytes and the comment to {COMMENT_BYTES_MAX}"
         )));
     }
     Ok(())

@@ -130,7 +130,7 @@ impl Silence {
     pub fn new(spec: SilenceSpec) -> Result<Silence, Error> {
         let wrong = |text: &str| Err(Error::Silence(text.to_owned()));
         crate::check_handler_id(&spec.id).map_err(|_| {
-            Error::Silence("a silence's id has only letters, digits, '-', '.' and '_'".into())
+            Error::Silence("a silence ID must contain only letters, digits, '-', '.' and '_'".into())
         })?;
         crate::check_new_name(&spec.id)?;
         if spec.matchers.len() > MATCHERS_MAX {
@@ -139,10 +139,10 @@ impl Silence {
             );
         }
         if spec.author.len() > AUTHOR_BYTES_MAX || spec.comment.len() > COMMENT_BYTES_MAX {
-            return wrong("the author has at most 200 bytes and the comment 2000: write less");
+            return wrong("the author is limited to 200 bytes and the comment to 2000");
         }
         if spec.end <= spec.start {
-            return wrong("the silence ends before it starts: give a later end");
+            return wrong("the silence ends before it starts: set a later end time");
         }
         if spec.every != 0 && spec.every < spec.end.saturating_sub(spec.start) {
             return wrong("the windows of the silence overlap: repeat it less often, or make it shorter");
@@ -152,7 +152,7 @@ impl Silence {
         // Otherwise a mistyped tag would silence everything.
         if matchers.iter().all(Matcher::matches_empty) {
             return wrong(
-                "the silence would match every alert: name a topic, id, level or tag; id=~.+ if you mean all",
+                "the silence would match every alert: specify a topic, id, level or tag; id=~.+ if you mean all",
             );
         }
         Ok(Silence { spec, matchers })

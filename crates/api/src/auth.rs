@@ -217,7 +217,7 @@ pub async fn login(server: &Server, name: &str, password: &str, client: IpAddr) 
         Ok(Some(user)) => Ok(user),
         Ok(None) => Err(unauthorized("authorization failed")),
         Err(busy) => {
-            let text = "too many failed logins at once: check the password, and try again later";
+            let text = "too many concurrent failed logins: check the password, and try again later";
             Err(refusal(StatusCode::TOO_MANY_REQUESTS, text).retry_after(busy.retry_after))
         }
     }
@@ -275,19 +275,21 @@ pub async fn make_first_admin(server: Arc<Server>) {
                 return;
             }
             if settings.admin_password.is_empty() {
-                return tracing::warn!(
-                    "there is no administrator who could log in: set [auth] admin-password, and start again"
-                );
+                return tracing::warn!("no administrator exists: set [auth] admin-password and restart");
             }
             let hash = server.passwords.hash(&settings.admin_password).await;
             let user = User { name: FIRST_ADMIN.into(), hash, admin: true, permissions: [].into() };
             match server.engine.create_user(user).await {
-                Ok(()) => return tracing::info!(user = FIRST_ADMIN, "made the first administrator"),
+                Ok(()) => return tracing::info!(user = FIRST_ADMIN, "created the first administrator"),
                 Err(TaskError::Invalid(error)) => {
                     // Usually another member was faster.
-                    return tracing::info!(user = FIRST_ADMIN, error, "did not make the first administrator");
+                    return tracing::info!(
+                        user = FIRST_ADMIN,
+                        error,
+                        "did not create the first administrator"
+                    );
                 }
-                Err(error) => tracing::warn!(%error, "cannot make the first administrator; trying again"),
+                Err(error) => tracing::warn!(%error, "cannot create the first administrator; retrying"),
             }
         }
         tokio::time::sleep(RETRY).await;

@@ -16,11 +16,11 @@ const LOCKING: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
 
 #[derive(Debug, thiserror::Error)]
 pub enum CpuProfileError {
-    #[error("another profile is being made, over HTTP or by -cpuprofile: wait until it is done")]
+    #[error("another profile is being recorded, over HTTP or by -cpuprofile: wait until it is done")]
     Busy,
-    #[error("there is not enough memory for the names of the functions: profile a server that has more")]
+    #[error("there is not enough memory to resolve function names: profile a server that has more")]
     Memory,
-    #[error("cannot make a profile: {0}")]
+    #[error("cannot record a profile: {0}")]
     Failed(String),
 }
 

@@ -44,7 +44,7 @@ impl Health {
         if matches!(error, store::Error::DiskFull { .. }) {
             self.disk_full.store(true, Relaxed);
             // The server's log leaves out lines that repeat word for word.
-            tracing::error!("no space left for the log: writes are refused");
+            tracing::error!("no space left for the log: writes are rejected");
         }
         let failure = LogFailure { at: Instant::now(), text: error.to_string(), mends: error.is_retriable() };
         self.seen.lock().log = Some(failure);
@@ -52,7 +52,7 @@ impl Health {
 
     pub fn log_written(&self) {
         if self.disk_full.load(Relaxed) && self.disk_full.swap(false, Relaxed) {
-            tracing::warn!("there is space for the log again: writes are taken");
+            tracing::warn!("there is space for the log again: writes are accepted");
         }
     }
 
@@ -67,7 +67,7 @@ impl Health {
         if let Some(failure) = &seen.log
             && (!failure.mends || failure.at.elapsed() < FAILURE_LIFETIME)
         {
-            reasons.push(format!("the log does not take writes: {}", failure.text));
+            reasons.push(format!("the log does not accept writes: {}", failure.text));
         }
         reasons
     }

@@ -95,7 +95,7 @@ impl LoadDir {
             }
         };
         if let Err(error) = engine.end_load(done).await {
-            tracing::warn!(%error, "cannot note which files were loaded; the next load compares them again");
+            tracing::warn!(%error, "cannot record which files were loaded; the next load compares them again");
         }
         report
     }
@@ -135,7 +135,7 @@ impl Load<'_> {
         let content = define::parse(file)?;
         let definition = content.definition();
         if let Some(other) = self.defined.get(&definition) {
-            return Err(format!("{other} defines the same: remove one of the two"));
+            return Err(format!("{other} defines the same ID: remove one of the two"));
         }
         let path: Name = file.path.as_str().into();
         // Zero stands for a missing file.
@@ -164,7 +164,7 @@ impl Load<'_> {
             }
         }
         for warning in define::warnings(self.engine, &definition) {
-            tracing::warn!(file = file.path, warning, "a file of the load directory has no effect in part");
+            tracing::warn!(file = file.path, warning, "part of a file in the load directory has no effect");
             self.warnings.push(Warning { file: file.path.clone(), warning });
         }
         self.done.push(LoadedFile { path, definition, version });

@@ -188,7 +188,7 @@ impl Buffer {
     /// Ends the stream for another one. Lines that its client has not read are lost.
     fn replace(&self) {
         let message = format!(
-            "this stream ends for a new one: {STREAMS_MAX} are open, and your address has the most of them"
+            "this stream was closed to admit a new one: {STREAMS_MAX} are open, and your address has the most of them"
         );
         let mut queue = self.queue.lock();
         *queue = Queue { reader: queue.reader.take(), ..Queue::default() };

@@ -261,9 +261,7 @@ async fn run(route: &'static Route, server: Arc<Server>, request: Request) -> Re
     match AssertUnwindSafe(answered).catch_unwind().await {
         Ok(Ok(reply) | Err(reply)) => reply,
         Err(_) => {
-            tracing::error!(
-                "a request failed because of a mistake in this program; please report it with this log"
-            );
+            tracing::error!("a request failed because of a bug in Farad; please report it with this log");
             let text = "internal error: the server's log has the details";
             Reply::error(StatusCode::INTERNAL_SERVER_ERROR, text).closing()
         }

@@ -63,7 +63,7 @@ impl TlsSettings {
         let certificates = chain(&self.certificate).map_err(unusable)?;
         let key = PrivateKeyDer::from_pem_file(&self.key).map_err(|error| {
             format!(
-                "cannot take the key in {}: {error}; check {key_name}: without a file of its own, the key is in that of the certificate",
+                "cannot load the key in {}: {error}; check {key_name}: if it is not set, the key must be in the certificate file",
                 self.key.display()
             )
         })?;
@@ -87,9 +87,8 @@ impl TlsSettings {
             .map(|(_, version)| version)
             .collect();
         if versions.is_empty() {
-            return Err(
-                "[tls] min-version and max-version leave no version: TLS 1.2 and 1.3 are spoken".to_owned()
-            );
+            return Err("[tls] min-version and max-version leave no version: TLS 1.2 and 1.3 are supported"
+                .to_owned());
         }
         Ok(versions)
     }

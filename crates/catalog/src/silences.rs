@@ -15,7 +15,10 @@ impl Catalog {
     pub(crate) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<Outcome, Rejection> {
         let silence = Silence::new(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert::Error::Silence("the silence is over already: give a later end".into()).into());
+            return Err(alert::Error::Silence(
+                "the silence has already expired: set a later end time".into(),
+            )
+            .into());
         }
         let silences = &mut self.topics.silences;
         self.dirty.extend(silences.prune(now, &silence).into_iter().map(Key::Silence));

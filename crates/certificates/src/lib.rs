@@ -57,7 +57,7 @@ impl<T, E: Display> Reloading<T, E> {
     pub fn current(&self) -> Arc<T> {
         if self.changed() {
             match self.reload() {
-                Ok(()) => tracing::info!("the certificates of {} changed: took the new ones", self.port),
+                Ok(()) => tracing::info!("the certificates of {} changed: loaded the new ones", self.port),
                 Err(error) => tracing::warn!(%error, "keeping the old certificates of {}", self.port),
             }
         }

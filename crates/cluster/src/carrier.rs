@@ -52,12 +52,12 @@ pub enum CarryError {
     #[error("cannot reach {member}: {why}")]
     Unreachable { member: String, why: String },
     /// The member has another secret, certificate or cluster id. Trying again does not help.
-    #[error("{member} does not let us in: {why}")]
+    #[error("{member} rejected the connection: {why}")]
     Denied { member: String, why: String },
     /// The member was reached and refuses the request.
     #[error("{0}")]
     Refused(String),
-    #[error("{member} did not answer within {limit:?}")]
+    #[error("{member} did not respond within {limit:?}")]
     Timeout { member: String, limit: std::time::Duration },
 }
 

@@ -37,7 +37,7 @@ export function complete(editor, text, address) {
   editor.append(box);
   list.id = "choices";
   list.setAttribute("role", "listbox");
-  list.setAttribute("aria-label", "What can stand here");
+  list.setAttribute("aria-label", "Completions");
   about.id = "choice-about";
   text.setAttribute("aria-autocomplete", "list");
   text.setAttribute("aria-controls", list.id);

@@ -61,7 +61,7 @@ export function live() {
     const next = page?.querySelector("main");
     if (!answer?.ok || !next) {
       const why = next?.querySelector("[role=alert]")?.textContent ?? "no connection";
-      return say(`What you see may be old: ${why}`);
+      return say(`This page may be out of date: ${why}`);
     }
     localTimes(next);
     update(main, next);
@@ -85,7 +85,7 @@ export function live() {
         retry = setTimeout(begin, RETRY * 1000);
         ask();
       } else {
-        warning ??= setTimeout(() => say("What you see may be old: no connection"), PATIENCE * 1000);
+        warning ??= setTimeout(() => say("This page may be out of date: no connection"), PATIENCE * 1000);
       }
     };
   };

@@ -20,7 +20,7 @@ export function trial() {
     const note = document.createElement("p");
     note.setAttribute("role", "status");
     place.replaceChildren(note);
-    note.textContent = "The data run through the script …";
+    note.textContent = "Running the script over the data …";
     /** @type {Node[]} */
     let shown;
     try {
@@ -33,7 +33,7 @@ export function trial() {
       shown = [...(result?.childNodes ?? [])];
     } catch {
       if (own.signal.aborted) return;
-      note.textContent = "The server does not answer. Try again.";
+      note.textContent = "The server is not responding. Try again.";
       return;
     }
     place.replaceChildren(...shown);

@@ -72,7 +72,7 @@ pub fn alerts(alerts: &Alerts) -> Markup {
     html! {
         h1 { "Alerts" }
         p.summary role="status" {
-            @if total == 0 { "Nothing is wrong" @if !is_plain(query) { " that fits the filter" } "." }
+            @if total == 0 { "No alerts" @if !is_plain(query) { " match this filter" } "." }
             @for (count, level) in [(critical, Level::Critical), (warning, Level::Warning), (info, Level::Info)] {
                 @if count > 0 { span class=(class(level)) { b { (count) } " " (level.name().to_lowercase()) } " " }
             }
@@ -98,7 +98,7 @@ pub fn class(level: Level) -> String {
 }
 
 fn filter(query: &Query) -> Markup {
-    let levels = [("", "All levels"), ("WARNING", "Warning and worse"), ("CRITICAL", "Critical")];
+    let levels = [("", "All levels"), ("WARNING", "Warning and above"), ("CRITICAL", "Critical")];
     html! {
         form.filter method="get" action="/console" role="search" {
             label { "Level "
@@ -168,16 +168,16 @@ fn one(alert: &Alert, query: &Query, may_change: bool) -> Markup {
 fn told(alert: &Alert) -> Markup {
     html! {
         p.meta {
-            @if alert.told.as_ref().is_some_and(Vec::is_empty) { "Nobody was told. " }
+            @if alert.told.as_ref().is_some_and(Vec::is_empty) { "No notification sent. " }
             @let told = || alert.told.iter().flatten();
             @for (at, told) in told().filter(|told| matches!(told.outcome, Outcome::Told)).enumerate() {
-                @if at == 0 { "Told: " } @else { ", " } (shown(&told.handler))
+                @if at == 0 { "Notified: " } @else { ", " } (shown(&told.handler))
             }
             @for told in told() {
                 @match &told.outcome {
                     Outcome::Told => {},
-                    Outcome::Trying(error) => { " " span.error { (shown(&told.handler)) " fails, and is tried again: " (short(error, 200)) } },
-                    Outcome::Lost(error) => { " " span.error { (shown(&told.handler)) " did not get it: " (short(error, 200)) } },
+                    Outcome::Trying(error) => { " " span.error { (shown(&told.handler)) " failed, retrying: " (short(error, 200)) } },
+                    Outcome::Lost(error) => { " " span.error { (shown(&told.handler)) " delivery failed: " (short(error, 200)) } },
                 }
             }
             @for silence in &alert.silences {
@@ -201,13 +201,13 @@ fn actions(alert: &Alert, query: &Query) -> Markup {
             input type="hidden" name="match" value=(alert.in_topics);
             input type="hidden" name="undo" value=(undo);
             input type="hidden" name="back" value=(query.on(&[]));
-            button { @if undo { "Take back" } @else { "Acknowledge" } }
+            button { @if undo { "Unacknowledge" } @else { "Acknowledge" } }
         }
         form method="post" action="/console/resolve" {
             input type="hidden" name="match" value=(alert.matcher);
             input type="hidden" name="match" value=(alert.in_topics);
             input type="hidden" name="back" value=(query.on(&[]));
-            button title="Ends it, and tells everybody who was told of it. A running task may raise it again." { "Resolve" }
+            button title="Resolves the alert and notifies the handlers that received it. A running task may fire it again." { "Resolve" }
         }
         a href=(page(&["silences"], &[("match", &alert.matcher)])) { "Silence" }
     }

@@ -91,7 +91,7 @@ fn members(cluster: &Cluster) -> Markup {
                     th.number { "Behind" } th { "API" } th { "Version" }
                 } }
                 tbody { @for member in &cluster.members { tr {
-                    th scope="row" { (shown(&member.name)) @if member.is_this { " (this one)" } }
+                    th scope="row" { (shown(&member.name)) @if member.is_this { " (this member)" } }
                     td {
                         span class={ "state " (if member.status == "alive" { "running" } else { "failed" }) } { (member.status) }
                         @if let Some(since) = member.since { " " span.meta { (span(since)) } }
@@ -110,13 +110,13 @@ fn members(cluster: &Cluster) -> Markup {
 
 fn waiting(cluster: &Cluster) -> Markup {
     html! {
-        h2 { "What waits" }
+        h2 { "Backlog" }
         ul.plain {
             @for (what, waiting) in &cluster.waiting { li { (bytes(*waiting)) " of " (what) } }
-            li.meta { "Writers wait above " (bytes(cluster.waiting_max)) "." }
+            li.meta { "Writers are throttled above " (bytes(cluster.waiting_max)) "." }
         }
-        @if cluster.handlers.is_empty() { p { "No alert waits for a handler." } } @else {
-            div.scroll role="region" aria-label="Alerts that wait for handlers" tabindex="0" {
+        @if cluster.handlers.is_empty() { p { "No notifications are queued." } } @else {
+            div.scroll role="region" aria-label="Queued notifications" tabindex="0" {
                 table.stack {
                     thead { tr { th { "Handler" } th { "Topic" } th.number { "Alerts" } th { "Oldest" } th { "Last failure" } } }
                     tbody { @for lane in &cluster.handlers { tr {
@@ -138,7 +138,7 @@ fn shards(shards: &[Shard]) -> Markup {
         div.scroll role="region" aria-label="Shards" tabindex="0" {
             table {
                 thead { tr {
-                    th { "Shard" } th { "Leader" } th { "Copies on" } th.number { "Entries to run" } th.number { "Queue" } th.number { "Series" }
+                    th { "Shard" } th { "Leader" } th { "Replicas" } th.number { "Unprocessed entries" } th.number { "Queue" } th.number { "Series" }
                 } }
                 tbody { @for shard in shards { tr {
                     th scope="row" { (shard.number) }

@@ -103,7 +103,7 @@ pub fn page(frame: &Frame<'_>, content: &Markup) -> String {
                 script type="module" src=(address(&SCRIPTS[0])) {}
             }
             body {
-                a.skip href="#main" { "Skip to the content" }
+                a.skip href="#main" { "Skip to content" }
                 header {
                     nav aria-label="Console" {
                         @for (place, href, name) in PLACES {
@@ -145,6 +145,6 @@ pub fn failed(status: &str, text: &str) -> Markup {
     html! {
         h1 { (shown(status)) }
         p.error role="alert" { (shown(text)) }
-        p { a href="/console" { "To the alerts" } }
+        p { a href="/console" { "Back to alerts" } }
     }
 }

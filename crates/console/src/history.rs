@@ -32,13 +32,13 @@ pub struct Change {
 
 pub fn history(history: &History) -> Markup {
     html! {
-        h1 { "History of alerts" }
+        h1 { "Alert history" }
         form.filter method="get" role="search" {
             label { "Matcher " input name="match" size="24" placeholder="host=db1" value=(history.query.get("match")); }
             button { "Filter" }
             a href="/console/history" { "Show all" }
         }
-        @if history.shown.is_empty() { p { "No level has changed." } } @else {
+        @if history.shown.is_empty() { p { "No level changes." } } @else {
             div.scroll role="region" aria-label="Changes" tabindex="0" {
                 table.stack {
                     thead { tr { th { "Time" } th { "Level" } th { "Message" } th { "After" } th { "Task" } } }

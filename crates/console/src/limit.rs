@@ -8,20 +8,20 @@ pub fn parse(typed: &str, field: &Value) -> Result<Value, String> {
     let typed = typed.trim();
     let number = typed.parse::<f64>().ok().filter(|number| number.is_finite());
     match field {
-        _ if typed.is_empty() => Err("Say how much is too much.".to_owned()),
+        _ if typed.is_empty() => Err("Set a threshold.".to_owned()),
         Value::Str(_) => Ok(Value::str(typed)),
         Value::Bool(_) => typed
             .to_lowercase()
             .parse()
             .map(Value::Bool)
-            .map_err(|_| "This field is true or false: write one of them.".to_owned()),
+            .map_err(|_| "This field is a boolean: enter true or false.".to_owned()),
         Value::Int(_) => typed.parse().map(Value::Int).map_err(|_| match number {
-            Some(_) => "This field has whole numbers: write one, such as 90.".to_owned(),
-            None => format!("{typed} is not a number: write it like 90, without a unit."),
+            Some(_) => "This field is an integer: enter a whole number, such as 90.".to_owned(),
+            None => format!("{typed} is not a number: enter a value such as 90, without a unit."),
         }),
-        _ => number
-            .map(Value::Float)
-            .ok_or_else(|| format!("{typed} is not a number: write it like 90 or 7.5, without a unit.")),
+        _ => number.map(Value::Float).ok_or_else(|| {
+            format!("{typed} is not a number: enter a value such as 90 or 7.5, without a unit.")
+        }),
     }
 }
 
@@ -61,16 +61,16 @@ mod tests {
             (" 7.5 ", &float, "7.5"),
             ("1e3", &float, "1000.0"),
             ("-5", &float, "-5.0"),
-            ("90%", &float, "90% is not a number: write it like 90 or 7.5, without a unit."),
-            ("7,5", &float, "7,5 is not a number: write it like 90 or 7.5, without a unit."),
-            ("true", &float, "true is not a number: write it like 90 or 7.5, without a unit."),
-            ("inf", &float, "inf is not a number: write it like 90 or 7.5, without a unit."),
-            (" ", &float, "Say how much is too much."),
+            ("90%", &float, "90% is not a number: enter a value such as 90 or 7.5, without a unit."),
+            ("7,5", &float, "7,5 is not a number: enter a value such as 90 or 7.5, without a unit."),
+            ("true", &float, "true is not a number: enter a value such as 90 or 7.5, without a unit."),
+            ("inf", &float, "inf is not a number: enter a value such as 90 or 7.5, without a unit."),
+            (" ", &float, "Set a threshold."),
             ("-90", &int, "-90"),
-            ("7.5", &int, "This field has whole numbers: write one, such as 90."),
-            ("5 GB", &int, "5 GB is not a number: write it like 90, without a unit."),
+            ("7.5", &int, "This field is an integer: enter a whole number, such as 90."),
+            ("5 GB", &int, "5 GB is not a number: enter a value such as 90, without a unit."),
             ("True", &truth, "TRUE"),
-            ("1", &truth, "This field is true or false: write one of them."),
+            ("1", &truth, "This field is a boolean: enter true or false."),
             ("it's 90%", &text, "'it\\'s 90%'"),
         ] {
             let read = parse(typed, field).map_or_else(|why| why, |value| in_script(&value));

@@ -23,9 +23,9 @@ pub fn logged_out() -> Markup {
         h1 { "You are logged out" }
         p.error role="alert" { "Nothing was changed." }
         p {
-            "What you have typed is still in the page that sent it. "
+            "Your input is still on the previous page. "
             a href="/console/login" target="_blank" { "Log in in a new tab" }
-            ", return to that page (your browser's Back button leads there), and send it again."
+            ", go back to that page with your browser's Back button, and submit it again."
         }
     }
 }

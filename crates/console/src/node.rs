@@ -65,10 +65,10 @@ pub fn node(node: &Node) -> Markup {
             @if !node.children.is_empty() { "Before" (links(&node.children)) "." }
         }
         @if points.is_empty() {
-            p { "It has sent nothing on yet. What it sends from now on appears here." }
+            p { "This node has not emitted anything yet. Its output will appear here." }
         } @else {
             p role="status" {
-                "The last " @if points.len() > 1 { (points.len()) " points" } @else { "point" } " that it has sent on"
+                "The last " @if points.len() > 1 { (points.len()) " points" } @else { "point" } " emitted by this node"
             }
             (plots(&points))
             (table(&points))

@@ -42,8 +42,8 @@ pub fn silences(silences: &Silences) -> Markup {
     html! {
         h1 { "Silences" }
         @match silences.made {
-            Some(0) => { p.notice role="status" { "Saved. The silence fits no alert now." } },
-            Some(count) => { p.notice role="status" { "Saved. The silence fits " (plural(count, "alert")) " now." } },
+            Some(0) => { p.notice role="status" { "Saved. The silence matches no alerts now." } },
+            Some(count) => { p.notice role="status" { "Saved. The silence matches " (plural(count, "alert")) " now." } },
             None => {},
         }
         @if silences.may_change { (new(silences)) }
@@ -65,21 +65,21 @@ fn new(silences: &Silences) -> Markup {
     html! {
         form.box method="post" action="/console/silence" data-mine {
             h2 { "Silence alerts" }
-            p { "Handlers are not told of alerts that fit all lines. Write " code { "host=db1" } ", " code { "topic=disk" }
-                ", " code { "level=WARNING" } " or " code { "host=~db.*" } ", one a line." }
+            p { "Handlers are not notified of alerts that match all lines. Enter " code { "host=db1" } ", " code { "topic=disk" }
+                ", " code { "level=WARNING" } " or " code { "host=~db.*" } ", one per line." }
             label { "Alerts"
                 textarea name="match" rows=(matchers.lines().count().max(2)) required { "\n" (matchers) }
             }
             @if let Some(why) = &silences.refused { p.error role="alert" { (shown(why)) } }
             @if let Some(count) = silences.matching {
-                p.meta { "Now this fits " (plural(count, "alert")) "." }
+                p.meta { "Currently matches " (plural(count, "alert")) "." }
             }
             label { "For "
                 select name="duration" {
                     @for (value, name) in DURATIONS { option value=(value) selected[value == duration] { (name) } }
                 }
             }
-            label { "Why " input name="comment" size="40" maxlength="500" value=(wanted.get("comment")); }
+            label { "Comment " input name="comment" size="40" maxlength="500" value=(wanted.get("comment")); }
             button { "Silence" }
         }
     }

@@ -86,9 +86,10 @@ impl Start {
         let (field, last) = measurement.fields.iter().find(|(name, _)| name == query.get("field"))?;
         Some(match limit::parse(query.get("limit"), last) {
             Err(why) => Err(("limit", why)),
-            Ok(_) if query.get("to") == "post" && !is_url(query.get("url")) => {
-                Err(("url", "Say where to post the alerts, such as https://example.com/alerts.".to_owned()))
-            }
+            Ok(_) if query.get("to") == "post" && !is_url(query.get("url")) => Err((
+                "url",
+                "Enter the URL to post the alerts to, such as https://example.com/alerts.".to_owned(),
+            )),
             Ok(limit) => Ok(Choice { measurement, field, last, limit, query }),
         })
     }
@@ -154,14 +155,14 @@ impl Choice<'_> {
         };
         format!(
             "{dbrps}stream
-    // The points to look at. Each group has an alert of its own.
+    // The points to watch. Each group has its own alert.
     |from()
         .measurement({}){group}
     |alert()
         .id('{{{{ .TaskName }}}}:{{{{ .Group }}}}')
         .crit(lambda: {field} {} {})
         .message({})
-        // Tell only when the level changes, not with every point.
+        // Notify only when the level changes, not for every point.
         .stateChangesOnly()
         .topic({}){receiver}
 ",
@@ -228,7 +229,7 @@ pub fn start(start: &Start) -> Markup {
             li { h2 { "Choose what to watch" } (choose(start)) }
             @if let Some(measurement) = start.chosen() {
                 li id=[start.choice().is_none().then_some("next")] data-mine {
-                    h2 { "Say how much is too much" }
+                    h2 { "Set a threshold" }
                     (ask(start, measurement))
                 }
             }
@@ -240,7 +241,7 @@ pub fn start(start: &Start) -> Markup {
 /// Tells those who may not change anything.
 pub(crate) fn permission(may_change: bool) -> Markup {
     html! {
-        @if !may_change { p.notice { "You may look, and change nothing: your user has only the permission to read." } }
+        @if !may_change { p.notice { "Your user has read-only access." } }
     }
 }
 
@@ -257,20 +258,20 @@ fn send(start: &Start) -> Markup {
     );
     html! {
         @if start.measurements.is_empty() {
-            p role="status" { "Nothing has arrived yet. This page shows it as soon as it does." }
+            p role="status" { "No data has arrived yet. This page updates as soon as it does." }
         } @else {
-            p role="status" { "Data arrives. Points so far: " (count(start.measurements.iter().map(|one| one.points).sum())) "." }
+            p role="status" { "Data is arriving. Points so far: " (count(start.measurements.iter().map(|one| one.points).sum())) "." }
         }
         details open[start.measurements.is_empty()] {
             summary { "How to send data" }
             (who_writes(start))
             p { "One value from a shell:" }
             pre { code { (shown(&curl(start, ("telegraf", ""), "disk,host=db1 used_percent=42.5"))) } }
-            p { "All values of a machine, with Telegraf. Add this to " code { "/etc/telegraf/telegraf.conf" } " and restart it:" }
+            p { "All metrics of a host, with Telegraf. Add this to " code { "/etc/telegraf/telegraf.conf" } " and restart it:" }
             pre { code { (shown(&telegraf)) @if let Some(user) = &start.user {
                 "  username = \"" (shown(user)) "\"\n  password = \"…\"\n"
             } } }
-            p { "An InfluxDB 1.x that this server knows sends its data by itself." }
+            p { "An InfluxDB 1.x in this server's configuration forwards its data automatically." }
         }
     }
 }
@@ -279,7 +280,7 @@ fn send(start: &Start) -> Markup {
 fn who_writes(start: &Start) -> Markup {
     html! {
         @if !start.may_write {
-            p.notice { "Your user may not send points. Write the name of one with the permission " code { "write_points" }
+            p.notice { "Your user may not write points. Put the name of a user with the permission " code { "write_points" }
                 " into the commands." }
         }
     }
@@ -347,7 +348,7 @@ fn ask(start: &Start, measurement: &Measurement) -> Markup {
                         option value="equal" selected[is == "equal"] { "equal to" }
                     } }
                     " "
-                    label { span.hidden { "Limit" }
+                    label { span.hidden { "Threshold" }
                         input name="limit" size="8" required value=(query.get("limit")) placeholder="90"
                             aria-invalid=[mistake("limit").map(|_| "true")];
                         (remark(mistake("limit")))
@@ -361,7 +362,7 @@ fn ask(start: &Start, measurement: &Measurement) -> Markup {
                         } }
                     }
                 }
-                p { "Tell "
+                p { "Notify "
                     label { span.hidden { "Receiver" } select name="to" {
                         option value="" { "nobody, only show it here" }
                         @for method in &start.receivers { option value=(method) selected[*method == query.get("to")] { (method) } }
@@ -373,9 +374,9 @@ fn ask(start: &Start, measurement: &Measurement) -> Markup {
                         (remark(mistake("url")))
                     }
                 }
-                p.meta { "Slack, e-mail and others are listed once the configuration has them: their tables need "
+                p.meta { "Slack, e-mail and other receivers are listed once they are configured: their sections need "
                     code { "enabled = true" } "." }
-                button { "Write the script" }
+                button { "Generate the script" }
             }
         }
     }
@@ -402,7 +403,7 @@ fn enable(start: &Start, choice: &Choice<'_>) -> Markup {
     };
     let refusal = start.draft.as_ref().and_then(|draft| draft.refusal.as_ref());
     html! {
-        h2 { "Look at the script, and enable it" }
+        h2 { "Review and enable the script" }
         p { "This is TICKscript, the language of tasks: points flow from " code { "stream" } " downwards, node by node. "
             "You can change it now or later." }
         form method="post" action={ (start.query.on(&["start"])) "#next" } {
@@ -423,11 +424,11 @@ fn try_it(start: &Start, choice: &Choice<'_>, made: &str) -> Markup {
     let [begin, end] = choice.test_values().map(|value| curl(start, (db, rp), &choice.point(&value)));
     html! {
         h2 { "Try it" }
-        p.notice role="status" { "The task " a href=(page(&["tasks", made], &[])) { (shown(made)) } " runs now." }
+        p.notice role="status" { "The task " a href=(page(&["tasks", made], &[])) { (shown(made)) } " is running." }
         (who_writes(start))
-        p { "Send a point that causes the alert, and look at the " a href="/console" { "alerts" } ":" }
+        p { "Send a point that triggers the alert, and check the " a href="/console" { "alerts" } ":" }
         pre { code { (shown(&begin)) } }
-        p { "An alert lasts until its value is good again. This point ends the test:" }
+        p { "An alert fires until its value is back to normal. This point resolves it:" }
         pre { code { (shown(&end)) } }
     }
 }
@@ -474,7 +475,7 @@ mod tests {
         let expected = r#"dbrp "telegraf"."autogen"
 
 stream
-    // The points to look at. Each group has an alert of its own.
+    // The points to watch. Each group has its own alert.
     |from()
         .measurement('disk')
         .groupBy('host', 'path')
@@ -482,7 +483,7 @@ stream
         .id('{{ .TaskName }}:{{ .Group }}')
         .crit(lambda: "used_percent" > 90.0)
         .message('{{ .ID }} is {{ .Level }}: used_percent is {{ index .Fields "used_percent" }}')
-        // Tell only when the level changes, not with every point.
+        // Notify only when the level changes, not for every point.
         .stateChangesOnly()
         .topic('disk_used_percent')
         .slack()
@@ -549,16 +550,16 @@ stream
     fn mistakes_are_told_beside_their_field() {
         for (query, expected) in [
             (vec![("limit", "90%")], Some("90% is not a number")),
-            (vec![("limit", "")], Some("Say how much")),
-            (vec![("limit", "9"), ("to", "post")], Some("Say where to post")),
-            (vec![("limit", "9"), ("to", "post"), ("url", "example.com")], Some("Say where to post")),
+            (vec![("limit", "")], Some("Set a threshold")),
+            (vec![("limit", "9"), ("to", "post")], Some("Enter the URL to post")),
+            (vec![("limit", "9"), ("to", "post"), ("url", "example.com")], Some("Enter the URL to post")),
             (vec![("limit", "9"), ("to", "post"), ("url", "https://example.com")], None),
         ] {
             let start = start(("f", Value::Float(1.0)), &query);
             let page = super::start(&start).into_string();
             assert_eq!(page.contains("aria-invalid"), expected.is_some(), "{query:?}");
             assert_eq!(page.contains("<textarea"), expected.is_none(), "{query:?}");
-            assert!(page.contains(expected.unwrap_or("Look at the script")), "{query:?}: {page}");
+            assert!(page.contains(expected.unwrap_or("Review and enable the script")), "{query:?}: {page}");
         }
     }
 

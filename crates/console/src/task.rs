@@ -75,7 +75,7 @@ pub fn task(task: &Task) -> Markup {
         h1 { (shown(&task.id)) " " (state(task.state)) }
         @if !task.error.is_empty() { p.error role="alert" { (shown(&task.error)) } }
         @for warning in &task.warnings { p.error { (short(warning, 300)) } }
-        @if !task.missing.is_empty() { p.error { "No figures from " (shown(&task.missing.join(", "))) "." } }
+        @if !task.missing.is_empty() { p.error { "No statistics from " (shown(&task.missing.join(", "))) "." } }
         (facts(task))
         @if task.may_change { (switches(task)) }
         (lists(task))
@@ -113,7 +113,7 @@ fn switches(task: &Task) -> Markup {
         details.delete {
             summary { "Delete" }
             form.box method="post" {
-                p { "The task " b { (shown(&task.id)) } " goes with its script and what its nodes remember. Its alerts in topics with a name stay until you resolve them. Receivers of its other alerts are not told of their end." }
+                p { "The task " b { (shown(&task.id)) } " will be deleted, with its script and node state. Its alerts in named topics remain until you resolve them. No recovery notification is sent for its other alerts." }
                 button name="do" value="delete" { "Delete this task" }
             }
         }
@@ -124,8 +124,8 @@ fn lists(task: &Task) -> Markup {
     html! {
         @if !task.reasons.is_empty() {
             h2 {
-                @if task.kind == "batch" { "Queries that failed, and points that could not be used" }
-                @else { "Points that could not be used" }
+                @if task.kind == "batch" { "Failed queries, and points that could not be processed" }
+                @else { "Points that could not be processed" }
             }
             ul.reasons { @for reason in &task.reasons { li {
                 b { (count(reason.points)) } " at "
@@ -136,7 +136,7 @@ fn lists(task: &Task) -> Markup {
             } } }
         }
         @if !task.lost.is_empty() {
-            h2 { "Alerts that did not arrive" }
+            h2 { "Failed deliveries" }
             ul.reasons { @for (id, handler, error) in &task.lost { li {
                 b { (short(id, 100)) } " at " (shown(handler)) ": " (short(error, 300))
             } } }
@@ -147,12 +147,12 @@ fn lists(task: &Task) -> Markup {
 fn nodes(task: &Task) -> Markup {
     html! {
         details {
-            summary { "Figures of all nodes" }
+            summary { "Node statistics" }
             div.scroll role="region" aria-label="Nodes" tabindex="0" {
                 table {
                     thead { tr {
                         th { "Node" } th.number { "In" } th.number { "Out" } th.number { "Errors" } th.number { "Groups" }
-                        th.number { "Time each" }
+                        th.number { "Time per message" }
                     } }
                     tbody { @for (node, detail) in task.nodes.iter().zip(&task.details).take(NODES_MAX).skip(1) { tr {
                         th scope="row" { a href=(page(&["tasks", &task.id, &node.name], &[])) { (shown(&node.name)) } }
@@ -184,7 +184,7 @@ fn edit(task: &Task, script: &Script) -> Markup {
                 p.actions {
                     button name="do" value="save" { "Save" }
                     button name="do" value="format" { "Format" }
-                    span.meta { "Nodes that you do not change keep their state." }
+                    span.meta { "Unchanged nodes keep their state." }
                 }
                 (controls(&task.trials, task.tried.as_ref(), &page(&["tasks", &task.id], &[])))
             }
@@ -213,7 +213,7 @@ pub fn new(new: &New) -> Markup {
         h1 { "New task" }
         (permission(new.may_change))
         @if !new.script.notice.is_empty() { p.error role="alert" { (shown(&new.script.notice)) } }
-        p { "If you have never written one, " a href="/console/start" { "let the console write it" } "." }
+        p { "If you have never written one, " a href="/console/start" { "let the console generate it" } "." }
         form method="post" data-mine {
             div.filter {
                 label { "Name " input name="id" required value=(new.id) pattern="[\\-._\\p{L}0-9]+" title="Letters, digits, and - . _"; }

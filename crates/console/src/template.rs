@@ -34,7 +34,7 @@ pub fn template(template: &Template) -> Markup {
         h1 { "Template " (shown(id)) }
         p {
             (template.kind) " · changed " (moment(template.modified)) " · "
-            @if tasks.is_empty() { "no task has its script" } @else { "tasks with its script:" }
+            @if tasks.is_empty() { "not used by any task" } @else { "used by:" }
             @for task in tasks.iter().take(TASKS_MAX) { " " a href=(page(&["tasks", task], &[])) { (shown(task)) } }
             @if tasks.len() > TASKS_MAX { " and " (tasks.len() - TASKS_MAX) " more" }
         }
@@ -46,7 +46,7 @@ pub fn template(template: &Template) -> Markup {
                 p.actions {
                     button name="do" value="save" { "Save" }
                     button name="do" value="format" { "Format" }
-                    span.meta { "Its tasks go on with the new script." }
+                    span.meta { "Its tasks continue with the new script." }
                 }
                 div.box {
                     label { "Values for a trial; other variables have their defaults"

@@ -55,7 +55,7 @@ pub fn controls(choices: &[Choice], last: Option<&Tried>, action: &str) -> Marku
                 // `assets/trial.js` has the browser's.
                 input type="hidden" name="zone" value="UTC";
                 button name="do" value="try" formnovalidate formaction={ (action) "#tried" } { "Try" }
-                span.meta { "See which alerts come and go. Nothing is saved, and nobody is told." }
+                span.meta { "Preview which alerts would fire and resolve. Nothing is saved, and no notifications are sent." }
             }
         }
     }
@@ -91,10 +91,10 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
             "Over " (shown(data))
             @if !remark.is_empty() { " (" (shown(remark)) ")" }
             "."
-            @if !alerts.is_empty() { " Times of the picture: " (zone.iana_name().unwrap_or("UTC")) "." }
+            @if !alerts.is_empty() { " Chart time zone: " (zone.iana_name().unwrap_or("UTC")) "." }
         }
         @if !alerts.is_empty() {
-            div.scroll.timeline role="region" aria-label="Time line" tabindex="0" {
+            div.scroll.timeline role="region" aria-label="Timeline" tabindex="0" {
                 (PreEscaped(drawing(alerts, names, zone, "")))
             }
         }
@@ -138,7 +138,7 @@ fn verb(difference: Difference, count: usize) -> &'static str {
     let [one, many] = match difference {
         Difference::Appears => ["appears", "appear"],
         Difference::Disappears => ["disappears", "disappear"],
-        Difference::Level => ["gets another level", "get another level"],
+        Difference::Level => ["changes level", "change level"],
         Difference::Moves => ["moves", "move"],
         Difference::Same => ["stays the same", "stay the same"],
     };
@@ -174,7 +174,7 @@ mod tests {
             (vec![], "Nothing changes: neither script alerts"),
             (vec![(Same, 1)], "Nothing changes: 1 alert stays the same"),
             (vec![(Appears, 2), (Disappears, 1)], "2 alerts appear, 1 disappears"),
-            (vec![(Level, 1), (Moves, 2), (Same, 3)], "1 alert gets another level, 2 move, 3 stay the same"),
+            (vec![(Level, 1), (Moves, 2), (Same, 3)], "1 alert changes level, 2 move, 3 stay the same"),
         ] {
             assert_eq!(sentence(&counts.into_iter().collect()), expected);
         }

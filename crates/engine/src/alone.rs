@@ -3,7 +3,7 @@
 //! go to the shards of the cluster ([`heal`]), and what else it has is dropped (`docs/decisions/0164`). An operator may make it
 //! the beginning of a new cluster ([`recover`]).
 
-mod fork;
+pub(crate) mod fork;
 mod heal;
 mod recover;
 
@@ -48,7 +48,7 @@ pub async fn watch_over(engine: Weak<Engine>, settings: Alone, open: Open) {
         }
         if let Err(why) = running.look_around(&settings, open).await {
             drop(running);
-            tracing::error!(why, "what has to be done without a majority, or after it, is tried again");
+            tracing::error!(why, "an operation during or after the loss of quorum failed; retrying");
             tokio::time::sleep(RETRY).await;
         }
     }
@@ -76,7 +76,7 @@ impl Engine {
             Some(lost) if alone.is_none() => {
                 self.go_on_alone(settings, open).await?;
                 tracing::error!(
-                    "no majority of the cluster for {lost:.0?}: this member goes on alone. It tells of alerts by the points that it gets itself, marked as provisional"
+                    "no quorum for {lost:.0?}: this member continues without quorum. It sends notifications, marked as provisional, based on the points that it receives itself"
                 );
             }
             Some(_) => self.membership.set_apart(true),
@@ -91,7 +91,7 @@ impl Engine {
                 };
                 let healed = tokio::select! {
                     healed = self.heal(&alone) => healed,
-                    () = self.lose(settings.after.unwrap_or(LOST)) => Err("the majority is gone again".to_owned()),
+                    () = self.lose(settings.after.unwrap_or(LOST)) => Err("quorum was lost again".to_owned()),
                 };
                 match healed {
                     Ok(healed) => self.end_alone(alone, healed).await?,
@@ -148,7 +148,11 @@ impl Engine {
         close(alone).await;
         let dir = self.data_dir.alone_dir();
         fork::forget(&dir).map_err(|error| format!("cannot remove {}: {error}", dir.display()))?;
-        tracing::warn!(points, differing, "this member was alone: the others have its points now");
+        tracing::warn!(
+            points,
+            differing,
+            "this member was isolated: its points have been backfilled to the others"
+        );
         Ok(())
     }
 

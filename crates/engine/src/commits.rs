@@ -123,12 +123,12 @@ impl Complaints {
             Verdict::Published { again, .. } => {
                 if told.is_new_circle(topic, handler) {
                     let again: Vec<&str> = again.iter().map(|topic| &**topic).collect();
-                    tracing::warn!(service = "alert", %handler, %topic, again = again.join(","), "a handler publishes events to topics that have them already; each takes an event once. Do the handlers of these topics publish in a circle?");
+                    tracing::warn!(service = "alert", %handler, %topic, again = again.join(","), "a handler publishes events to topics that already have them; each topic accepts an event once. Do the handlers of these topics publish in a cycle?");
                 }
             }
             Verdict::Circle => {
                 if told.is_new_circle(topic, handler) {
-                    tracing::warn!(service = "alert", %handler, %topic, "an aggregate gets its own events back; it does not take them. Let its topic lead elsewhere, or give it a match expression");
+                    tracing::warn!(service = "alert", %handler, %topic, "an aggregate receives its own events and ignores them. Change its topic, or give it a match expression");
                 }
             }
             Verdict::Notify | Verdict::Suppressed | Verdict::Acknowledged | Verdict::NoMatch => {}
@@ -142,7 +142,7 @@ impl Told {
             if self.left_out > 0 {
                 tracing::warn!(
                     lines = self.left_out,
-                    "log lines about match expressions left out: too many in a second"
+                    "log lines about match expressions suppressed: too many per second"
                 );
             }
             (self.since, self.lines, self.left_out) = (Some(Instant::now()), 0, 0);

@@ -117,7 +117,7 @@ impl Configuration {
         }
         let sections = RefCell::new(BTreeMap::new());
         let accepted = self.accepted(&overrides, |section, why| {
-            tracing::error!(section, why, "this member does without overrides of the configuration");
+            tracing::error!(section, why, "this member ignores the configuration overrides");
             sections.borrow_mut().insert(section.to_owned(), why.to_owned());
         });
         let before = std::mem::replace(&mut refused.sections, sections.into_inner());
@@ -127,7 +127,7 @@ impl Configuration {
         }
         drop(refused);
         self.try_out(&accepted, "")
-            .inspect_err(|why| tracing::error!(why, "the configuration stays as it was"))
+            .inspect_err(|why| tracing::error!(why, "the configuration is unchanged"))
             .ok()
     }
 
@@ -135,7 +135,7 @@ impl Configuration {
         let refused = self.refused.lock();
         let refused = refused.sections.iter().map(|(section, why)| ServiceView {
             name: section.clone(),
-            why: format!("it does without what was set over the API: {why}"),
+            why: format!("it ignores the overrides set through the API: {why}"),
             ..ServiceView::default()
         });
         refused.collect()

@@ -166,13 +166,16 @@ impl Engine {
         let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
         if tokio::time::timeout(limit, self.checkpoint()).await.is_err() {
             tracing::warn!(
-                "the tasks did not finish what was queued in time; it is in the log and continues with the next start"
+                "the tasks did not drain their queues in time; the remaining points are in the log and are processed after the next start"
             );
         }
         let _ = tokio::time::timeout(left(limit), self.settle()).await;
         let posts = self.host.outside.end_calls(left(limit).min(POSTS)).await;
         if posts > 0 {
-            tracing::warn!(posts, "posts of httpPost nodes are left unmade: their receivers are too slow");
+            tracing::warn!(
+                posts,
+                "pending requests of httpPost nodes were dropped: their receivers are too slow"
+            );
         }
         let agents = self.host.outside.agents.end(left(limit)).await;
         if agents > 0 {
@@ -180,7 +183,10 @@ impl Engine {
         }
         let drained = self.deliverer.drain(left(limit)).await;
         if drained.left > 0 {
-            tracing::info!(deliveries = drained.left, "deliveries wait in the outbox for the next start");
+            tracing::info!(
+                deliveries = drained.left,
+                "deliveries remain queued in the outbox until the next start"
+            );
         }
         // What the last deliveries reported is written too.
         let _ = tokio::time::timeout(left(limit).max(REPORTS), self.reports_passed()).await;
@@ -222,6 +228,6 @@ impl Drop for Engine {
 
 pub(crate) fn join(thread: JoinHandle<()>) {
     if thread.join().is_err() {
-        tracing::error!("a thread of the engine ended by a panic; this is a bug of Farad, please report it");
+        tracing::error!("an engine thread panicked; this is a bug in Farad, please report it");
     }
 }

@@ -34,7 +34,7 @@ impl Engine {
                     database = &*db,
                     points = points.len(),
                     limit = ?self.host.options.future_limit,
-                    "points are too far ahead of the server's clock and reach no task: look at the clock and the precision of whoever writes them, or raise [farad] future-limit"
+                    "points are too far ahead of the server's clock and reach no task: check the writer's clock and precision, or raise [farad] future-limit"
                 );
             }
         }

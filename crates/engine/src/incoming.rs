@@ -128,12 +128,12 @@ impl Drop for Reservation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoRoom {
     #[error(
-        "too many requests at once, or too large ones: there is no memory for this body now; try again, or send less at once"
+        "too many concurrent requests, or too large ones: there is no memory for this body now; try again, or send smaller batches"
     )]
     Now,
     /// It takes more than the whole budget.
     #[error(
-        "the body takes more memory than the {max} bytes that this server has for all bodies: send less at once, or give the server more memory (up to a quarter of it is for bodies)"
+        "the body takes more memory than the {max} bytes that this server has for all bodies: send smaller batches, or give the server more memory (up to a quarter of it is for bodies)"
     )]
     Ever { max: u64 },
 }

@@ -178,7 +178,7 @@ impl Engine {
         let counts = self.input_counts(kind);
         counts.unreadable.fetch_add(values, Relaxed);
         if !why.is_empty() && counts.may_warn() {
-            tracing::warn!(input = kind, "not taken: {why}");
+            tracing::warn!(input = kind, "rejected: {why}");
         }
     }
 
@@ -211,5 +211,5 @@ fn port_of(address: &str) -> io::Result<(&str, u16)> {
 
 fn cannot_listen(source: &Source, error: &io::Error) -> String {
     let Source { kind, address, .. } = source;
-    format!("cannot listen on {address}: {error}; set bind-address of [{kind}], or switch it off")
+    format!("cannot listen on {address}: {error}; set bind-address of [{kind}], or disable it")
 }

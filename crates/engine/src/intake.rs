@@ -179,7 +179,7 @@ impl Intake {
         proposed = match (&mut proposed).now_or_never() {
             // The log has no room, for instance. The next entry must not build on this one.
             Some(Err(error)) => {
-                tracing::debug!(%error, "a write was not logged; it is sent again");
+                tracing::debug!(%error, "a write was not logged; retrying");
                 return Err(NotTaken);
             }
             Some(logged) => ready(logged).boxed(),
@@ -199,10 +199,10 @@ impl Intake {
         let pending = async move {
             let why = match proposed.await {
                 Ok((_, answer)) if answer.is_empty() => return Ok(()),
-                Ok(_) => "an earlier write was not taken".to_owned(),
+                Ok(_) => "an earlier write was not accepted".to_owned(),
                 Err(error) => error.to_string(),
             };
-            tracing::debug!(why, "a write was proposed in vain; it is sent again");
+            tracing::debug!(why, "a write proposal failed; retrying");
             // What follows builds on it, so the shard is led anew from what was committed.
             place.lock().take_if(|open| open.epoch == epoch);
             Err(NotTaken)

@@ -254,7 +254,7 @@ impl Lines {
             if self.left_out > 0 {
                 tracing::warn!(
                     lines = self.left_out,
-                    "log lines about errors of tasks left out: too many in a second"
+                    "log lines about errors of tasks suppressed: too many per second"
                 );
             }
             *self = Lines::new();

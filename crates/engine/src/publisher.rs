@@ -146,7 +146,7 @@ pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
             tracing::warn!(
                 bytes,
                 max,
-                "the topics have more alerts than there is memory for; the oldest are forgotten"
+                "the topics have more alerts than there is memory for; the oldest are evicted"
             );
             let command = Command::ForgetAlerts { bytes_max: max - max / 8 };
             retry_until_applied(&*membership, command, "what topics may remember").await;
@@ -208,7 +208,7 @@ async fn retry_until_applied(membership: &dyn Membership, command: Command, what
         .inspect_err(|rejection| {
             tracing::error!(
                 rejection,
-                "the catalog rejects {what}; this is a bug of Farad, please report it"
+                "the catalog rejects {what}; this is a bug in Farad, please report it"
             );
         })
         .ok()

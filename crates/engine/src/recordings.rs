@@ -120,7 +120,7 @@ impl Engine {
             .map(|member| async move { (member, self.order(member, Order::Progress, PROGRESS_LIMIT).await) });
         let replies = futures::future::join_all(asked).await.into_iter();
         let named = |(member, reply): (MemberId, Result<Reply, String>)| {
-            (member, reply.map_err(|_| format!("member {} does not answer", self.member_name(member))))
+            (member, reply.map_err(|_| format!("member {} is not responding", self.member_name(member))))
         };
         KnownProgress(replies.map(named).collect())
     }
@@ -149,7 +149,7 @@ impl Engine {
         let name = self.member_name(member);
         match self.membership.ask(member, crate::wire::encode(&order), ORDER_LIMIT).await {
             Err(why) => Err(TaskError::Unavailable(format!(
-                "the recording is on member {name}, which does not answer: {why}; try again when it is back"
+                "the recording is on member {name}, which is not responding: {why}; try again when it is back"
             ))),
             Ok(answer) => {
                 let reply: Result<Reply, String> =

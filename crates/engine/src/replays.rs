@@ -1,7 +1,7 @@
 //! Replays: a task runs over recorded data, apart from the tasks that run here. The catalog says which there are. The
 //! member that has the recording runs them.
 
-mod outcome;
+pub(crate) mod outcome;
 pub mod request;
 pub mod trial;
 mod world;
@@ -144,7 +144,7 @@ impl Engine {
         let reply = self.order(known.member, order, PROGRESS_LIMIT).await.map_err(|why| {
             let member = self.member_name(known.member);
             TaskError::Unavailable(format!(
-                "the replay runs on member {member}, which does not answer: {why}"
+                "the replay runs on member {member}, which is not responding: {why}"
             ))
         })?;
         let Some(ReplayedTask { definition, figures }) = reply.replayed else { return Ok(None) };
@@ -299,7 +299,7 @@ impl Engine {
         let player = Player::new(shard, task, recorder, times);
         let played =
             tokio::task::spawn_blocking(move || play(file, player).map_err(|error| error.to_string()));
-        played.await.unwrap_or_else(|error| Err(format!("a bug of Farad, please report it: {error}")))
+        played.await.unwrap_or_else(|error| Err(format!("a bug in Farad, please report it: {error}")))
     }
 
     /// A shard that runs a task and nothing else.

@@ -52,7 +52,7 @@ impl Replica {
             shard = self.shard,
             index = checkpoint.index,
             why,
-            "a checkpoint was not taken; the shard is brought back from the last one"
+            "a checkpoint was not accepted; the shard is restored from the last one"
         );
         self.intake.close();
     }

@@ -76,7 +76,7 @@ impl Engine {
     pub async fn begin_change(&self) -> Result<OwnedSemaphorePermit, TaskError> {
         let permit = timeout(WAIT_MAX, self.scripts.clients.enter(CLIENT_REQUESTS_MAX)).await;
         permit.ok().flatten().ok_or_else(|| {
-            let text = "too many definitions and checks from your address at once: wait for the answers before you send more";
+            let text = "too many concurrent definitions and checks from your address: wait for the responses before you send more";
             TaskError::Unavailable(text.to_owned())
         })
     }
@@ -101,7 +101,7 @@ impl Engine {
 
 fn busy() -> TaskError {
     TaskError::Unavailable(
-        "too many scripts at once: the server compiles only as many as it has memory for; try again, or send fewer at once"
+        "too many concurrent scripts: the server compiles only as many as it has memory for; try again, or send fewer"
             .to_owned(),
     )
 }

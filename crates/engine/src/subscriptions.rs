@@ -67,7 +67,7 @@ async fn keep(engine: Weak<Engine>, clusters: Weak<Clusters>, cluster: String) {
         if settings.with_tokens
             && let Err(error) = running.make_subscription_key().await
         {
-            tracing::warn!(%error, "cannot make the key for the tokens of subscriptions; trying again");
+            tracing::warn!(%error, "cannot create the key for the tokens of subscriptions; retrying");
             drop(running);
             tokio::time::sleep(RETRY).await;
             continue;
@@ -117,7 +117,7 @@ impl Engine {
         for (name, named) in before.iter().filter(|(name, _)| !is_kept(name)) {
             let Some(settings) = &named.subscriptions else { continue };
             if let Err(error) = self.subscribe(name, named, settings, false).await {
-                let advice = "drop the subscriptions there, or it goes on sending points";
+                let advice = "drop the subscriptions there, or it keeps sending points";
                 tracing::warn!(influxdb = name, %error, advice, "cannot drop the subscriptions at InfluxDB");
             }
         }
@@ -176,7 +176,7 @@ impl Engine {
         named.cluster.change_subscriptions(&changes).await?;
         if named.subscribed.swap(changes.total, Relaxed) != changes.total {
             let subscriptions = changes.total;
-            tracing::info!(influxdb = cluster, subscriptions, "InfluxDB sends what is written to it");
+            tracing::info!(influxdb = cluster, subscriptions, "subscribed to InfluxDB");
         }
         Ok(())
     }

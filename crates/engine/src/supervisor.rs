@@ -63,7 +63,7 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mu
         if !replica.intake.is_open() {
             runs = None;
             if let Err(why) = lead(&host, &replica, Some(directory.clone())).await {
-                tracing::error!(shard = replica.shard, why, "cannot bring the shard back; it is tried again");
+                tracing::error!(shard = replica.shard, why, "cannot restore the shard; retrying");
             }
         }
         let wait = match replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
@@ -102,7 +102,7 @@ async fn pass_published(host: &Host, replica: &Replica) -> bool {
         }
         let filled = join_all((0..missing.min(FILLED_AT_ONCE)).map(|_| replica.log_task(&nothing))).await;
         if let Some(Err(error)) = filled.into_iter().find(Result::is_err) {
-            tracing::warn!(shard = replica.shard, %error, "cannot fill the log after a power failure; it is tried again");
+            tracing::warn!(shard = replica.shard, %error, "cannot fill the log after a power failure; retrying");
             return false;
         }
     }
@@ -132,7 +132,7 @@ async fn run_tasks(host: &Host, replica: &Replica, wanted: &Wanted) -> bool {
                 shard,
                 task = id,
                 %error,
-                "cannot log that a task starts or stops; it is tried again"
+                "cannot log that a task starts or stops; retrying"
             );
             all = false;
             continue;
@@ -156,7 +156,7 @@ async fn start(
     let restored = restored(&host.agreed.catalog.read_recursive(), task);
     let sources = host.outside.read_sources(task).await.inspect_err(|why| {
         let shard = replica.shard;
-        tracing::error!(shard, task = id, why, "cannot start the task in this shard: it is tried again");
+        tracing::error!(shard, task = id, why, "cannot start the task in this shard; retrying");
     });
     let entry = TaskEntry::Start { run: run.encode(), restored, sources: sources.ok()? };
     Some((id.to_owned(), Some(run.clone()), entry))

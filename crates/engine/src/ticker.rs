@@ -63,7 +63,7 @@ impl Engine {
     async fn log_tick(&self, shard: u32, idle: Option<i64>) {
         let Some(replica) = self.host.replica(shard) else { return };
         if let Err(why) = replica.log_other(|clock| Other::Tick(Tick { clock, idle })).await {
-            tracing::debug!(shard, why, "the tick of a shard was not logged; it is tried again");
+            tracing::debug!(shard, why, "the tick of a shard was not logged; retrying");
         }
     }
 

@@ -202,7 +202,7 @@ async fn receive(socket: UdpSocket, queue: Queue) {
         match socket.recv(&mut buffer).await {
             Ok(bytes) => queue.take(&buffer[..bytes]),
             Err(error) => {
-                tracing::warn!(%error, "cannot receive from a UDP port; trying again");
+                tracing::warn!(%error, "cannot receive from a UDP port; retrying");
                 tokio::time::sleep(RETRY).await;
             }
         }

@@ -94,7 +94,7 @@ impl Unread {
             tracing::warn!(
                 database = &**db,
                 points,
-                "points of new series do not reach every task that reads them: the names of all series fill the memory that they may take; look for a tag whose values never end, or raise [farad] series-memory-max"
+                "points of new series do not reach every task that reads them: series names have reached their memory limit; look for a tag with unbounded cardinality, or raise [farad] series-memory-max"
             );
         }
     }

@@ -69,7 +69,7 @@ impl Engine {
     /// Says that a handler cannot send anything as this server is configured.
     pub fn handler_warning(&self, spec: &HandlerSpec) -> Option<String> {
         let (_, Unusable { why, is_off }) = self.deliverer.unusable(spec)?;
-        let fate = if is_off { "are given up" } else { "wait for a day" };
+        let fate = if is_off { "are dropped" } else { "stay queued for a day" };
         Some(format!("alerts for {} {fate}: {why}", spec.kind))
     }
 }

@@ -116,7 +116,7 @@ fn a_task_that_an_entry_kills_is_set_aside() {
     let seen = member.seen();
     let error = &seen.tasks["doubling"];
     assert!(
-        error.contains("ended 2 times while this task ran") && error.contains("disable and enable"),
+        error.contains("crashed 2 times while this task was running") && error.contains("disable and enable"),
         "{error}"
     );
     assert!(seen.tasks["count"].ends_with("\"\""), "{:?}", seen.tasks);

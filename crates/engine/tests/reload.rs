@@ -30,7 +30,7 @@ async fn a_definition_that_does_not_start_is_stored_with_the_reason() {
     member.engine.update_task("t", change).await.expect("a valid script");
     let why = member.engine.reload_task("t", false).await.expect_err("two endpoints of one name").to_string();
     let noted = member.engine.task("t").await.expect("it is there").error();
-    assert!(noted.starts_with(&why) && noted.contains("goes on with the definition"), "{noted}");
+    assert!(noted.starts_with(&why) && noted.contains("continues with its previous definition"), "{noted}");
     member.write("m,host=a v=1 2\n").await;
     assert!(count(&member).await.ends_with(",2"), "the old definition runs");
 

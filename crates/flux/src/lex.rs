@@ -102,11 +102,9 @@ pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
                 at = find(bytes, at, |byte| byte == b'\n');
                 continue;
             }
-            b'"' => {
-                text_end(bytes, at).ok_or_else(|| wrong(at, "the text has no end: write a \" behind it"))?
-            }
+            b'"' => text_end(bytes, at).ok_or_else(|| wrong(at, "unterminated string: add a closing \""))?,
             b'/' if begins_value(tokens.last()) => regex_end(bytes, at)
-                .ok_or_else(|| wrong(at, "the regular expression has no end: write a / behind it"))?,
+                .ok_or_else(|| wrong(at, "unterminated regular expression: add a closing /"))?,
             byte if is_word(byte) => find(bytes, at, |byte| !is_word(byte)),
             _ => at + 1,
         };
@@ -221,11 +219,11 @@ mod tests {
     #[test]
     fn what_has_no_end_is_told() {
         for (script, expected) in [
-            ("a\n b(\"x", "error @2:4: the text has no end: write a \" behind it"),
+            ("a\n b(\"x", "error @2:4: unterminated string: add a closing \""),
             ("a(b]", "error @1:4: nothing is open that ] closes"),
             ("}", "error @1:1: nothing is open that } closes"),
             ("a = {\nb: [1, 2]", "error @1:5: { is never closed"),
-            ("a =~ /x\n", "error @1:6: the regular expression has no end: write a / behind it"),
+            ("a =~ /x\n", "error @1:6: unterminated regular expression: add a closing /"),
         ] {
             assert_eq!(words(script), Err(expected.to_owned()), "{script}");
         }

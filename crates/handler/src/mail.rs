@@ -74,7 +74,7 @@ pub(crate) async fn send(transport: &Transport, message: &Message) -> Result<(),
         match transport.send_raw(&single, &text).await {
             Ok(_) => arrived = true,
             Err(error) => {
-                tracing::warn!(address = %receiver, err = %error, "an address did not get an e-mail")
+                tracing::warn!(address = %receiver, err = %error, "an e-mail was not delivered to one of its recipients")
             }
         }
     }

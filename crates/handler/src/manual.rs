@@ -5,14 +5,15 @@ mod settings;
 use crate::{KINDS, Kind};
 use std::fmt::Write;
 
-const HEAD: &str = "# All handlers
+const HEAD: &str = "# Handler reference
 
-A handler tells somebody of an alert. It is attached to an alert in a script, or put on a topic. What its options leave
-empty comes from the configuration. How alerts are delivered, and what happens when a receiver is away: `alerts.md`.
+A handler sends notifications for an alert. It is attached to an alert node in a script, or to a [topic](routing.md). Options
+that are left empty default to the configuration. [Delivery](delivery.md) explains retries and what happens when a receiver is down.
 
-## From the configuration to the message
+## Set up a handler
 
-Switch the service on, in `kapacitor.conf` or by variables, and restart the server:
+Enable the service in `kapacitor.conf` or with environment variables, and restart the server. [Configuration overrides](overrides.md)
+do the same without a restart.
 
     [[slack]]
       enabled = true
@@ -44,15 +45,15 @@ Or for all alerts of a topic:
       channel: '#db'
     $ kapacitor define-topic-handler chat.yaml
 
-While a service is not enabled, tasks that use it run, and nobody hears of their alerts. `kapacitor define` and `enable` warn of it:
+While a service is disabled, tasks that use it still run, but their notifications are dropped. `kapacitor define` and `enable` warn about it:
 
     $ kapacitor enable cpu
-    cpu: warning: alerts for slack are given up: service is not enabled; set enabled = true in [slack] of the configuration
+    cpu: warning: alerts for slack are dropped: service is not enabled; set enabled = true in [slack] of the configuration
 
-`global = true` sends it the events of every alert that has no handler of the kind itself;
-with `state-changes-only = true`, too, all alerts of all tasks behave as with `.stateChangesOnly()`.
+`global = true` sends the service the events of every alert that has no handler of that kind;
+with `state-changes-only = true` as well, all alerts of all tasks behave as with `.stateChangesOnly()`.
 
-Options that are templates see `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
+Options that are [templates](../reference/templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
 ";
 
 pub fn manual() -> String {
@@ -72,7 +73,7 @@ fn section(page: &mut String, kind: &Kind) -> std::fmt::Result {
     }
     writeln!(page)?;
     if !kind.options.is_empty() {
-        writeln!(page, "\n| Option | In a script | |\n|---|---|---|")?;
+        writeln!(page, "\n| Option | In a script | Description |\n|---|---|---|")?;
     }
     for option in kind.options {
         let properties: Vec<String> = option.properties.iter().map(|name| format!("`.{name}()`")).collect();

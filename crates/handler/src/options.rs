@@ -41,7 +41,7 @@ impl OptionKind {
             OptionKind::Text => "a string",
             OptionKind::Texts => "a list of strings",
             OptionKind::Flag => "true or false",
-            OptionKind::Int => "a whole number",
+            OptionKind::Int => "an integer",
             OptionKind::Choice(_) => "a known name or its number",
             OptionKind::Duration => "a duration, in nanoseconds or as a string such as \"10s\"",
             OptionKind::Mode => "a file mode, as a number or as a string of octal digits such as \"0644\"",

@@ -117,7 +117,7 @@ pub async fn body(mut answer: Response, bytes_max: usize) -> Result<Vec<u8>, Str
     while let Some(chunk) = answer.chunk().await.map_err(|error| root_cause(&error))? {
         body.extend_from_slice(&chunk);
         if body.len() > bytes_max {
-            return Err(format!("the answer has more than {bytes_max} bytes"));
+            return Err(format!("the response has more than {bytes_max} bytes"));
         }
     }
     Ok(body)
@@ -168,7 +168,7 @@ mod tests {
             (&*other, "", "", "other holds no certificate authority"),
             ("/none", "", "", "cannot read /none: No such file"),
             ("", &*cert, "", "must be given together"),
-            ("", &cert, &other, "are no certificate with its key"),
+            ("", &cert, &other, "are not a certificate and its key"),
         ] {
             let tls = Tls { ca: ca.into(), cert: cert.into(), key: key.into(), ..Tls::default() };
             let error = client(&tls, None).expect_err("a bad file");

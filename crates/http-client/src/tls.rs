@@ -44,7 +44,7 @@ impl Tls {
             _ => return Err("a client certificate and its key must be given together".to_owned()),
         }
         let unusable = |error: String| {
-            format!("{} and {} are no certificate with its key: {error}", self.cert, self.key)
+            format!("{} and {} are not a certificate and its key: {error}", self.cert, self.key)
         };
         let (cert, key) = (certificates(&self.cert)?, read(&self.key)?);
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
@@ -77,7 +77,7 @@ impl Tls {
         if !self.server_name.is_empty() {
             let name = ServerName::try_from(self.server_name.clone());
             let name =
-                name.map_err(|_| format!("ssl-server-name {:?} is no name of a host", self.server_name))?;
+                name.map_err(|_| format!("ssl-server-name {:?} is not a host name", self.server_name))?;
             check.name = Some(name);
         }
         Ok(Some(check))
@@ -87,7 +87,7 @@ impl Tls {
 fn certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let pem = read(path)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-    all.map_err(|error| format!("{path} is no PEM file: {error}"))
+    all.map_err(|error| format!("{path} is not a PEM file: {error}"))
 }
 
 fn read(path: &str) -> Result<Vec<u8>, String> {

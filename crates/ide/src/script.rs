@@ -174,8 +174,8 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
     let build = |(at, node): (usize, &GraphNode)| {
         let edges: Vec<&str> = node.parents.iter().map(|&parent| nodes[parent].provides.name()).collect();
         if edges.iter().any(|edge| *edge != edges[0]) {
-            let why = format!("cannot bring these edges together: {}", edges.join(", "));
-            let help = "make points of the batches with |trickle() or a function such as |mean()";
+            let why = format!("cannot combine these edges: {}", edges.join(", "));
+            let help = "convert the batches to points with |trickle() or a function such as |mean()";
             return Some(Diagnostic::plain(own_codes::START, place(steps, at), why).with_help(help));
         }
         let parents: Vec<GroupBy> = node.parents.iter().map(|&parent| by[parent].clone()).collect();

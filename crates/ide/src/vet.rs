@@ -22,24 +22,40 @@ pub struct Rule {
 }
 
 pub static RULES: &[Rule] = &[
-    Rule { code: "V001", about: "a field is read that no point has there", check: fields::missing },
-    Rule { code: "V002", about: "types that do not go together", check: fields::types },
-    Rule { code: "V003", about: "a division that drops its fraction", check: fields::fractions },
-    Rule { code: "V004", about: "the text of an alert shows what no point has", check: fields::texts },
+    Rule {
+        code: "V001",
+        about: "a reference to a field that no point has at that node",
+        check: fields::missing,
+    },
+    Rule { code: "V002", about: "mismatched types", check: fields::types },
+    Rule { code: "V003", about: "an integer division that truncates its result", check: fields::fractions },
+    Rule {
+        code: "V004",
+        about: "an alert template that refers to a missing field or tag",
+        check: fields::texts,
+    },
     Rule { code: "V005", about: "groups that share the id of an alert", check: alerts::shared_id },
     Rule { code: "V006", about: "alerts that share topic and id", check: alerts::same_id },
-    Rule { code: "V007", about: "a join whose groups never meet", check: groups::never_meet },
+    Rule { code: "V007", about: "a join whose groups never match", check: groups::never_meet },
     Rule { code: "V008", about: "groups by a tag named `*`", check: groups::star },
-    Rule { code: "V009", about: "times that are never looked at", check: rhythm::gaps },
-    Rule { code: "V010", about: "a window whose groups end before it does", check: rhythm::ended_windows },
+    Rule { code: "V009", about: "gaps between windows", check: rhythm::gaps },
+    Rule {
+        code: "V010",
+        about: "a window whose groups are deleted before it closes",
+        check: rhythm::ended_windows,
+    },
     Rule { code: "V011", about: "a deadman that never alerts", check: rhythm::silent_deadman },
-    Rule { code: "V012", about: "a deadman that alerts although points come", check: rhythm::false_deadman },
-    Rule { code: "V013", about: "an alert that nobody is told of", check: alerts::nobody },
+    Rule {
+        code: "V012",
+        about: "a deadman that alerts although points arrive",
+        check: rhythm::false_deadman,
+    },
+    Rule { code: "V013", about: "an alert without a handler", check: alerts::nobody },
     Rule { code: "V014", about: "an alert without a level", check: alerts::no_level },
     Rule { code: "V015", about: "a level that a higher one hides", check: alerts::hidden_level },
-    Rule { code: "V016", about: "a message for each point", check: alerts::repeated },
-    Rule { code: "V017", about: "a variable that nothing uses", check: names::unused },
-    Rule { code: "V018", about: "a database that the task does not get", check: names::foreign_database },
+    Rule { code: "V016", about: "a notification for every point", check: alerts::repeated },
+    Rule { code: "V017", about: "an unused variable", check: names::unused },
+    Rule { code: "V018", about: "a database that the task does not receive", check: names::foreign_database },
 ];
 
 /// A script with what is known of the points between its nodes.

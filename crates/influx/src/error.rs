@@ -16,9 +16,9 @@ pub enum Error {
     Settings(String),
     #[error("cannot reach InfluxDB at {url}: {reason}")]
     Unreachable { url: String, reason: String },
-    #[error("InfluxDB at {url} did not answer in time; the setting timeout in [[influxdb]] is the limit")]
+    #[error("InfluxDB at {url} did not respond in time; see the timeout setting in [[influxdb]]")]
     TimedOut { url: String },
-    #[error("InfluxDB at {url} answered {status}: {reason}{}", advice(*.status, .reason))]
+    #[error("InfluxDB at {url} returned {status}: {reason}{}", advice(*.status, .reason))]
     Refused {
         url: String,
         status: u16,
@@ -30,10 +30,10 @@ pub enum Error {
         retry_after: Option<Duration>,
     },
     /// InfluxDB began to answer, then reported an error of the query.
-    #[error("InfluxDB cannot answer the query: {0}")]
+    #[error("InfluxDB cannot execute the query: {0}")]
     Query(String),
     /// The answer broke off, or it is not one of InfluxDB's.
-    #[error("the answer of InfluxDB is incomplete or malformed: {0}")]
+    #[error("the response from InfluxDB is incomplete or malformed: {0}")]
     Answer(String),
     /// There is no memory for the answer.
     #[error("{0}")]

@@ -48,7 +48,7 @@ impl MetaNode {
     ) -> Result<MetaNode, String> {
         let scheme = if uses_tls { "https" } else { "http" };
         let url = Url::parse(&format!("{scheme}://{address}"));
-        let url = url.map_err(|error| format!("{address:?} is no host:port: {error}"))?;
+        let url = url.map_err(|error| format!("{address:?} is not host:port: {error}"))?;
         credentials.header().map_err(|error| error.to_string())?;
         Ok(MetaNode { client: http_client::client_without_redirects(tls)?, url, credentials })
     }
@@ -103,7 +103,7 @@ impl MetaNode {
             return Ok(answer);
         }
         let body = http_client::beginning(answer, 500).await;
-        Err(self.failed(&format!("it answered {status}: {}", String::from_utf8_lossy(&body).trim())))
+        Err(self.failed(&format!("it returned {status}: {}", String::from_utf8_lossy(&body).trim())))
     }
 
     fn failed(&self, why: &str) -> String {

@@ -108,6 +108,6 @@ impl<'a> Text<'a> {
             escaped = true;
             self.at += 1;
         }
-        Err("a text has no end".to_owned())
+        Err("unterminated string".to_owned())
     }
 }

@@ -167,7 +167,7 @@ impl Answer {
 fn broken(url: &Url, error: &reqwest::Error) -> Error {
     match error.is_timeout() {
         true => Error::TimedOut { url: url.origin().ascii_serialization() },
-        false => Error::Answer(format!("it broke off: {}", root_cause(error))),
+        false => Error::Answer(format!("it was interrupted: {}", root_cause(error))),
     }
 }
 

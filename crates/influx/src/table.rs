@@ -232,7 +232,7 @@ fn push(column: &mut Column, kind: Type, text: &str) -> Result<(), String> {
         Type::Bool => column.push_bool(text == "true"),
         Type::Time => column.push(Value::Time(nanoseconds(text)?)),
         Type::Duration => {
-            let duration: SignedDuration = text.parse().map_err(|_| format!("{text:?} is no duration"))?;
+            let duration: SignedDuration = text.parse().map_err(|_| format!("{text:?} is not a duration"))?;
             column.push(Value::Duration(in_64_bits(duration.as_nanos(), text)?));
         }
     }
@@ -240,11 +240,11 @@ fn push(column: &mut Column, kind: Type, text: &str) -> Result<(), String> {
 }
 
 fn number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
-    text.parse().map_err(|_| format!("{text:?} is no number"))
+    text.parse().map_err(|_| format!("{text:?} is not a number"))
 }
 
 fn nanoseconds(text: &str) -> Result<i64, String> {
-    let time: Timestamp = text.parse().map_err(|_| format!("{text:?} is no time"))?;
+    let time: Timestamp = text.parse().map_err(|_| format!("{text:?} is not a time"))?;
     in_64_bits(time.as_nanosecond(), text)
 }
 

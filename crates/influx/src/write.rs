@@ -54,7 +54,7 @@ impl Cluster {
         }
         // A proxy's page, for example. InfluxDB answers without a text.
         let text = shorten(&String::from_utf8_lossy(&text));
-        Err(Error::Answer(format!("an unexpected text instead of a confirmation: {text}")))
+        Err(Error::Answer(format!("an unexpected response instead of a confirmation: {text}")))
     }
 }
 

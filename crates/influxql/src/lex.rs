@@ -137,7 +137,7 @@ impl<'a> Lexer<'a> {
             };
             text.push(char);
         }
-        Err(self.error(start, format!("the text has no closing {quote} in its line")))
+        Err(self.error(start, format!("the string has no closing {quote} in its line")))
     }
 }
 

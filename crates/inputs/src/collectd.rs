@@ -139,7 +139,7 @@ fn split(packet: &[u8]) -> Option<(u16, &[u8], &[u8])> {
 
 fn text(part: &[u8]) -> Result<&str, Error> {
     let text = part.strip_suffix(&[0]).and_then(|text| std::str::from_utf8(text).ok());
-    text.ok_or_else(|| invalid("a text does not end with 0 or is not UTF-8"))
+    text.ok_or_else(|| invalid("a string does not end with 0 or is not UTF-8"))
 }
 
 fn number(part: &[u8]) -> Result<u64, Error> {

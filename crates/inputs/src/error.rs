@@ -8,9 +8,9 @@ pub enum Error {
     /// A point or a series that cannot be taken. Others beside it can.
     #[error("{0}")]
     Rejected(String),
-    #[error("the input takes more than {0} bytes when it is unpacked: send less at once")]
+    #[error("the input takes more than {0} bytes when it is unpacked: send smaller batches")]
     TooLarge(usize),
-    #[error("there is no memory for {0} bytes more: try again, or send less at once")]
+    #[error("there is no memory for {0} bytes more: try again, or send smaller batches")]
     NoMemory(usize),
 }
 

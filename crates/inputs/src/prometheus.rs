@@ -161,7 +161,7 @@ impl<'a> Sample<'a> {
     /// Reads a text in quotes. A backslash takes its meaning from a quote, another backslash or an `n`.
     fn quoted(&mut self) -> Result<Cow<'a, str>, Error> {
         if !self.takes('"') {
-            return Err(self.error("the value of a label must stand in quotes"));
+            return Err(self.error("the value of a label must be quoted"));
         }
         let mut text = Cow::Borrowed(self.until(&['"', '\\']));
         while self.takes('\\') {

@@ -45,7 +45,7 @@ pub fn v2(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
             symbols.push(text(symbol));
             if symbols.len() > SYMBOLS_MAX {
                 return Err(Error::new(format!(
-                    "the request has more than {SYMBOLS_MAX} symbols: send less at once"
+                    "the request has more than {SYMBOLS_MAX} symbols: send smaller batches"
                 )));
             }
         }

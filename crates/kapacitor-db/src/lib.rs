@@ -15,6 +15,6 @@ pub enum Error {
         "Kapacitor is using it: stop Kapacitor, or import a copy that `kapacitor backup FILE` makes while it runs"
     )]
     InUse,
-    #[error("it is no database of Kapacitor, or it is damaged: {0}")]
+    #[error("it is not a Kapacitor database, or it is damaged: {0}")]
     Damaged(&'static str),
 }

@@ -50,9 +50,9 @@ type EachValue<'e, E> = &'e mut dyn FnMut(&str, &[u8]) -> Result<(), E>;
 
 /// Bucket, prefix of the keys, kind, and the reason why it is not taken.
 const LEFT: [(&str, &str, &str, &str); 4] = [
-    ("recording_store", "/recordings/data/", "recording", "copy its file into the folder [replay] dir"),
+    ("recording_store", "/recordings/data/", "recording", "copy its file into the directory [replay] dir"),
     ("replay_store", "/replays/data/", "replay", "its result stays in Kapacitor"),
-    ("task_store", "/snapshots/data/", "snapshot", "user-defined functions of the task begin anew"),
+    ("task_store", "/snapshots/data/", "snapshot", "the state of the task's user-defined functions is reset"),
     ("user_store", "/users/data/", "user", "define the user again"),
 ];
 

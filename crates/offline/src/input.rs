@@ -68,7 +68,7 @@ impl Source {
         let file = File::open(path).map_err(failed)?;
         let data = file.metadata().map_err(failed)?;
         if data.is_dir() {
-            return Err(format!("{} is a folder: name the files in it", path.display()));
+            return Err(format!("{} is a directory: specify the files in it", path.display()));
         }
         let bytes = if data.is_file() { data.len() } else { 0 };
         Ok(Source::of_file(file, path.display().to_string(), bytes))

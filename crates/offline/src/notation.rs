@@ -40,7 +40,7 @@ impl Clock {
         }
         let time = text.parse::<jiff::Timestamp>().ok();
         time.and_then(|time| time.as_nanosecond().try_into().ok()).ok_or_else(|| {
-            format!("{text:?} is no time: write 30s or 1h30m after the start, or 2026-12-24T18:00:00Z")
+            format!("{text:?} is not a time: write 30s or 1h30m after the start, or 2026-12-24T18:00:00Z")
         })
     }
 }
@@ -69,7 +69,7 @@ pub fn expand(line: &str, clock: Clock, out: &mut Vec<Line>) -> Result<(), Strin
         return Series::read(fields, behind, clock)?.expand(key, out);
     }
     if behind.is_empty() {
-        return Err("the line has no time: write 30s behind the fields, for example".to_owned());
+        return Err("the line has no time: write 30s after the fields, for example".to_owned());
     }
     let time = clock.time(behind)?;
     out.push((time, format!("{key} {fields} {time}")));
@@ -80,7 +80,7 @@ pub fn expand(line: &str, clock: Clock, out: &mut Vec<Line>) -> Result<(), Strin
 fn refuse_gap(text: &str, quotes: bool) -> Result<(), String> {
     match pieces(text, quotes).skip(1).last() {
         Some("") => Err(format!(
-            "a blank follows the comma of {text:?}: write tags and fields without one, as in cpu,host=a usage=10,idle=90 30s"
+            "a space follows the comma of {text:?}: write tags and fields without one, as in cpu,host=a usage=10,idle=90 30s"
         )),
         _ => Ok(()),
     }
@@ -104,7 +104,7 @@ pub fn fact(line: &str, clock: Clock) -> Result<Fact, String> {
         for field in pieces(fields, true) {
             let (name, value) = cut(field, b'=', true);
             let value =
-                value.and_then(value_from).ok_or_else(|| format!("{field:?} is no field with a value"))?;
+                value.and_then(value_from).ok_or_else(|| format!("{field:?} is not a field with a value"))?;
             fact.values.insert(format!("={}", unescaped(name)), value);
         }
         behind = time.unwrap_or_default().trim();
@@ -202,7 +202,7 @@ impl<'a> Series<'a> {
                     let every = words.next().unwrap_or_default();
                     let length = tick::duration::parse_influx(every).ok().filter(|length| *length > 0);
                     series.every =
-                        length.ok_or_else(|| format!("{every:?} is no interval: write every 10s"))?;
+                        length.ok_or_else(|| format!("{every:?} is not an interval: write every 10s"))?;
                 }
                 more => series.extend(more)?,
             }
@@ -236,7 +236,7 @@ impl<'a> Series<'a> {
     }
 }
 
-const TOO_MANY: &str = "a test has at most 1,000,000 points: put larger files through kapacitor run";
+const TOO_MANY: &str = "a test has at most 1,000,000 points: use kapacitor run for larger files";
 
 /// The values of one part of a series. Missing ones are `None`.
 fn values(text: &str) -> Result<Vec<Option<String>>, String> {
@@ -248,7 +248,7 @@ fn values(text: &str) -> Result<Vec<Option<String>>, String> {
     if body == "_" {
         return Ok(vec![None; count.unwrap_or(1)]);
     }
-    let wrong = || format!("{text:?} is no value: write 10, 10x5, 10+1x60 or _x3");
+    let wrong = || format!("{text:?} is not a value: write 10, 10x5, 10+1x60 or _x3");
     // A sign behind an exponent belongs to the number.
     let is_step = |(at, sign): &(usize, char)| {
         *at > 0 && matches!(sign, '+' | '-') && !body[..*at].ends_with(['e', 'E']) && !body.starts_with('"')
@@ -380,12 +380,12 @@ mod tests {
             ("cpu", "no fields"),
             ("cpu usage=10", "no time"),
             ("cpu usage=10 20", "write 20s"),
-            ("cpu usage=10 soon", "is no time"),
-            ("cpu usage=1+ax3", "is no value"),
+            ("cpu usage=10 soon", "is not a time"),
+            ("cpu usage=1+ax3", "is not a value"),
             ("cpu usage=1x99999999", "1,000,000"),
             ("cpu usage=1x3 every day", "write every 10s"),
-            ("cpu, host=a usage=1 10s", "a blank follows the comma of \"cpu,\""),
-            ("cpu,host=a usage=1, idle=2 10s", "a blank follows the comma of \"usage=1,\""),
+            ("cpu, host=a usage=1 10s", "a space follows the comma of \"cpu,\""),
+            ("cpu,host=a usage=1, idle=2 10s", "a space follows the comma of \"usage=1,\""),
         ] {
             let error = shown(line).expect_err(line);
             assert!(error.contains(part), "{line}: {error}");

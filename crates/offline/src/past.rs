@@ -35,12 +35,12 @@ type Selection = (Name, Name, Option<Name>);
 impl Past {
     fn open(&self) -> Result<(Runtime, Cluster), Error> {
         if self.start >= self.stop {
-            return Err(Error::Data("the time must end after it begins".to_owned()));
+            return Err(Error::Data("the time range must end after it starts".to_owned()));
         }
         let cluster = Cluster::new(Settings { urls: vec![self.url.clone()], ..Settings::default() });
         let runtime = Builder::new_current_thread().enable_all().build();
         Ok((
-            runtime.map_err(|error| Error::Data(format!("cannot begin to ask InfluxDB: {error}")))?,
+            runtime.map_err(|error| Error::Data(format!("cannot query InfluxDB: {error}")))?,
             cluster.map_err(|error| Error::Data(error.to_string()))?,
         ))
     }

@@ -126,19 +126,21 @@ impl<'s> Run<'s> {
         let asks = !self.player.task().queries.is_empty();
         match source {
             Source::Stream(_) | Source::Lines { .. } if asks => Err(Error::Data(
-                "the script asks InfluxDB, and the data are points: record what its queries return, with kapacitor \
-                 record batch"
+                "the script queries InfluxDB, but the data are points: record what its queries return, \
+                 with kapacitor record batch"
                     .to_owned(),
             )),
             Source::Batches(_) if !asks => {
-                Err(Error::Data("the data are answers to queries, and the script makes none".to_owned()))
+                Err(Error::Data("the data are query results, but the script makes no queries".to_owned()))
             }
             Source::Stream(reader) => Ok(play_stream(*reader, &mut self.player)?),
             Source::Batches(readers) => Ok(play_batches(readers, &mut self.player)?),
             Source::Lines { name, input, progress, waits } => {
                 let mut lines = self.line_player(precision, now);
                 let named = |error| match error {
-                    replay::Error::Line { number, why } => Error::Line(format!("{name}: line {number}: {why}")),
+                    replay::Error::Line { number, why } => {
+                        Error::Line(format!("{name}: line {number}: {why}"))
+                    }
                     other => other.into(),
                 };
                 for chunk in chunks(input, waits, self.stopped) {
@@ -167,7 +169,7 @@ impl<'s> Run<'s> {
             return None;
         }
         let in_1970 = precision == Precision::Nano && (1..YEAR).contains(&self.player.clock());
-        nothing_read(task).or_else(|| in_1970.then(|| "the points lie in 1970: -precision s?".to_owned()))
+        nothing_read(task).or_else(|| in_1970.then(|| "the timestamps are in 1970: -precision s?".to_owned()))
     }
 
     /// Has the nodes send on what they still hold, unless the run is stopped.
@@ -188,7 +190,7 @@ fn content(node: &Sideload, places: &Places) -> Result<Content, String> {
         (Places::Source, nodes::Source::Folder(folder)) => Path::new(folder),
         (Places::Source, nodes::Source::Http { .. }) => {
             return Err(format!(
-                "{} asks an HTTP server, which does not happen here: name a folder with what it would find",
+                "{} queries an HTTP server, which is not done offline: specify a directory with the data that it would fetch",
                 node.node
             ));
         }

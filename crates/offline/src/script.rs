@@ -37,8 +37,8 @@ const TELLING: [&str; 9] = [
 ];
 
 /// Advice for a script with user-defined functions that the run does not know.
-const NO_FUNCTIONS: &str = "name a kapacitor.conf that has a table [udf.functions.NAME] for it: with -config, or in a \
-                            test file with config:";
+const NO_FUNCTIONS: &str = "specify a kapacitor.conf that has a section [udf.functions.NAME] for it: with \
+                            -config, or in a test file with config:";
 
 #[derive(Clone, Debug, Default)]
 pub struct Script {

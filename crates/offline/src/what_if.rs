@@ -20,7 +20,8 @@ pub fn what_if(
     setup: &Setup,
 ) -> Result<([Timeline; 2], Option<String>), Error> {
     let prepared = [old.prepare(&Watched::default())?, new.prepare(&Watched::default())?];
-    let folder = tempfile::tempdir().map_err(|error| Error::Data(format!("no temporary folder: {error}")))?;
+    let folder =
+        tempfile::tempdir().map_err(|error| Error::Data(format!("no temporary directory: {error}")))?;
     let recorded;
     let (files, precision, past) = match data {
         Data::Files(files, precision) => (files, *precision, None),

@@ -62,8 +62,8 @@ impl Allowance {
             && (limit.meter)().saturating_add_unsigned(bytes as u64) > self.end
         {
             end_task(format!(
-                "node {node} needs more memory than the {} bytes that a task may take in a shard: keep fewer \
-                 points in its windows, or raise farad.task-memory-max",
+                "node {node} needs more memory than the {} bytes that a task may use in a shard: keep \
+                 fewer points in its windows, or raise farad.task-memory-max",
                 limit.bytes
             ));
         }

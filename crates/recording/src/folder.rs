@@ -92,7 +92,7 @@ impl Folder {
     pub fn open(path: impl Into<PathBuf>) -> Result<Folder> {
         let path = path.into();
         let opened = fs::create_dir_all(&path).and_then(|()| remove_leftovers(&path));
-        opened.map_err(|source| Error::io("open the folder", &path, source))?;
+        opened.map_err(|source| Error::io("open the directory", &path, source))?;
         Ok(Folder { path })
     }
 
@@ -100,7 +100,7 @@ impl Folder {
     pub fn list(&self) -> Result<Vec<Recording>> {
         let paths = fs::read_dir(&self.path)
             .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>());
-        let paths = paths.map_err(|source| Error::io("list the folder", &self.path, source))?;
+        let paths = paths.map_err(|source| Error::io("list the directory", &self.path, source))?;
         let mut recordings: Vec<Recording> = paths.into_iter().filter_map(Recording::at).collect();
         recordings.sort_by(|a, b| b.modified.cmp(&a.modified).then_with(|| a.path.cmp(&b.path)));
         Ok(recordings)

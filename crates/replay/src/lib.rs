@@ -33,8 +33,8 @@ pub enum Error {
     #[error("the recording has a point that cannot be read: {0}; record again")]
     Point(String),
     #[error(
-        "the recording has the answers to {recorded} queries and the task makes {wanted}: replay it with the task \
-         that it was recorded for, or record again"
+        "the recording has the results of {recorded} queries and the task makes {wanted}: replay it with \
+         the task that it was recorded for, or record again"
     )]
     Queries { recorded: usize, wanted: usize },
     /// A line of line protocol cannot be read.

@@ -81,7 +81,7 @@ async fn read(mut answer: Answer) -> Result<Result<Vec<Series>, String>, Error> 
         continues = partial;
         bytes += series.bytes();
         if bytes > ANSWER_BYTES_MAX {
-            return Ok(Err("the answer of InfluxDB is too large for a recording: ask for a shorter time, or for fewer series or fields".to_owned()));
+            return Ok(Err("the response from InfluxDB is too large for a recording: query a shorter time range, or fewer series or fields".to_owned()));
         }
         match all.last_mut().filter(|_| series.continues) {
             Some(last) => last.append(series),

@@ -47,7 +47,7 @@ impl Aws {
         let url = url.unwrap_or_else(|| format!("https://{}.{region}.{suffix}/", api.service));
         Ok(Aws {
             api,
-            url: Url::parse(&url).map_err(|error| format!("{url:?} is no URL: {error}"))?,
+            url: Url::parse(&url).map_err(|error| format!("{url:?} is not a URL: {error}"))?,
             region,
             client: http_client::client(&Tls::default(), None)?,
             credentials: Credentials::new(settings, environment),

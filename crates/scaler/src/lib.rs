@@ -100,6 +100,6 @@ fn plain(name: &str) -> Result<&str, Failure> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     match !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_plain) {
         true => Ok(name),
-        false => Err(Failure::Lasting(format!("{name:?} is no name of a resource"))),
+        false => Err(Failure::Lasting(format!("{name:?} is not a resource name"))),
     }
 }

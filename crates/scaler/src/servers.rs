@@ -64,7 +64,7 @@ impl Answer {
         if (200..300).contains(&self.status) {
             // Older versions of Docker confirm an update without a word.
             let json = if self.body.is_empty() { Ok(Value::Null) } else { json };
-            return json.map_err(|error| Failure::Lasting(format!("the answer is no JSON: {error}")));
+            return json.map_err(|error| Failure::Lasting(format!("the response is not JSON: {error}")));
         }
         let text = String::from_utf8_lossy(&self.body);
         let message = json.as_ref().ok().and_then(|json| json["message"].as_str()).unwrap_or(text.trim());

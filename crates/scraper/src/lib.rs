@@ -79,7 +79,7 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
                     let job = Job::new(table, client, &engine, &memory);
                     running.insert(settings, tasks.spawn(job::run(Arc::new(job), discoverer)));
                 }
-                Ok(_) => tracing::warn!(scraper = name, "scrapes nothing: its [[{service}]] is switched off"),
+                Ok(_) => tracing::warn!(scraper = name, "scrapes nothing: its [[{service}]] is disabled"),
                 Err(error) => tracing::error!(error, "cannot start a scraper"),
             }
         }

@@ -101,7 +101,7 @@ impl Crashes {
         let (marks, found) = match Marks::open(data_dir.path(), shards) {
             Ok(opened) => opened,
             Err(error) => {
-                tracing::warn!(%error, "an entry that ends the process will not be recognised by the next start");
+                tracing::warn!(%error, "an entry that crashes the process will not be recognised at the next start");
                 (Marks::in_memory(shards).map_err(text)?, Vec::new())
             }
         };
@@ -117,7 +117,7 @@ impl Crashes {
             tracing::warn!(
                 shard = crash.shard,
                 index = crash.index,
-                "the last process ended while it ran this entry of the log; what ends it there again is set aside"
+                "the previous process crashed while processing this log entry; whatever crashes it there again is quarantined"
             );
             add(&mut own, crash);
         }
@@ -163,7 +163,7 @@ impl Crashes {
             own.extend(kept);
         });
         if let Err(error) = changed {
-            tracing::warn!(shard, %error, "cannot note that the log of the shard was replayed");
+            tracing::warn!(shard, %error, "cannot record that the log of the shard was replayed");
         }
     }
 

@@ -33,7 +33,7 @@ pub const POINTS_AT_ONCE: usize = 5000;
 const REPLAYED_CALLS_MAX: usize = 10_000;
 
 /// The reason for skipping an entry that could be read.
-pub const POISON: &str = "it ended the process again and again";
+pub const POISON: &str = "it crashed the process repeatedly";
 
 pub struct RunningShard {
     pub number: u32,
@@ -140,8 +140,8 @@ impl RunningShard {
             return;
         };
         let why = format!(
-            "the server ended {times} times while this task ran: it was set aside so that everything else goes \
-             on; mend its script, or give the server more memory"
+            "the server crashed {times} times while this task was running: it was quarantined so that \
+             everything else can continue; fix its script, or give the server more memory"
         );
         self.shard.set_aside(&id, Failure { why, since: self.clock });
         self.report_failures();
@@ -297,7 +297,7 @@ impl RunningShard {
                         shard = self.number,
                         groups,
                         ?idle,
-                        "memory is above farad.group-memory-max: the groups that were idle longest are forgotten"
+                        "memory is above farad.group-memory-max: the groups that were idle longest are evicted"
                     );
                 }
             }
@@ -358,14 +358,14 @@ impl RunningShard {
                         task,
                         shard,
                         why,
-                        "a task stopped working; this is a bug of Farad, please report it"
+                        "a task stopped working; this is a bug in Farad, please report it"
                     );
                 } else {
                     tracing::error!(
                         task,
                         shard,
                         why,
-                        "a task was stopped; disable and enable the task to go on"
+                        "a task was stopped; disable and enable the task to resume"
                     );
                 }
             }

@@ -231,11 +231,11 @@ impl Core {
             if self.queue.ends(&self.jobs, shard) {
                 return;
             }
-            tracing::error!(shard, %error, "cannot run the log; the shard waits until it can be read");
+            tracing::error!(shard, %error, "cannot replay the log; the shard waits until it can be read");
             std::thread::sleep(REPLAY_RETRY);
         }
         if entries > 0 {
-            tracing::debug!(shard, entries, took = ?begun.elapsed(), "ran the log behind the checkpoint");
+            tracing::debug!(shard, entries, took = ?begun.elapsed(), "replayed the log after the checkpoint");
         }
         self.statuses.set(shard, &mut running.shard);
         let calls = effects.calls.into_iter().map(Arc::new).chain(running.asked.calls().cloned());

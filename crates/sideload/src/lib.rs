@@ -60,7 +60,7 @@ fn walk(
 ) -> Result<(), String> {
     if kind.is_dir() {
         if depth >= DEPTH_MAX {
-            return Err(format!("{}: folders lie more than {DEPTH_MAX} deep", path.display()));
+            return Err(format!("{}: directories are nested more than {DEPTH_MAX} deep", path.display()));
         }
         let entries = std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = entries.map_err(|error| named(path, &error))?;
@@ -76,7 +76,7 @@ fn walk(
     let relative = path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
     if relative.is_empty() || relative.starts_with('.') {
         return Err(format!(
-            "invalid relative path: {} (no file may be hidden, and the source must be a folder)",
+            "invalid relative path: {} (no file may be hidden, and the source must be a directory)",
             path.display()
         ));
     }
@@ -157,7 +157,9 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         assert!(folder(&dir.path().join("none"), &[]).is_err());
         at(dir.path(), "a.yml", "v: 1");
-        assert!(folder(&dir.path().join("a.yml"), &[]).expect_err("no folder").contains("must be a folder"));
+        assert!(
+            folder(&dir.path().join("a.yml"), &[]).expect_err("no folder").contains("must be a directory")
+        );
     }
 
     #[test]

@@ -87,7 +87,7 @@ impl<'a> Reader<'a> {
                 let (text, after) = quoted(whole.trim_end())?;
                 match said(after) {
                     "" => Ok(Datum::Text(text)),
-                    after => Err(format!("did not expect {after:?} behind a quoted text")),
+                    after => Err(format!("did not expect {after:?} after a quoted string")),
                 }
             }
             Some('&' | '*' | '!') => Err(format!("anchors, aliases and tags cannot be used here: {rest:?}")),
@@ -125,7 +125,7 @@ impl<'a> Reader<'a> {
 fn key(text: &str) -> Result<(String, &str), &'static str> {
     const NO_KEY: &str = "expected a key, a colon and a value";
     if text.starts_with(['"', '\'']) {
-        let (key, rest) = quoted(text).map_err(|_| "the quotes of the key have no end")?;
+        let (key, rest) = quoted(text).map_err(|_| "the quoted key is not terminated")?;
         let rest = rest.trim_start().strip_prefix(':').ok_or(NO_KEY)?;
         return if rest.is_empty() || rest.starts_with(' ') { Ok((key, rest.trim())) } else { Err(NO_KEY) };
     }
@@ -162,11 +162,11 @@ fn quoted(text: &str) -> Result<(String, &str), String> {
             '\'' if single => return Ok((out, &text[at + 1..])),
             '"' if !single => return Ok((out, &text[at + 1..])),
             '\\' if !single => {
-                let (_, escape) = chars.next().ok_or("the text ends behind a backslash")?;
+                let (_, escape) = chars.next().ok_or("the string ends after a backslash")?;
                 let mut code = |digits: usize| {
                     let hex: String = chars.by_ref().take(digits).map(|(_, digit)| digit).collect();
                     let code = u32::from_str_radix(&hex, 16).ok().filter(|_| hex.len() == digits);
-                    code.and_then(char::from_u32).ok_or(format!("{hex:?} is no code of a letter"))
+                    code.and_then(char::from_u32).ok_or(format!("{hex:?} is not a character code"))
                 };
                 out.push(match escape {
                     '0' => '\0',
@@ -192,7 +192,7 @@ fn quoted(text: &str) -> Result<(String, &str), String> {
             c => out.push(c),
         }
     }
-    Err("the quotes have no end".to_owned())
+    Err("the quoted string is not terminated".to_owned())
 }
 
 /// A text in the lines below its key.
@@ -202,7 +202,7 @@ fn block(head: &str, below: &[&str]) -> Result<String, String> {
     let keep = match marks {
         "" => "\n",
         "-" | "+" => marks,
-        other => return Err(format!("a block text cannot begin with {other:?} here")),
+        other => return Err(format!("a block scalar cannot begin with {other:?} here")),
     };
     let depth =
         below.iter().filter(|line| !line.trim().is_empty()).map(|line| indent(line)).min().unwrap_or(0);
@@ -346,8 +346,8 @@ mod tests {
             ("\ta: 1", "tab"),
             ("just text", "colon"),
             ("- a\n- b", "mapping"),
-            ("a: \"x", "quotes"),
-            ("a: 'x' y", "behind"),
+            ("a: \"x", "quoted string is not terminated"),
+            ("a: 'x' y", "after a quoted string"),
             ("a: \"\\q\"", "escape"),
             ("a: [1", "expected"),
             ("a: 1\n---\nb: 2", "one document"),

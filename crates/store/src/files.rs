@@ -18,7 +18,7 @@ const DIR_MODE: u32 = 0o700;
 pub(crate) fn sync_dir(dir: &Path) -> Result<()> {
     File::open(dir)
         .and_then(|handle| handle.sync_all())
-        .map_err(|source| Error::io("flush the folder", dir, 0, source))
+        .map_err(|source| Error::io("flush the directory", dir, 0, source))
 }
 
 /// Replaces `path` by `content` atomically: a temporary file beside it is written, flushed and renamed.
@@ -59,7 +59,7 @@ pub(crate) fn create_dir(path: &Path) -> Result<()> {
         Err(error) if error.kind() == ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
         result => result,
     });
-    created.map_err(|source| Error::io("create the folder", path, 0, source))
+    created.map_err(|source| Error::io("create the directory", path, 0, source))
 }
 
 /// Like [`create_dir`], for a folder that holds only our own files: one that exists is closed to other users,
@@ -70,7 +70,7 @@ pub(crate) fn create_own_dir(path: &Path) -> Result<()> {
     let is_open = fs::metadata(path).map_err(failed)?.permissions().mode() & 0o077 != 0;
     if is_open && let Err(error) = fs::set_permissions(path, Permissions::from_mode(DIR_MODE)) {
         // It belongs to another user, or the file system has no permissions. The data is usable.
-        tracing::warn!(path = %path.display(), %error, "other users of this machine may read the data: run chmod 700 on the folder");
+        tracing::warn!(path = %path.display(), %error, "other users of this machine may read the data: run chmod 700 on the directory");
     }
     Ok(())
 }

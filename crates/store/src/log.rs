@@ -15,6 +15,8 @@
 mod call;
 mod disk;
 mod format;
+#[cfg(test)]
+mod golden;
 mod index;
 mod read;
 mod recover;
@@ -133,7 +135,7 @@ impl Log {
         let segment_bytes = options.segment_bytes.clamp(4096, CALL_MAX);
         let found = recover::recover(dir, segment_bytes, &disk)?;
         if let Some(torn) = &found.recovery.torn {
-            tracing::warn!(path = %torn.path.display(), offset = torn.offset, "cut off a torn tail");
+            tracing::warn!(path = %torn.path.display(), offset = torn.offset, "truncated a torn tail");
         }
         let position = Position::new(found.active.number, found.offset);
         let around = Arc::new(Surroundings {
@@ -387,7 +389,7 @@ impl Log {
         let stopped: Vec<(Thread, JoinHandle<()>)> = stopped;
         for (_, handle) in stopped {
             if handle.join().is_err() {
-                tracing::error!("a thread of the log ended by a panic");
+                tracing::error!("a log thread panicked");
             }
         }
     }

@@ -77,7 +77,7 @@ impl State {
         }
         *db = Some(Arc::new(open_db(&self.path)?));
         self.full.store(false, Ordering::SeqCst);
-        tracing::info!(path = %self.path.display(), "space is back, the state takes writes again");
+        tracing::info!(path = %self.path.display(), "disk space is available again; the state accepts writes");
         Ok(())
     }
 

@@ -36,7 +36,7 @@ async fn ask_info(connection: &mut Connection) -> Result<Info, Error> {
 }
 
 fn wrong_answer() -> Error {
-    Error::Protocol("it gave an answer that does not fit the request".into())
+    Error::Protocol("it sent a response that does not match the request".into())
 }
 
 /// An agent at work for a node. It is killed when this is dropped.
@@ -62,7 +62,7 @@ pub async fn start(
     let (agent, input) = Agent::start(function, &init, snapshot).await?;
     if (agent.info().wants, agent.info().provides) != (*wants, *provides) {
         return Err(Error::Protocol(
-            "it wants or provides another type of edge than when the task was enabled: enable the task anew"
+            "it wants or provides another type of edge than when the task was enabled: disable and enable the task"
                 .into(),
         ));
     }

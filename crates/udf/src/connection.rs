@@ -89,7 +89,7 @@ impl Connection {
                     answer => return Ok(answer),
                 }
             }
-            Err(Error::Protocol("it sends much data, but no answer to the first requests".into()))
+            Err(Error::Protocol("it sends a lot of data, but no response to the initial requests".into()))
         });
         let answer = match answer.await {
             Ok(answer) => answer?,

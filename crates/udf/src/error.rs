@@ -14,7 +14,7 @@ pub enum Error {
     Connect { path: String, why: std::io::Error },
     #[error("the agent ended: {0}")]
     Ended(String),
-    #[error("the agent did not answer within {0:?}. If it needs longer, raise the function's timeout")]
+    #[error("the agent did not respond within {0:?}. If it needs longer, raise the function's timeout")]
     Silent(Duration),
     #[error("the agent did not end within {0:?} after its input was closed, and was killed")]
     Killed(Duration),
@@ -24,7 +24,7 @@ pub enum Error {
     Refused(String),
     #[error("the agent cannot restore its snapshot: {0}")]
     NotRestored(String),
-    #[error("the agent does not keep to the protocol: {0}")]
+    #[error("the agent violated the protocol: {0}")]
     Protocol(String),
 }
 
@@ -37,7 +37,7 @@ impl Error {
 
 /// The agent takes no more input. [`Agent::next`](crate::Agent::next) returns the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the agent takes no more input")]
+#[error("the agent no longer accepts input")]
 pub struct Closed;
 
 /// Cuts a text of an agent. Errors end up in logs and in the catalog.

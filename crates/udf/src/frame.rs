@@ -52,8 +52,8 @@ fn check_length(length: usize, first: u8) -> Result<(), Error> {
 fn no_message(bytes: &[u8]) -> Error {
     let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
     Error::Protocol(format!(
-        "it sent \"{shown}\", which is no message. If it prints that, let it print to standard error, as \
-         standard output belongs to the protocol"
+        "it sent \"{shown}\", which is not a message. If it prints that, let it print to standard error, \
+         as standard output belongs to the protocol"
     ))
 }
 

@@ -55,13 +55,13 @@ impl Process {
         let status = timeout(patience, self.child.wait()).await;
         self.kill();
         let last_line = match timeout(LAST_LINES, &mut self.stderr).await {
-            Ok(Ok(line)) if !line.is_empty() => format!("; its last words were: {line}"),
+            Ok(Ok(line)) if !line.is_empty() => format!("; its last output was: {line}"),
             _ => String::new(),
         };
         match status {
             Ok(Ok(status)) => (status.success(), format!("{status}{last_line}")),
             Ok(Err(error)) => (false, format!("{error}{last_line}")),
-            Err(_) => (false, format!("it closed its output and went on{last_line}")),
+            Err(_) => (false, format!("it closed its output and kept running{last_line}")),
         }
     }
 

@@ -137,7 +137,8 @@ impl Collected {
                 self.complete = self.bytes.len();
             }
             if self.bytes.len() > OUTPUT_BYTES_MAX {
-                let text = format!("it answers a little input with more than {} MB", OUTPUT_BYTES_MAX >> 20);
+                let text =
+                    format!("it responded to a small input with more than {} MB", OUTPUT_BYTES_MAX >> 20);
                 return Err(Error::Protocol(text));
             }
         }

@@ -68,7 +68,7 @@ impl Limit {
 
     fn tell(&self) {
         if self.left_out > 0 {
-            tracing::warn!(lines = self.left_out, "log lines of an agent left out: too many in a second");
+            tracing::warn!(lines = self.left_out, "log lines of an agent suppressed: too many per second");
         }
     }
 }

@@ -111,7 +111,7 @@ fn an_engine_that_hangs_is_an_error_and_comes_back() {
     let exporter = folder.start(&docker, &[]);
     let answer = exporter.get("/metrics");
     assert_eq!(answer.status, 503);
-    assert!(answer.body.contains("GET /containers/json?all=1: no answer within 5 s"), "{}", answer.body);
+    assert!(answer.body.contains("GET /containers/json?all=1: no response within 5 s"), "{}", answer.body);
     assert_eq!(exporter.get("/health").status, 200);
     hangs.store(false, SeqCst);
     // Failures are not kept.
@@ -121,8 +121,8 @@ fn an_engine_that_hangs_is_an_error_and_comes_back() {
 #[test]
 fn errors_say_what_to_do() {
     for (answer, expected) in [
-        ((200, "<html>"), "the answer is not that of the Docker API"),
-        ((404, ""), "is not the Docker API: it answers 404"),
+        ((200, "<html>"), "the response is not from the Docker API"),
+        ((404, ""), "is not the Docker API: it returned 404"),
         ((500, "{\"message\": \"server is on fire\"}"), "500 Internal Server Error: server is on fire"),
     ] {
         let docker = Fake::new(move |_| Some((answer.0, answer.1.to_owned())));

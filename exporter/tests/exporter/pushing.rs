@@ -58,7 +58,7 @@ fn what_was_not_taken_is_sent_again_under_its_key() {
     });
     let log = exporter.log();
     assert!(
-        log.matches("503 Service Unavailable: busy").count() == 1 && log.contains("takes lines again"),
+        log.matches("503 Service Unavailable: busy").count() == 1 && log.contains("accepts lines again"),
         "{log}"
     );
 }

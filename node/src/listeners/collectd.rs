@@ -80,7 +80,7 @@ fn types(path: &Path) -> io::Result<Types> {
         match read {
             Ok(bytes) => room -= bytes,
             Err(error) => {
-                tracing::info!(path = %path.display(), %error, "skipped a file in the folder collectd.typesdb");
+                tracing::info!(path = %path.display(), %error, "skipped a file in the directory collectd.typesdb");
             }
         }
     }

@@ -62,7 +62,7 @@ fn files_are_loaded_at_the_start_and_on_a_signal() {
     server.signal(libc::SIGHUP);
     let shown = || site.kapacitor(&["list", "tasks"]);
     until("the changes", || shown().contains("wrong") && !shown().contains("mem"));
-    until("the end of the reload", || site.log().contains("read the sources of sideload nodes again"));
+    until("the end of the reload", || site.log().contains("reloaded the sources of sideload nodes"));
     assert!(!site.log().contains("certificates"), "a server without a peer port has none: {}", site.log());
     server.terminate();
     let server = site.start();

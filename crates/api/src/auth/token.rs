@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Kapacitor's, and those of the library that it uses.
 pub fn user_of(token: &str, secret: &str, now: i64) -> Result<String, String> {
     if secret.is_empty() {
-        return Err("there are no bearer tokens: [http] shared-secret is not set".to_owned());
+        return Err("bearer tokens are disabled: [http] shared-secret is not set".to_owned());
     }
     let claims = verified(token, secret).map_err(|error| format!("invalid token: {error}"))?;
     let now = now as f64;

@@ -46,7 +46,9 @@ pub fn parse(file: &File) -> Result<Content, String> {
         (Kind::Handler, _) => {
             let handlers::Asked { spec, topic } = handlers::read(&object(&file.text)?)?;
             if topic.is_empty() {
-                return Err("topic is missing: name the topic whose alerts the handler gets".to_owned());
+                return Err(
+                    "topic is missing: specify the topic whose alerts the handler receives".to_owned()
+                );
             }
             handlers::check_names(&topic, &spec)?;
             Content::Handler { topic: topic.as_str().into(), spec }
@@ -68,7 +70,7 @@ fn reason(refused: &Reply) -> String {
     let body: Value = serde_json::from_slice(&refused.body).unwrap_or_default();
     match body["error"].as_str().unwrap_or_default() {
         "invalid JSON" => {
-            "a value has the wrong type: id and template-id are texts, dbrps is a list of db and rp, \
+            "a value has the wrong type: id and template-id are strings, dbrps is a list of db and rp, \
                            vars has a type and a value for each name"
                 .to_owned()
         }

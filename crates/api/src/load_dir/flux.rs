@@ -29,7 +29,7 @@ fn refused(error: FluxError) -> TaskError {
 /// Has the server run the script, and no other with its name.
 pub async fn define(engine: &Engine, name: &str, script: String) -> Result<(), TaskError> {
     if !engine.has_flux_tasks() {
-        let text = "this server has no Flux tasks: set enabled = true in the table [fluxtask]";
+        let text = "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section";
         return Err(TaskError::Invalid(text.to_owned()));
     }
     let defined = match find(engine, name)? {

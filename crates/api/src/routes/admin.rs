@@ -70,5 +70,5 @@ pub async fn log_level(mut call: Call) -> Reply {
     if allowed && call.server.log.set_level(&level) {
         return Reply::no_content();
     }
-    Reply::bad_request("invalid log level; it is DEBUG, INFO or ERROR")
+    Reply::bad_request("invalid log level; expected DEBUG, INFO or ERROR")
 }

@@ -23,7 +23,7 @@ pub async fn show(call: Call) -> Reply {
         match backup.chunks.recv().await {
             Some(Ok(chunk)) => begin.extend_from_slice(&chunk),
             Some(Err(error)) => {
-                let text = format!("the backup was not finished: {error}");
+                let text = format!("the backup did not complete: {error}");
                 return Reply::error(StatusCode::INTERNAL_SERVER_ERROR, &text);
             }
             None => return Reply::new(StatusCode::OK, Content::Bytes, begin).missing(&missing),

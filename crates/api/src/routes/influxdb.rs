@@ -38,4 +38,4 @@ pub async fn query(mut call: Call) -> Reply {
     Reply::new(status, Content::InfluxDb, [json::compact(&answer), b"\n".to_vec()].concat())
 }
 
-const NO_INFLUXDB: &str = "this is no InfluxDB but Kapacitor (Farad), which takes points and stores none: send queries to the InfluxDB that has the data";
+const NO_INFLUXDB: &str = "this is Kapacitor (Farad), not InfluxDB: it accepts points but does not store them; send queries to the InfluxDB that has the data";

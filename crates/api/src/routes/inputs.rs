@@ -69,7 +69,7 @@ async fn remote_write(mut call: Call) -> Reply {
         // Prometheus does not send the samples again (docs/decisions/0163).
         rejected => {
             let why = &written.rejection;
-            Reply::bad_request(&format!("{rejected} of {samples} samples were not taken: {why}"))
+            Reply::bad_request(&format!("{rejected} of {samples} samples were rejected: {why}"))
         }
     };
     if is_v2 { reply.samples_written(samples - written.rejected) } else { reply }
@@ -132,7 +132,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
         (false, _) => {
             let all = points + rejected;
             Reply::bad_request(&format!(
-                "{rejected} of {all} points were not taken: {rejection}; ask /api/put?details for all of them"
+                "{rejected} of {all} points were rejected: {rejection}; use /api/put?details for all of them"
             ))
         }
     }

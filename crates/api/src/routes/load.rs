@@ -7,7 +7,7 @@ use serde_json::json;
 
 pub async fn reload(call: Call) -> Reply {
     let Some(load_dir) = call.server.settings.load_dir.clone() else {
-        let text = "this server has no load directory: set enabled and dir in the table [load]";
+        let text = "this server has no load directory: set enabled and dir in the [load] section";
         return Reply::error(StatusCode::NOT_FOUND, text);
     };
     let engine = call.server.engine.clone();

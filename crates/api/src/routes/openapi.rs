@@ -41,7 +41,7 @@ fn document(version: &str) -> Value {
         "info": {
             "title": "Farad",
             "version": version,
-            "description": "The API of Kapacitor 1.x, and what Farad has beyond it.",
+            "description": "The Kapacitor 1.x API, with Farad's extensions.",
         },
         "security": [{}, {"basic": []}, {"bearer": []}],
         "paths": paths,

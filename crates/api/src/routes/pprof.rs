@@ -14,7 +14,7 @@ const SECONDS_MAX: u64 = 300;
 
 const INDEX: &str = "/debug/pprof/ has:
 
-profile?seconds=30   where the server spends its processor time: go tool pprof URL
+profile?seconds=30   a CPU profile: go tool pprof URL
 cmdline              its command line
 symbol?ADDRESS       the names of functions
 ";
@@ -24,16 +24,16 @@ pub async fn index(call: Call) -> Reply {
     let name = call.rest("/kapacitor/v1/debug/pprof/");
     let instead = match name {
         "" => return text(INDEX),
-        "allocs" | "heap" => "/metrics and kapacitor show TASK say what takes the memory",
+        "allocs" | "heap" => "/metrics and kapacitor show TASK report memory usage",
         "block" | "goroutine" | "mutex" | "threadcreate" | "trace" => {
-            "/kapacitor/v1/debug/pprof/profile says where the processor time goes, and /metrics what waits"
+            "/kapacitor/v1/debug/pprof/profile records a CPU profile, and /metrics reports queue sizes"
         }
         _ => {
             let text = format!("there is no profile {}: /debug/pprof/ lists them", tick::quote(name));
             return Reply::error(StatusCode::NOT_FOUND, &text);
         }
     };
-    let text = format!("this server is no Go program and makes no profile {}: {instead}", tick::quote(name));
+    let text = format!("this server is not a Go program and has no profile {}: {instead}", tick::quote(name));
     Reply::error(StatusCode::NOT_IMPLEMENTED, &text)
 }
 

@@ -134,7 +134,7 @@ pub async fn query(mut call: Call) -> Reply {
             "stream" => TaskKind::Stream,
             "batch" => TaskKind::Batch,
             other => {
-                let text = format!("invalid type {}: it is stream or batch", tick::quote(other));
+                let text = format!("invalid type {}: expected stream or batch", tick::quote(other));
                 return Err(Reply::bad_request(&text));
             }
         };

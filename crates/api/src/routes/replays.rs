@@ -166,7 +166,7 @@ fn request(body: &Value, data: ReplayData) -> Result<NewReplay, Reply> {
         "" | "fast" => false,
         "real" => true,
         other => {
-            let text = format!("invalid clock {}: it is fast or real", tick::quote(other));
+            let text = format!("invalid clock {}: expected fast or real", tick::quote(other));
             return Err(Reply::bad_request(&text));
         }
     };

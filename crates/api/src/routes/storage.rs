@@ -35,7 +35,7 @@ pub async fn act(mut call: Call) -> Reply {
     match member(&given, "action").and_then(Value::as_str) {
         Some("rebuild") => Reply::no_content(),
         other => Reply::bad_request(&format!(
-            "unknown storage action {}: it is rebuild",
+            "unknown storage action {}: expected rebuild",
             tick::quote(other.unwrap_or_default())
         )),
     }

@@ -102,7 +102,7 @@ pub(super) async fn other_policy(engine: &Engine, dbrps: &[Dbrp]) -> Option<Stri
     let other = ingress.first().filter(|_| !ingress.iter().any(is_read))?;
     let (db, rp) = (&other.db, &other.rp);
     Some(format!(
-        "The task gets no points: they come to \"{db}\".\"{rp}\". Add dbrp \"{db}\".\"{rp}\" to its script."
+        "The task receives no points: they are written to \"{db}\".\"{rp}\". Add dbrp \"{db}\".\"{rp}\" to its script."
     ))
 }
 

@@ -120,7 +120,7 @@ fn select_events(call: &Call, name: &str) -> Result<Vec<Arc<EventState>>, Reply>
         topic.events(min_level).skip(offset).take(limit.min(EVENTS_MAX + 1)).cloned().collect();
     if events.len() > EVENTS_MAX {
         return Err(Reply::bad_request(&format!(
-            "the topic has more than {EVENTS_MAX} such events: ask for some at a time with limit and offset"
+            "the topic has more than {EVENTS_MAX} such events: paginate with limit and offset"
         )));
     }
     Ok(events)

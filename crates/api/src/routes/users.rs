@@ -151,7 +151,7 @@ fn keep_one_admin(call: &Call, name: &str) -> Result<(), Reply> {
     let mut admins = users.users().filter(|user| user.admin);
     match (admins.next(), admins.next()) {
         (Some(only), None) if &*only.name == name => {
-            Err(Reply::bad_request(&format!("{name} is the only administrator: make another one first")))
+            Err(Reply::bad_request(&format!("{name} is the only administrator: create another one first")))
         }
         _ => Ok(()),
     }
@@ -184,7 +184,7 @@ fn is_admin(body: &Value) -> Result<Option<bool>, Reply> {
         "" => Ok(None),
         "normal" => Ok(Some(false)),
         "admin" => Ok(Some(true)),
-        other => Err(Reply::bad_request(&format!("unknown user type {other}: it is normal or admin"))),
+        other => Err(Reply::bad_request(&format!("unknown user type {other}: expected normal or admin"))),
     }
 }
 

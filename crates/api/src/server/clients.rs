@@ -91,7 +91,7 @@ impl Clients {
         let text = || {
             let max = self.limits.requests;
             format!(
-                "more than {max} requests a second come from your address: send more at once, or raise [http] max-requests-per-client"
+                "more than {max} requests per second from your address: send larger batches, or raise [http] max-requests-per-client"
             )
         };
         (!self.admit(client)).then(|| Reply::error(StatusCode::TOO_MANY_REQUESTS, &text()).retry_after(1))

@@ -40,9 +40,9 @@ async fn orders_are_refused() {
             members,
             "{}",
             400,
-            "must provide address: the host:port at which the new member's RPC listens (9091 as a rule)",
+            "must provide address: the host:port at which the new member's RPC listens (usually 9091)",
         ),
-        ("POST", members, "[]", 400, "invalid json: an object is wanted"),
+        ("POST", members, "[]", 400, "invalid json: expected an object"),
         ("POST", members, "{", 400, "invalid json: EOF while parsing an object at line 1 column 1"),
         ("DELETE", "/kapacitor/v1/cluster/members/k-2", "", 409, not_clustered),
         ("DELETE", "/kapacitor/v1/cluster/members/", "", 404, "Not Found"),
@@ -55,7 +55,7 @@ async fn orders_are_refused() {
             400,
             "invalid group \"some\": must be control, shards, all, or shard-N with the number of a shard",
         ),
-        ("POST", leader, "3", 400, "invalid json: an object is wanted"),
+        ("POST", leader, "3", 400, "invalid json: expected an object"),
         ("GET", leader, "", 404, "Not Found"),
     ] {
         let answer = server.send(method, path, &[], body.as_bytes()).await;

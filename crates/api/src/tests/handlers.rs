@@ -207,7 +207,7 @@ async fn secrets_are_not_shown() {
     assert!(!listed.text().contains("s3cret"));
     let (status, answer) =
         ask(&server, "POST", HANDLERS, &pager("(hidden)", json!([])).replace("pager\"", "b\"")).await;
-    let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in answers: give the secret itself";
+    let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret";
     assert_eq!((status, &answer["error"]), (400, &json!(why)));
 }
 
@@ -248,7 +248,7 @@ async fn services_are_tested() {
             "influxdb",
             "{}",
             200,
-            json!({ "success": false, "message": "no InfluxDB is configured: add an [[influxdb]] table to the configuration" }),
+            json!({ "success": false, "message": "no InfluxDB is configured: add an [[influxdb]] section to the configuration" }),
         ),
         ("GET", "slak", "", 404, json!({ "error": "service \"slak\" not found" })),
         ("POST", "slak", "{}", 404, json!({ "error": "service \"slak\" not found" })),
@@ -277,8 +277,8 @@ async fn events_of_another_server_are_restored_once() {
         ),
         (vec![event("a", time, "OK"), event("c", time, "INFO")], 200, "\"restored\": 1"),
         (vec![event("", time, "OK")], 400, "an event has no id"),
-        (vec![event("d", "yesterday", "OK")], 400, "is no time"),
-        (vec![event("d", time, "BAD")], 400, "is no level"),
+        (vec![event("d", "yesterday", "OK")], 400, "is not a time"),
+        (vec![event("d", time, "BAD")], 400, "is not a level"),
         (vec![json!({"id": "d"})], 400, "missing field `state`"),
     ] {
         let answer = server.post(path, &json!({ "events": events }).to_string()).await;

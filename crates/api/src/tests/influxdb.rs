@@ -86,8 +86,8 @@ async fn pings_and_queries() {
             "statement_id\":1",
         ),
         ("/query", "", 400, r#"missing required parameter \"q\""#),
-        ("/query", "q=SHOW+DATABASES", 400, "this is no InfluxDB"),
-        ("/query?q=DROP%20DATABASE%20a", "", 400, "this is no InfluxDB"),
+        ("/query", "q=SHOW+DATABASES", 400, "this is Kapacitor (Farad), not InfluxDB"),
+        ("/query?q=DROP%20DATABASE%20a", "", 400, "this is Kapacitor (Farad), not InfluxDB"),
     ] {
         let answer = server.send("POST", target, &form, body.as_bytes()).await;
         assert_eq!(answer.status, status, "{target} {body}");

@@ -53,10 +53,10 @@ async fn texts() {
     assert!(named.text().contains("texts_symbol"), "{}", named.text());
     let trace = server.get(&format!("{BASE}/trace")).await;
     assert_eq!(trace.status, 501);
-    assert!(trace.text().contains("debug/pprof/profile says"), "{}", trace.text());
+    assert!(trace.text().contains("debug/pprof/profile records"), "{}", trace.text());
     let heap = server.get(&format!("{BASE}/heap")).await;
     assert_eq!(heap.status, 501);
-    assert!(heap.text().contains("what takes the memory"), "{}", heap.text());
+    assert!(heap.text().contains("report memory usage"), "{}", heap.text());
     assert_eq!(server.get(&format!("{BASE}/nosuch")).await.status, 404);
 }
 

@@ -8,7 +8,7 @@ use config::tables::Slack;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-const OFF: &str = "alerts for slack are given up: service is not enabled; set enabled = true in [slack] of the configuration";
+const OFF: &str = "alerts for slack are dropped: service is not enabled; set enabled = true in [slack] of the configuration";
 const SCRIPT: &str = "dbrp \"a\".\"b\"\nstream|from()|alert().crit(lambda: TRUE).slack().slack()";
 
 async fn warnings(server: &Fixture, method: &str, path: &str, body: &Value) -> Value {
@@ -51,7 +51,8 @@ async fn a_service_without_a_usable_url() {
     let server = Fixture::start_configured(Config { slack, ..Config::default() }).await;
     let new = json!({"id": "t", "script": SCRIPT});
     let found = warnings(&server, "POST", "/kapacitor/v1/tasks", &new).await;
-    let expected = "alerts for slack wait for a day: its URL cannot be used: relative URL without a base";
+    let expected =
+        "alerts for slack stay queued for a day: its URL cannot be used: relative URL without a base";
     assert!(found[0].as_str().is_some_and(|warning| warning.starts_with(expected)), "{found}");
 }
 
@@ -77,7 +78,7 @@ async fn files_of_the_load_directory() {
     assert_eq!(report["warnings"], expected);
     let failed = json!([{
         "file": "handlers/lost.yaml",
-        "error": "topic is missing: name the topic whose alerts the handler gets",
+        "error": "topic is missing: specify the topic whose alerts the handler receives",
     }]);
     assert_eq!(report["failed"], failed);
 }

@@ -43,7 +43,7 @@ impl Target {
             return Err(wrong("the host is longer than 255 bytes"));
         }
         if host.chars().any(|c| c.is_whitespace() || c.is_control() || c == '/') {
-            return Err(wrong("a host has no blanks or slashes"));
+            return Err(wrong("a host must not contain spaces or slashes"));
         }
         if host.contains(':') && host.parse::<Ipv6Addr>().is_err() {
             return Err(wrong("expected host:port"));

@@ -28,8 +28,8 @@ impl Notice {
             ),
             Reject::TooOld => tracing::error!(
                 %from, suppressed, sender = detail,
-                "gossip refused: sent more than ten minutes ago by the sender's clock; set the clocks of both \
-                 members right. The sender is asked again, and heard once it answers"
+                "gossip refused: sent more than ten minutes ago by the sender's clock; synchronise the \
+                 clocks of both members. The sender is probed again, and accepted once it responds"
             ),
             Reject::Twin => tracing::error!(
                 %from, suppressed, other = detail,

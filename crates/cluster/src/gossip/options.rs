@@ -127,13 +127,13 @@ pub enum Error {
          value on all members"
     )]
     NoSecret,
-    #[error("[cluster] {option}: {given:?} is no address: {why}")]
+    #[error("[cluster] {option}: {given:?} is not an address: {why}")]
     Address { option: &'static str, given: String, why: &'static str },
     #[error("cannot listen for gossip on {address} (UDP), change [cluster] bind-address: {source}")]
     Bind { address: String, source: std::io::Error },
     #[error(
-        "what this member says of itself does not fit into a gossip packet: use shorter host names in \
-         [cluster] and [rpc] advertise-address and [http] bind-address"
+        "this member's metadata does not fit into a gossip packet: use shorter host names in [cluster] and \
+         [rpc] advertise-address and [http] bind-address"
     )]
     AboutTooLong,
     #[error("a cluster id has at most {max} bytes, and this one has {length}", max = packet::CLUSTER_BYTES_MAX)]

@@ -235,7 +235,7 @@ impl Task {
             add(&self.counters().rejoins, outcome.rejoins);
             tracing::info!(
                 generation = self.swim.own().generation,
-                "was held for down by others, and says it is not"
+                "other members suspected this member to be down; refuting"
             );
             self.swim.reconnect(now);
             return self.settle(now);

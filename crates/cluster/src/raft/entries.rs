@@ -46,8 +46,8 @@ impl Fault {
         if self.broken.set(text.clone()).is_ok() {
             tracing::error!(
                 group,
-                "{text}; this member takes no more part in the group until it is restarted: \
-                 check the disk, then restart it"
+                "{text}; this member no longer takes part in the group until it is restarted: check the \
+                 disk, then restart it"
             );
         }
         io::Error::other(text)
@@ -84,7 +84,7 @@ impl Fault {
             match attempt().await {
                 Ok(done) => {
                     if self.stalled.lock().take().is_some() {
-                        tracing::info!(group, "there is space again, the group goes on");
+                        tracing::info!(group, "disk space is available again; the group resumes");
                     }
                     return Ok(done);
                 }
@@ -418,7 +418,7 @@ impl RaftLogStorage<Types> for Entries {
             // The mark is a lower bound. If it cannot be saved, some entries are applied later after a
             // restart.
             if let Err(error) = self.shared.marks.save_committed(id) {
-                tracing::warn!(group = self.shared.group, %error, "cannot note what is committed");
+                tracing::warn!(group = self.shared.group, %error, "cannot record the commit index");
             }
         }
         Ok(())

@@ -17,7 +17,7 @@ pub enum Error {
     Behind { group: u64, saved: Option<u64>, first: u64 },
     #[error("this member does not lead group {group}, ask member {leader:?}")]
     NotLeader { group: u64, leader: Option<MemberId> },
-    #[error("group {0} has members already and cannot be founded again")]
+    #[error("group {0} has members already and cannot be bootstrapped again")]
     Founded(u64),
     #[error("{0}; try again")]
     Retry(String),
@@ -41,7 +41,7 @@ pub enum ProposeError {
     TooLarge { bytes: usize, limit: usize },
     /// Leadership was lost or the group stopped after the proposal was queued. It may or may not be
     /// committed.
-    #[error("{0}; it may or may not have been taken")]
+    #[error("{0}; it may or may not have been accepted")]
     Unknown(String),
     #[error("the group has stopped")]
     Stopped,

@@ -64,7 +64,7 @@ impl Group {
                     numbers.send(number).ok().map(|()| request)
                 }
                 Err(why) => {
-                    tracing::warn!(group, from, why, "refused what a member wants to append");
+                    tracing::warn!(group, from, why, "rejected an append request from a member");
                     None
                 }
             }
@@ -83,7 +83,9 @@ impl Group {
         let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
         if self.committed_before().is_some_and(|before| contradict(before, ids.map(from_log_id))) {
             self.diverge();
-            return Err("the others have lost what was committed here: this member begins anew".to_owned());
+            return Err(
+                "the others have lost what was committed here: this member resets its replica".to_owned()
+            );
         }
         Ok(())
     }
@@ -128,7 +130,7 @@ impl Group {
                 }
             }
         }
-        Err(format!("the snapshot broke off after {bytes} bytes"))
+        Err(format!("the snapshot was interrupted after {bytes} bytes"))
     }
 }
 
@@ -148,7 +150,7 @@ fn unreadable(torn: super::codec::Torn) -> String {
 }
 
 fn broken(error: crate::CarryError) -> String {
-    format!("the snapshot broke off: {error}")
+    format!("the snapshot was interrupted: {error}")
 }
 
 fn spooling(error: impl std::fmt::Display) -> String {

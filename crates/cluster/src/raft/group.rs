@@ -169,7 +169,7 @@ impl Group {
                     if !matches!(saved, Ok(Ok(()))) {
                         tracing::warn!(
                             group = number,
-                            "cannot note that this member has caught up with the group"
+                            "cannot record that this member has caught up with the group"
                         );
                     }
                 }
@@ -271,7 +271,7 @@ impl Group {
         match tokio::task::unconstrained(sending.into_future()).now_or_never() {
             Some(Ok(())) => Ok(answer),
             Some(Err(_)) => Err(ProposeError::Stopped),
-            None => Err(ProposeError::Retry(format!("{QUEUE_MAX} proposals wait already"))),
+            None => Err(ProposeError::Retry(format!("{QUEUE_MAX} proposals are already queued"))),
         }
     }
 
@@ -291,7 +291,7 @@ impl Group {
             }
             Ok(Err(RaftError::APIError(error))) => Err(ProposeError::Retry(error.to_string())),
             Ok(Err(RaftError::Fatal(_))) => Err(ProposeError::Stopped),
-            Err(_) => Err(ProposeError::Retry("no majority has answered the leader lately".to_owned())),
+            Err(_) => Err(ProposeError::Retry("no quorum has responded to the leader recently".to_owned())),
         }
     }
 
@@ -330,7 +330,7 @@ impl Group {
         // This fails only if openraft has panicked, which the status has reported already.
         let _ = self.raft().shutdown().await;
         if let Err(error) = self.inner.entries.save_committed_now() {
-            tracing::warn!(group = self.number(), %error, "cannot note what is committed");
+            tracing::warn!(group = self.number(), %error, "cannot record the commit index");
         }
     }
 
@@ -439,10 +439,10 @@ fn forwarded(forward: &ForwardToLeader<Types>) -> ProposeError {
     match forward.reason {
         ForwardReason::NotLeader => ProposeError::NotLeader { leader: forward.leader_id },
         ForwardReason::LeadershipTransfer => {
-            ProposeError::Retry("leadership is being handed over".to_owned())
+            ProposeError::Retry("leadership is being transferred".to_owned())
         }
         ForwardReason::LeaseExpired => {
-            ProposeError::Retry("no majority has answered the leader lately".to_owned())
+            ProposeError::Retry("no quorum has responded to the leader recently".to_owned())
         }
     }
 }

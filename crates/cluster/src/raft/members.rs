@@ -134,7 +134,7 @@ impl Group {
             return Ok(());
         }
         if !status.voters.contains(&to) {
-            return Err(Error::Refused(format!("member {to} is no voter of group {}", self.number())));
+            return Err(Error::Refused(format!("member {to} is not a voter of group {}", self.number())));
         }
         timeout_at(end, self.follows_closely(to)).await.map_err(|_| late())??;
         let asked = self.raft().trigger().transfer_leader(to).await;

@@ -127,7 +127,7 @@ enum Failure {
     Task(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Carry(#[from] CarryError),
-    #[error("the answer cannot be read: {0}")]
+    #[error("the response cannot be read: {0}")]
     Torn(#[from] Torn),
 }
 

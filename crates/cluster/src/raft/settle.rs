@@ -74,7 +74,7 @@ pub(crate) fn settle(log: &Log, marks: &Marks, group: u64, position: Option<Entr
         return Ok(());
     };
     if !continues(log, group, position)? {
-        tracing::info!(group, index = position.index, "the log begins anew behind the saved state");
+        tracing::info!(group, index = position.index, "the log restarts after the saved state");
         marks.save_purged(position)?;
         log.forget(group)?;
         log.purge(group, position.index)?;

@@ -219,7 +219,7 @@ where
         };
         let Appended { number, result } = match wire::decode(frame) {
             Ok(answer) => answer,
-            Err(torn) => return Some(Err(broken(&format!("an answer cannot be read: {torn}")))),
+            Err(torn) => return Some(Err(broken(&format!("a response cannot be read: {torn}")))),
         };
         if let Some(link) = self.dialer.current() {
             link.unanswered = link.unanswered.saturating_sub(1);
@@ -230,7 +230,7 @@ where
             return result.is_err().then(|| Err(broken("an earlier request was refused")));
         }
         let Some(flying) = self.flying.pop_front().filter(|flying| flying.number == number) else {
-            return Some(Err(broken("answers came out of order")));
+            return Some(Err(broken("responses arrived out of order")));
         };
         if result.is_err() {
             return Some(Ok(result));

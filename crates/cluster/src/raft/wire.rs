@@ -130,7 +130,7 @@ impl Decode for Appended {
             0 => Ok(Option::decode_from(reader)?),
             1 => Err(StreamAppendError::Conflict(LogId::decode_from(reader)?)),
             2 => Err(StreamAppendError::HigherVote(Vote::decode_from(reader)?)),
-            _ => return Err(Torn::Wrong("an answer of an unknown kind")),
+            _ => return Err(Torn::Wrong("a response of an unknown kind")),
         };
         Ok(Appended { number, result })
     }
@@ -246,7 +246,7 @@ impl Decode for TransferResponse {
                 expected: Option::decode_from(reader)?,
                 actual: Option::decode_from(reader)?,
             }),
-            _ => return Err(Torn::Wrong("an answer of an unknown kind")),
+            _ => return Err(Torn::Wrong("a response of an unknown kind")),
         })
     }
 }

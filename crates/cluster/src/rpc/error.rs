@@ -6,11 +6,11 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(
-        "anyone could speak to the peer port: set [cluster] shared-secret, or [rpc] tls-enabled with ssl-ca, \
-         ssl-cert and ssl-key"
+        "the peer port would be unauthenticated: set [cluster] shared-secret, or [rpc] tls-enabled with \
+         ssl-ca, ssl-cert and ssl-key"
     )]
     Unprotected,
-    #[error("cannot take {}: {why}; check [rpc] {key}", path.display())]
+    #[error("cannot load {}: {why}; check [rpc] {key}", path.display())]
     File { path: PathBuf, key: &'static str, why: String },
     #[error("cannot use the certificate of the peer port: {0}; check [rpc] ssl-ca, ssl-cert and ssl-key")]
     Certificate(String),

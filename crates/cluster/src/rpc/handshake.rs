@@ -72,7 +72,7 @@ where
     }
     match to {
         Some(to) if to != welcome.me => {
-            Err(refusing(Reason::Target, format!("member {} lives there, not {to}", welcome.me)))
+            Err(refusing(Reason::Target, format!("member {} is at that address, not {to}", welcome.me)))
         }
         _ => Ok(welcome.me),
     }
@@ -98,13 +98,13 @@ where
         (true, false) => {
             return Err(refusing(
                 Reason::Secret,
-                "it wants a shared secret, and we have none: set [cluster] shared-secret",
+                "it requires a shared secret, and this member has none: set [cluster] shared-secret",
             ));
         }
         (false, true) => {
             return Err(refusing(
                 Reason::Secret,
-                "it has no shared secret to prove itself with: set [cluster] shared-secret there",
+                "it has no shared secret to authenticate with: set [cluster] shared-secret there",
             ));
         }
         _ => {}
@@ -118,11 +118,11 @@ where
     {
         return Err(refusing(
             Reason::Secret,
-            "it has another shared secret: compare [cluster] shared-secret",
+            "it has a different shared secret: compare [cluster] shared-secret",
         ));
     }
     if hello.to.is_some_and(|to| to != me) {
-        return Err(refusing(Reason::Target, format!("member {me} lives there now")));
+        return Err(refusing(Reason::Target, format!("member {me} is at that address now")));
     }
     let guest = Guest { from: hello.from, name: hello.name, knows_us: hello.to.is_some() };
     check(&guest).map_err(Failure::Refusing)?;
@@ -189,7 +189,7 @@ fn random() -> io::Result<[u8; PROOF]> {
     let mut bytes = [0; PROOF];
     match SystemRandom::new().fill(&mut bytes) {
         Ok(()) => Ok(bytes),
-        Err(_) => Err(io::Error::other("the operating system gives no random numbers")),
+        Err(_) => Err(io::Error::other("the operating system's random number generator failed")),
     }
 }
 

@@ -80,9 +80,9 @@ async fn certificates_and_a_secret() {
     let server = serve(2, both(&second, SECRET)).await;
     for (security, denied) in [
         (both(&first, SECRET), None),
-        (both(&first, "another"), Some("another shared secret")),
-        (first.security(), Some("wants a shared secret")),
-        (secret(), Some("wants TLS")),
+        (both(&first, "another"), Some("a different shared secret")),
+        (first.security(), Some("requires a shared secret")),
+        (secret(), Some("requires TLS")),
     ] {
         let link = link(security);
         link.set_addresses(only(2, server.address()));

@@ -25,7 +25,7 @@ async fn a_wrong_secret() {
     let server = serve(2, secret()).await;
     let link = link(Security::new(Some("another"), None).unwrap());
     link.set_addresses(only(2, server.address()));
-    is_denied(ask(&link, ECHO, "x").await, "another shared secret");
+    is_denied(ask(&link, ECHO, "x").await, "a different shared secret");
     let stats = server.stats();
     assert_eq!((stats.rejected_secret, stats.admitted, stats.requests), (1, 0, 0));
 }
@@ -64,7 +64,7 @@ async fn a_replay() {
     let recorded = relay.sent.lock().clone();
     assert!(recorded.windows(14).any(|bytes| bytes == b"move the money"));
     let answer = say(&server, &recorded).await;
-    assert!(answer.contains("another shared secret"), "{answer}");
+    assert!(answer.contains("a different shared secret"), "{answer}");
     let stats = server.stats();
     assert_eq!((stats.admitted, stats.requests, stats.rejected_secret), (1, 1, 1));
 }
@@ -173,8 +173,8 @@ async fn who_knows_an_address_only_may_join_only() {
     let address = server.address().to_string();
     let asked = |topic| link.call_address(&address, topic, Bytes::from_static(b"x"), LONG);
     assert_eq!(asked(JOIN).await.unwrap(), "x");
-    is_denied(asked(ECHO).await, "nothing but to join");
-    is_denied(asked(Topic { kind: kind::VOTE, group: 0 }).await, "nothing but to join");
+    is_denied(asked(ECHO).await, "may only ask to join");
+    is_denied(asked(Topic { kind: kind::VOTE, group: 0 }).await, "may only ask to join");
 }
 
 #[tokio::test]
@@ -182,7 +182,7 @@ async fn another_member_lives_there() {
     let server = serve(3, secret()).await;
     let link = link(secret());
     link.set_addresses(only(2, server.address()));
-    is_unreachable(ask(&link, ECHO, "x").await, "member 3 lives there");
+    is_unreachable(ask(&link, ECHO, "x").await, "member 3 is at that address");
     assert_eq!(server.stats().admitted, 0);
 }
 

@@ -63,7 +63,7 @@ pub fn make(host: &Host, dir: &Path) -> Result<(), String> {
     {
         return Err(format!("cannot remove {}: {error}", dir.display()));
     }
-    fill(host, dir).map_err(|error| format!("cannot copy what is agreed on: {error}"))?;
+    fill(host, dir).map_err(|error| format!("cannot copy the committed state: {error}"))?;
     let now = (wall() / 1_000_000_000).to_string();
     // It must survive a power failure, or the next start would drop what was taken.
     let begun = DataDir::open(dir).and_then(|data_dir| data_dir.read_or_create(BEGUN, &now));

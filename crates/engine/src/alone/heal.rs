@@ -50,7 +50,7 @@ pub struct Healed {
 impl Engine {
     /// Gives everything to the cluster. It may be ended at any time and begun again: what has arrived counts once.
     pub(super) async fn heal(&self, alone: &Engine) -> Result<Healed, String> {
-        tracing::info!("a majority is back: the points that this member took alone go to the others");
+        tracing::info!("quorum is restored: backfilling the points that this member accepted while isolated");
         let points = self.give_back(alone).await?;
         self.membership.set_way(Way::Cluster);
         Ok(Healed { points, differing: self.correct().await? })
@@ -72,7 +72,7 @@ impl Engine {
             let upto: Vec<u64> =
                 next.iter().zip(&ends).map(|(next, end)| *end.min(&(next + ROUND_MAX))).collect();
             if tokio::time::timeout(SETTLE, alone.settle()).await.is_err() {
-                return Err("this member does not run what it has taken".to_owned());
+                return Err("this member does not process the points that it accepted".to_owned());
             }
             self.tell_heard(&alone.host, &mut levels, last_delivery).await?;
             self.membership.set_apart(false);
@@ -125,7 +125,7 @@ impl Engine {
             }
         }
         for (topic, id, Heard { level, time, .. }) in &told {
-            tracing::debug!(%topic, %id, %level, time, "receivers heard this from the member that was alone");
+            tracing::debug!(%topic, %id, %level, time, "receivers were notified of this by the isolated member");
         }
         for heard in told.chunks(EVENTS_MAX) {
             // A leader that is lost meanwhile must not end it: new points would overtake the older ones.
@@ -154,7 +154,7 @@ impl Engine {
         let applied = *self.host.agreed.applied.borrow();
         while !self.membership.settle(applied, Settled::Published).await {
             if begun.elapsed() > SETTLE {
-                return Err("the others do not run the points in time".to_owned());
+                return Err("the other members did not process the points in time".to_owned());
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -171,7 +171,7 @@ impl Engine {
             tracing::warn!(
                 alerts = differing.len(),
                 some = some.join(", "),
-                "with the points of all members these alerts stand otherwise than this member told alone: receivers hear of it"
+                "with the points of all members, these alerts differ from what this member reported while isolated: notifying receivers"
             );
         }
         while self.host.agreed.catalog.read_recursive().heard_from(me).next().is_some() {
@@ -191,7 +191,7 @@ fn skip_purged(alone: &Host, next: &mut [u64]) {
             tracing::error!(
                 shard,
                 entries,
-                "the oldest points that this member took alone are lost: there was no room for them"
+                "the oldest points that this member accepted while isolated are lost: the buffer was full"
             );
             *next = purged;
         }

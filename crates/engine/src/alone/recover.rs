@@ -21,13 +21,13 @@ impl Engine {
     pub async fn recover(&self) -> Result<(), ClusterError> {
         if self.membership.lost().is_none() {
             return Err(ClusterError::Invalid(
-                "this member belongs to a cluster with a majority, or to none".into(),
+                "this member belongs to a cluster with quorum, or to none".into(),
             ));
         }
         let others = self.membership.reachable();
         if !others.is_empty() {
             return Err(ClusterError::Invalid(format!(
-                "{} can be reached and may know more than this member: bring back as many members as a majority needs, or stop these for good first",
+                "{} can be reached and may know more than this member: restart enough members for a quorum, or stop these permanently first",
                 others.join(", ")
             )));
         }
@@ -35,7 +35,7 @@ impl Engine {
         let alone = tokio::time::timeout(OPEN_MAX, self.wait_alone()).await.map_err(|_| {
             self.insists.send_replace(false);
             ClusterError::Unavailable(
-                "this member cannot go on alone: its log says why. A witness must first get another role"
+                "this member cannot continue without quorum: its log says why. A witness must first be given another role"
                     .into(),
             )
         })?;
@@ -47,7 +47,7 @@ impl Engine {
         }
         alone.stop(STOP_MAX).await;
         tracing::warn!(
-            "this member begins a new cluster with what it had alone; the old data goes to the folder replaced"
+            "this member is bootstrapping a new cluster from its own state; the old data moves to the directory named replaced"
         );
         self.restart.send_replace(true);
         Ok(())

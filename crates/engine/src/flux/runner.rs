@@ -224,11 +224,7 @@ fn next(
     let due = schedule.due(first, last, &TimeZone::UTC, true);
     if due.missed > 0 {
         let (task, missed) = (&task.name, due.missed);
-        tracing::warn!(
-            task,
-            missed,
-            "too many runs of a Flux task were missed: the oldest are not made up for"
-        );
+        tracing::warn!(task, missed, "too many runs of a Flux task were missed: the oldest are skipped");
     }
     let Some(&scheduled_for) = due.runs.first() else { return Next::Nothing };
     let run = FluxRun {

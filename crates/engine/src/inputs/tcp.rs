@@ -163,10 +163,11 @@ impl Lines {
             memory.release();
             input.drain(..whole);
             if input.len() > LINE_BYTES_MAX {
-                return self.lose(&format!("cut a connection: a line is longer than {LINE_BYTES_MAX} bytes"));
+                return self
+                    .lose(&format!("closed a connection: a line is longer than {LINE_BYTES_MAX} bytes"));
             }
             if input.len() > LINE_BYTES_FREE && !memory.grow(input.capacity()) {
-                return self.lose("cut a connection: there is no memory for a long line");
+                return self.lose("closed a connection: there is no memory for a long line");
             }
             if input.is_empty() {
                 input = Vec::new();
@@ -196,7 +197,7 @@ impl Lines {
                     self.warn(&format!("points are lost: {error}"));
                     return true;
                 }
-                Err(error) => self.warn(&format!("cannot write; trying again: {error}")),
+                Err(error) => self.warn(&format!("cannot write; retrying: {error}")),
             }
             drop(engine);
             sleep(RETRY).await;

@@ -38,7 +38,7 @@ impl Member {
         let directory = from
             .replica(shard)
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
-        let directory = directory.ok_or("the shard is being brought back")?;
+        let directory = directory.ok_or("the shard is being restored")?;
         // Each write keeps the name under which it was taken.
         let sender = Sender::new(shard, 0, directory);
         let (_always, way) = watch::channel(Way::Cluster);

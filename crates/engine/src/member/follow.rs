@@ -79,7 +79,7 @@ pub async fn follow(member: Arc<Member>, replica: Arc<GroupReplica>) {
 /// Lets the group's log go up to the checkpoint.
 async fn shorten(replica: &GroupReplica) {
     if let Err(error) = replica.group.snapshot_saved().await {
-        tracing::warn!(shard = replica.shard, %error, "cannot shorten the log of a shard");
+        tracing::warn!(shard = replica.shard, %error, "cannot compact the log of a shard");
     }
 }
 
@@ -130,7 +130,7 @@ async fn look_after(member: &Arc<Member>, replica: &Arc<GroupReplica>, life: &mu
             let shard = replica.shard;
             tracing::warn!(
                 shard,
-                "this member leads the shard and cannot ask which tasks should run: it takes points for those that did"
+                "this member leads the shard and cannot ask which tasks should run: it accepts points for those that were running"
             );
             replica.intake.admit_points();
         }
@@ -156,7 +156,7 @@ async fn found(member: &Member, replica: &GroupReplica, status: &Status) {
     if let Err(error) = replica.group.found(founders).await
         && !matches!(error, RaftError::Founded(_))
     {
-        tracing::warn!(shard = replica.shard, %error, "cannot found the shard's group");
+        tracing::warn!(shard = replica.shard, %error, "cannot bootstrap the shard's group");
     }
 }
 
@@ -171,7 +171,7 @@ async fn ask_for_checkpoint(member: &Member, replica: &GroupReplica, status: &St
     let topic = Topic { kind: carrier::kind::ORDER, group: replica.group.number() };
     let order = wire::encode(&Order::SaveWhole);
     if let Err(error) = member.carrier().call(leader, topic, order, ANSWER_TIMEOUT).await {
-        tracing::info!(shard = replica.shard, %error, "the leader makes no whole checkpoint yet; it is asked again");
+        tracing::info!(shard = replica.shard, %error, "the leader has no full checkpoint yet; retrying");
     }
 }
 
@@ -183,7 +183,7 @@ async fn cannot_lead(member: &Member, replica: &GroupReplica, life: &mut Life, w
     if life.failures.is_multiple_of(FAILURES_MAX) {
         // Another member may be able to.
         if member.no_quorum().is_none() {
-            tracing::warn!(shard, why, "this member cannot lead the shard, and hands it over");
+            tracing::warn!(shard, why, "this member cannot lead the shard, and transfers leadership");
         }
         member.hand_over_any(&replica.group).await;
     }
@@ -203,11 +203,7 @@ fn move_replicas(member: &Arc<Member>, replica: &Arc<GroupReplica>, status: &Sta
     let (member, replica, status) = (member.clone(), replica.clone(), status.clone());
     life.moving = Some(tokio::spawn(async move {
         if let Err(why) = change_voters(&member, &replica, &wanted, &status).await {
-            tracing::info!(
-                shard = replica.shard,
-                why,
-                "the shard's members cannot be changed yet; it is tried again"
-            );
+            tracing::info!(shard = replica.shard, why, "the shard's members cannot be changed yet; retrying");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }));

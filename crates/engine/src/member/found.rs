@@ -39,7 +39,7 @@ impl Promise {
     pub fn give(&self, to: &Founder) -> Result<(), String> {
         let mut founder = self.founder.lock();
         if let Some(other) = founder.as_ref().filter(|other| other.name != to.name) {
-            return Err(format!("{} is about to found the cluster", other.name));
+            return Err(format!("{} is about to bootstrap the cluster", other.name));
         }
         let mut batch = Batch::new();
         batch.put(Family::Raft, FOUNDER, wire::encode(to));
@@ -79,7 +79,7 @@ impl Member {
             let waits: Result<(), String> =
                 self.call_to_join(*other, &Join::WaitFor(founder.clone())).await.flatten();
             waits.map_err(|why| {
-                format!("{} does not let this member found the cluster: {why}", self.name_of(*other))
+                format!("{} does not let this member bootstrap the cluster: {why}", self.name_of(*other))
             })
         });
         if let Err(why) = try_join_all(asked).await {
@@ -100,8 +100,10 @@ impl Member {
             member: self.card(),
             now: wall(),
         };
-        self.change(&command).await.map_err(|error| format!("cannot found the cluster yet: {error:?}"))?;
-        tracing::info!(cluster = id, "founded the cluster");
+        self.change(&command)
+            .await
+            .map_err(|error| format!("cannot bootstrap the cluster yet: {error:?}"))?;
+        tracing::info!(cluster = id, "bootstrapped the cluster");
         self.enter(id);
         Ok(())
     }
@@ -133,7 +135,7 @@ impl Member {
         if let Some(founder) = self.other_founder().filter(|founder| !self.is_seen(founder.id)) {
             let name = founder.name;
             return format!(
-                "this member belongs to no cluster yet: {name} was about to found it when it went away, and may have taken points since; start {name} again, with an empty data directory if its disk is lost"
+                "this member belongs to no cluster yet: {name} was about to bootstrap it when it went down, and may have accepted points since; start {name} again, with an empty data directory if its disk is lost"
             );
         }
         let seen = self.network().seen();
@@ -141,7 +143,7 @@ impl Member {
             seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.name.clone()).collect();
         let expected = self.options.bootstrap_expect;
         if expected == 0 && alive.is_empty() {
-            return "this member belongs to no cluster yet and founds none ([cluster] bootstrap-expect = 0): kapacitorctl member add, run against a member of one, takes it in".to_owned();
+            return "this member belongs to no cluster yet and does not bootstrap one ([cluster] bootstrap-expect = 0): add it with kapacitorctl member add, run against a member of the cluster".to_owned();
         }
         if alive.len() + 1 < expected {
             return format!(
@@ -150,6 +152,6 @@ impl Member {
                 std::iter::once(self.options.name.clone()).chain(alive).collect::<Vec<_>>().join(", ")
             );
         }
-        "this member is being taken into the cluster; try again in a moment".to_owned()
+        "this member is joining the cluster; try again in a moment".to_owned()
     }
 }

@@ -42,7 +42,7 @@ impl Member {
             match answer {
                 Ok(answer) => answers.push((id, answer)),
                 Err(why) => {
-                    tracing::debug!(member = self.name_of(id), why, "a member does not answer");
+                    tracing::debug!(member = self.name_of(id), why, "a member is not responding");
                     missing.push(self.name_of(id));
                 }
             }
@@ -61,7 +61,9 @@ impl Member {
             }
         };
         if timeout(LIMIT, taken).await.is_err() {
-            tracing::warn!("a backup has an older state of some shards: their last checkpoint does not come");
+            tracing::warn!(
+                "a backup has an older state of some shards: their last checkpoint did not arrive"
+            );
         }
     }
 

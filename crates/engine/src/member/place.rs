@@ -38,7 +38,7 @@ pub async fn place(member: Arc<Member>) {
             since = Some((status.term, begun));
             member.rest(member.control()).await;
             if let Err(why) = member.look_after(&status, begun).await {
-                tracing::debug!(why, "the cluster was not brought in order; it is tried again");
+                tracing::debug!(why, "cannot reconcile the cluster; retrying");
             }
         }
         tokio::select! {
@@ -119,12 +119,12 @@ impl Member {
             if !wanted.contains(&self.me()) {
                 // Whoever leads next takes this member out.
                 let next = wanted.iter().find(|id| status.voters.contains(id));
-                let next = *next.ok_or("no other voter is there to lead")?;
+                let next = *next.ok_or("no other voter is available to lead")?;
                 return self.control().hand_over(next, CATCH_UP).await.map_err(|error| error.to_string());
             }
             self.control().set_voters(wanted.clone()).await.map_err(|error| error.to_string())?;
             let names: Vec<String> = wanted.iter().map(|id| self.name_of(*id)).collect();
-            tracing::info!(voters = names.join(", "), "the control group has other voters");
+            tracing::info!(voters = names.join(", "), "the voters of the control group have changed");
             // Whoever lost its vote but stays goes on listening.
             for &id in members.difference(&wanted).filter(present) {
                 self.control().add_learner(id, CATCH_UP).await.map_err(|error| error.to_string())?;
@@ -155,7 +155,7 @@ impl Member {
             return Ok(());
         }
         self.propose_own(&Command::Place { epoch, shards: wanted }).await?;
-        tracing::info!(epoch = epoch + 1, "placed the shards anew");
+        tracing::info!(epoch = epoch + 1, "updated the shard placement");
         Ok(())
     }
 

@@ -43,7 +43,7 @@ impl Member {
                 Proposed::Done(Err(rejection)) => return Err(ChangeError::Rejected(rejection)),
                 Proposed::Unknown(why) => {
                     return Err(ChangeError::Unknown(format!(
-                        "the leader did not finish the change ({why}): it may have been made, look before you try again"
+                        "the leader did not finish the change ({why}): it may have been applied, check before you try again"
                     )));
                 }
                 Proposed::Retry(why) => last = why,
@@ -95,7 +95,7 @@ impl Member {
         let proposed = self.control().propose(proposal(command));
         // A leader that has lost its majority would wait until it hears from the others again.
         let Ok(proposed) = tokio::time::timeout(ANSWER, proposed).await else {
-            return Proposed::Unknown(format!("no majority has confirmed it within {ANSWER:?}"));
+            return Proposed::Unknown(format!("no quorum has confirmed it within {ANSWER:?}"));
         };
         match proposed {
             Ok((_, answer)) => match wire::decode(&answer) {
@@ -121,7 +121,7 @@ impl Member {
             }
             self.leader_changed(PAUSE).await;
         }
-        let why = self.no_quorum().unwrap_or_else(|| "the control group did not answer in time".into());
+        let why = self.no_quorum().unwrap_or_else(|| "the control group did not respond in time".into());
         Err(ClusterError::Unavailable(why))
     }
 
@@ -197,7 +197,7 @@ impl Member {
         let missing: Vec<String> = status.voters.iter().copied().filter(|id| !alive(*id)).map(name).collect();
         let needed = status.voters.len() / 2 + 1;
         Some(match missing.is_empty() {
-            true => "the control group is choosing a leader; try again in a moment".to_owned(),
+            true => "the control group is electing a leader; try again in a moment".to_owned(),
             false => format!(
                 "no quorum: {} of {} voting members are needed, missing {}; start them again, their data is not lost",
                 needed,

@@ -101,7 +101,7 @@ impl Member {
         if Groups::handles(topic.kind) && (in_group() || is_new()) {
             return Ok(());
         }
-        tracing::debug!(from, kind = topic.kind, "refused a caller that is no member");
+        tracing::debug!(from, kind = topic.kind, "refused a caller that is not a member");
         Err("you are not a member of this cluster".to_owned())
     }
 
@@ -169,7 +169,7 @@ impl Member {
         let state = self.host.recovery.state.clone();
         tokio::spawn(async move {
             if let Err(why) = replica.save_whole(&state).await {
-                tracing::info!(shard = replica.shard, why, "the whole checkpoint was not taken");
+                tracing::info!(shard = replica.shard, why, "the full checkpoint was not accepted");
             }
         });
         Ok(())
@@ -257,7 +257,7 @@ impl Member {
             let others = status.voters.iter().filter(|id| **id != self.me() && self.is_seen(**id));
             others.copied().max_by_key(|id| status.followers.get(id).copied().flatten())
         };
-        let to = to.or_else(best).ok_or("no other voting member is there")?;
+        let to = to.or_else(best).ok_or("no other voting member is available")?;
         group.hand_over(to, SETTLE).await.map_err(|error| error.to_string())
     }
 }

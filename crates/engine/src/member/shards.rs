@@ -60,7 +60,7 @@ async fn keep_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
         Some(replica) if replica.group.has_diverged() => {
             tracing::warn!(
                 shard,
-                "after a power failure the other members lack what this one has: it begins anew with what they have"
+                "after a power failure the other members lack what this one has: it resets its replica to their state"
             );
             stop(member, &replica).await;
             forget(member, shard).await;
@@ -79,7 +79,7 @@ async fn start(member: &Arc<Member>, shard: u32, joins: bool) {
             member.host.spawn(follow(member.clone(), replica));
         }
         Err(why) => {
-            tracing::error!(shard, why, "cannot start this member's replica of a shard; it is tried again")
+            tracing::error!(shard, why, "cannot start this member's replica of a shard; retrying")
         }
     }
 }
@@ -139,7 +139,7 @@ async fn forget(member: &Member, shard: u32) {
     });
     match forgotten.await {
         Ok(Ok(())) => {
-            tracing::info!(shard, "gave up the replica of a shard")
+            tracing::info!(shard, "removed the replica of a shard")
         }
         Ok(Err(why)) => tracing::error!(shard, why, "cannot remove what is left of a replica"),
         Err(error) => tracing::error!(shard, %error, "cannot remove what is left of a replica"),
@@ -249,8 +249,8 @@ impl Member {
         let gone: Vec<String> =
             gone.filter_map(|id| catalog.member(*id)).map(|member| member.name.to_string()).collect();
         match gone.is_empty() {
-            true => format!("shard {shard} has not answered"),
-            false => format!("shard {shard} has not answered, missing {}", gone.join(", ")),
+            true => format!("shard {shard} has not responded"),
+            false => format!("shard {shard} has not responded, missing {}", gone.join(", ")),
         }
     }
 

@@ -17,7 +17,7 @@ const ENDED: Duration = Duration::from_secs(10);
 /// Interval at which a stopping server checks whether all calls are made.
 const DONE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-const TOO_MANY: &str = "too many others wait: the receiver is too slow";
+const TOO_MANY: &str = "too many requests are queued: the receiver is too slow";
 
 impl Outside {
     /// Makes calls, in their order for each node. Never waits.
@@ -115,7 +115,7 @@ impl Outside {
         let (task, node, call) = (call.task.clone(), call.node.clone(), (identity.index, identity.sequence));
         let logged = home.answer(identity.shard, Answer { task, node, call, last, bytes }).await;
         if let Err(why) = &logged {
-            tracing::debug!(shard = identity.shard, why, "the answer to a call could not be logged");
+            tracing::debug!(shard = identity.shard, why, "the response to a call could not be logged");
         }
         logged.is_ok()
     }
@@ -140,7 +140,7 @@ async fn make(outside: Arc<Outside>, key: (Name, Name)) {
                     task = &*call.task,
                     node = &*call.node,
                     url,
-                    "a post of a task that has ended is not made: its receiver is too slow"
+                    "a POST request of a stopped task was dropped: its receiver is too slow"
                 );
             }
             Request::Post { .. } => {

@@ -68,8 +68,8 @@ pub fn room(answers: &Arc<MemoryBudget>, free: usize) -> Room {
     Box::new(move |bytes| match share.take_share(bytes.saturating_sub(free)) {
         true => Ok(()),
         false => Err(format!(
-            "there is no memory for the answer of InfluxDB: {} MB are for all answers at the same time; ask for less at \
-             once, or give the server more memory (an eighth of it is for answers)",
+            "there is no memory for the response from InfluxDB: {} MB are shared by all concurrent \
+             responses; query less data, or give the server more memory (an eighth of it is for responses)",
             share.bytes_max() >> 20
         )),
     })
@@ -141,9 +141,9 @@ impl Clusters {
     pub fn find(&self, name: &str) -> Result<&Named, String> {
         let name = if name.is_empty() { &self.default } else { name };
         self.by_name.get(name).ok_or_else(|| match self.by_name.is_empty() {
-            true => "no InfluxDB is configured: add an [[influxdb]] table to the configuration".to_owned(),
+            true => "no InfluxDB is configured: add an [[influxdb]] section to the configuration".to_owned(),
             false => {
-                format!("no InfluxDB is called {name:?}: the names are those of the [[influxdb]] tables")
+                format!("no InfluxDB is called {name:?}: the names are those of the [[influxdb]] sections")
             }
         })
     }

@@ -136,7 +136,7 @@ impl Outside {
                         task = &*call.task,
                         node = &*call.node,
                         why,
-                        "points wait for an unknown InfluxDB"
+                        "points are queued for an unknown InfluxDB"
                     );
                     return;
                 }
@@ -151,7 +151,7 @@ impl Outside {
                         task = &*call.task,
                         node = &*call.node,
                         %error,
-                        "InfluxDB does not take what the task writes; it is tried again"
+                        "InfluxDB does not accept the task's writes; retrying"
                     );
                     tokio::time::sleep(
                         wait.max(error.retry_after().unwrap_or_default().min(RETRY_AFTER_MAX)),

@@ -69,7 +69,7 @@ async fn work(outside: Arc<Outside>, shard: u32) {
                     task,
                     node,
                     error,
-                    "points that a task writes back cannot be read; this is a bug of Farad, please report it"
+                    "points that a task writes back cannot be read; this is a bug in Farad, please report it"
                 );
                 outside.done(shard, &write);
             }
@@ -81,7 +81,7 @@ async fn work(outside: Arc<Outside>, shard: u32) {
                         task,
                         node,
                         error,
-                        "points that a task writes back are not taken yet; it is tried again until they are"
+                        "loopback points were not accepted yet; retrying"
                     );
                 }
                 drop(home);

@@ -37,7 +37,7 @@ pub fn circle(task: &Task, running: &[Arc<Task>]) -> Option<Vec<String>> {
 /// The error for a task that would close a circle.
 pub fn refusal(circle: &[String]) -> String {
     format!(
-        "loop detected: with kapacitorLoopback points would go round from task to task without end: {}; write to another database, retention policy or measurement, or disable one of these tasks first",
+        "loop detected: with kapacitorLoopback points would cycle between tasks forever: {}; write to another database, retention policy or measurement, or disable one of these tasks first",
         circle.join(" -> ")
     )
 }

@@ -42,10 +42,10 @@ impl Scalers {
         match (named, &all[..]) {
             (Some((_, scaler)), _) => Ok(scaler),
             (None, []) => Err(format!(
-                "no {table} is configured: add a [[{table}]] table with enabled = true to the configuration"
+                "no {table} is configured: add a [[{table}]] section with enabled = true to the configuration"
             )),
             (None, [(_, scaler)]) if id.is_empty() => Ok(scaler),
-            _ => Err(format!("cluster {id:?} is the id of no [[{table}]] table")),
+            _ => Err(format!("cluster {id:?} is not the id of any [[{table}]] section")),
         }
     }
 }

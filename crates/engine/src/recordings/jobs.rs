@@ -100,11 +100,11 @@ impl Jobs {
     pub fn begin(self: &Arc<Self>, id: &str, what: &str) -> Result<Running, TaskError> {
         let mut jobs = self.0.lock();
         if jobs.contains_key(id) {
-            return Err(TaskError::Invalid(format!("{id} is being made already")));
+            return Err(TaskError::Invalid(format!("{id} is already in progress")));
         }
         if jobs.len() >= RUNNING_MAX {
             return Err(TaskError::Unavailable(format!(
-                "{RUNNING_MAX} {what} run on this server already: wait until one has ended, or delete one"
+                "{RUNNING_MAX} {what} are already running on this server: wait until one has ended, or delete one"
             )));
         }
         let (id, job): (Name, Arc<Job>) = (id.into(), Arc::default());

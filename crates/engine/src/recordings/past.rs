@@ -67,7 +67,7 @@ impl Engine {
         self.stored_stream_task(task)?;
         let running = self.host.router.task(task).ok_or_else(|| {
             TaskError::Invalid(format!(
-                "task {task} does not run, so the server has no past points of it: enable it first, or record what comes"
+                "task {task} is not running, so the server has no past points of it: enable it first, or record live data"
             ))
         })?;
         Ok(selectors(&running).map(|selector| (selector, running.id.clone())).collect())
@@ -180,7 +180,7 @@ impl Engine {
             }
             if begun.elapsed() > LEADER_LIMIT {
                 return Err(format!(
-                    "no member gives the points of shard {}: {why}; try again",
+                    "no member can provide the points of shard {}: {why}; try again",
                     request.shard
                 ));
             }

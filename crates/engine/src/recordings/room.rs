@@ -33,7 +33,7 @@ impl Room {
     pub fn check(&mut self, bytes: u64) -> Result<(), String> {
         if bytes >= self.left {
             return Err(format!(
-                "the recordings in {} take the {} bytes that they may: delete some, or raise [replay] size-max",
+                "the recordings in {} have reached their limit of {} bytes: delete some, or raise [replay] size-max",
                 self.path.display(),
                 self.bytes_max
             ));
@@ -43,7 +43,7 @@ impl Room {
             let free = store::free_bytes(&self.path).map_err(|error| error.to_string())?;
             if free < FREE_MIN {
                 return Err(format!(
-                    "the disk of {} has only {free} free bytes: make room, or set [replay] dir to another disk",
+                    "the disk of {} has only {free} free bytes: free some space, or set [replay] dir to another disk",
                     self.path.display()
                 ));
             }

@@ -101,7 +101,7 @@ impl Engine {
             return Ok(());
         }
         Err(TaskError::Unavailable(format!(
-            "{TAPS_MAX} stream recordings run already: wait until one has ended, or delete one"
+            "{TAPS_MAX} stream recordings are already running: wait until one has ended, or delete one"
         )))
     }
 
@@ -123,7 +123,7 @@ impl Engine {
         }
         match (missed, silent.is_empty()) {
             (0, true) => String::new(),
-            (0, false) => format!("points may be missing: {} did not answer at the end", silent.join(", ")),
+            (0, false) => format!("points may be missing: {} did not respond at the end", silent.join(", ")),
             (missed, _) => {
                 format!("{missed} points are missing: the recording did not keep up with the writes")
             }
@@ -170,7 +170,7 @@ async fn end(
         Some(failed) => failed,
         None => written.await,
     };
-    let ended = ended.unwrap_or_else(|error| Err(format!("a bug of Farad, please report it: {error}")));
+    let ended = ended.unwrap_or_else(|error| Err(format!("a bug in Farad, please report it: {error}")));
     engine.end_recording(&id, ended.map(|size| (size, missing))).await;
 }
 

@@ -158,7 +158,7 @@ impl Engine {
     pub(crate) async fn try_here(&self, trial: Trial) -> Result<Comparison, TaskError> {
         let own = &self.host.recordings;
         if own.trials.get(&trial.who).is_some() {
-            let text = "you are trying a script already: wait until that has ended";
+            let text = "you already have a trial running: wait until it has finished";
             return Err(TaskError::Unavailable(text.to_owned()));
         }
         let running = own.trials.begin(&trial.who, "trials").map_err(|_| busy())?;
@@ -259,11 +259,11 @@ impl Engine {
 }
 
 fn busy() -> TaskError {
-    TaskError::Unavailable("the server is busy with others' trials and recordings: try again".to_owned())
+    TaskError::Unavailable("the server is busy with other trials and recordings: try again".to_owned())
 }
 
 fn stopped() -> TaskError {
-    TaskError::Unavailable("the server stops".to_owned())
+    TaskError::Unavailable("the server is stopping".to_owned())
 }
 
 #[cfg(test)]

@@ -292,9 +292,7 @@ fn task(id: &str, new: NewTask, checked: Checked) -> catalog::Task {
 
 fn stored(applied: Applied) -> Result<catalog::Task, TaskError> {
     applied.task.ok_or_else(|| {
-        TaskError::Unavailable(
-            "the change was made by someone else at the same time: look and try again".into(),
-        )
+        TaskError::Unavailable("someone else made a concurrent change: review it and try again".into())
     })
 }
 
@@ -307,7 +305,7 @@ fn check_id(id: &str) -> Result<(), TaskError> {
 const NO_PLACE: &str = r#"must specify dbrp; set dbrps, or begin the script with dbrp "telegraf"."autogen""#;
 
 /// Advice when both the script and the request name databases.
-const ONE_PLACE: &str = "leave out -dbrp, or take the dbrp line out of the script";
+const ONE_PLACE: &str = "omit -dbrp, or remove the dbrp line from the script";
 
 /// True if two scripts differ in their layout at most: clients send back what they were shown.
 fn is_same_script(one: &str, other: &str) -> bool {

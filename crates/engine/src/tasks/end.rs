@@ -94,7 +94,7 @@ async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {
             // The next start does it.
             return;
         }
-        tracing::warn!(task = &**id, %error, "cannot close the topics of a task that has stopped; it is tried again");
+        tracing::warn!(task = &**id, %error, "cannot close the topics of a task that has stopped; retrying");
         drop(engine);
         tokio::time::sleep(RETRY).await;
     }

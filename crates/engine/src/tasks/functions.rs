@@ -40,8 +40,8 @@ impl Engine {
                 let member =
                     self.catalog().member(id).map(|member| member.name.to_string()).unwrap_or_default();
                 return Err(TaskError::Start(format!(
-                    "member {member} has no user-defined function {missing:?}: every member needs the table \
-                     [udf.functions.{missing}], because it may have to run the task"
+                    "member {member} has no user-defined function {missing:?}: every member needs the \
+                     section [udf.functions.{missing}], because it may have to run the task"
                 )));
             }
         }

@@ -42,7 +42,7 @@ impl Engine {
         let now = match self.try_start(&task, Before::Defined(&before)).await {
             Ok(now) => now,
             Err(error) => {
-                let noted = format!("{error}; the task goes on with the definition that it had before");
+                let noted = format!("{error}; the task continues with its previous definition");
                 self.note_error(&task, noted).await?;
                 return Err(error);
             }
@@ -57,7 +57,7 @@ impl Engine {
         let has_one = |task: &&Arc<Task>| task.graph.nodes.iter().any(|node| nodes.contains(&node.kind.name));
         for task in self.host.router.tasks().iter().filter(has_one) {
             if let Err(error) = self.restart_unchanged(task).await {
-                let advice = "the task goes on with the configuration that it had: reload it";
+                let advice = "the task continues with its previous configuration: reload it";
                 tracing::error!(task = &*task.id, %error, advice, "cannot restart a task");
             }
         }

@@ -29,7 +29,7 @@ impl Engine {
         }
         if !missing.is_empty() {
             let missing = missing.join(", ");
-            return Err(format!("these members do not answer, and may not have done it: {missing}"));
+            return Err(format!("these members are not responding, and may not have done it: {missing}"));
         }
         Ok(())
     }
@@ -90,8 +90,9 @@ impl Host {
                     let (task, node, bytes) = (task.id.clone(), sideload.node.clone(), content.clone());
                     let answer = Answer { task, node, call: (0, 0), last: true, bytes };
                     if let Err(why) = self.answer(shard, answer).await {
-                        failed
-                            .get_or_insert(format!("shard {shard} did not take what a source holds: {why}"));
+                        failed.get_or_insert(format!(
+                            "shard {shard} did not accept the content of a source: {why}"
+                        ));
                     }
                 }
             }

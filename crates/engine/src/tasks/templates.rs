@@ -164,8 +164,8 @@ fn cannot_follow(task: &str, error: &TaskError) -> TaskError {
     let error = error.to_string();
     let error = error.trim_end_matches('.');
     TaskError::Start(format!(
-        "error reloading associated task {task}: {error}; nothing was changed: have the task fit the new script first, \
-         or give it another template"
+        "error reloading associated task {task}: {error}; nothing was changed: adapt the task to the new \
+         script first, or give it another template"
     ))
 }
 

@@ -86,9 +86,9 @@ impl TaskView {
     pub fn error(&self) -> String {
         let Some((shard, failure)) = &self.failed else { return self.task.error.clone() };
         let since = jiff::Timestamp::from_nanosecond(failure.since.into()).unwrap_or_default();
-        let report = if failure.is_bug() { "this is a bug of Farad, please report it; " } else { "" };
+        let report = if failure.is_bug() { "this is a bug in Farad, please report it; " } else { "" };
         format!(
-            "{} (shard {shard}, since {since}); {report}disable and enable the task to go on",
+            "{} (shard {shard}, since {since}); {report}disable and enable the task to resume",
             failure.why
         )
     }

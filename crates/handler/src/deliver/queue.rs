@@ -182,7 +182,7 @@ impl State {
             kind = &*self.spec.kind,
             %reason,
             err = error,
-            "an alert was given up: it does not reach its handler"
+            "an alert was dropped: it was not delivered to its handler"
         );
         if !error.is_empty() {
             self.counts.last_error = error.to_owned();

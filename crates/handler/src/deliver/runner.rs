@@ -36,7 +36,7 @@ impl Attempts {
 }
 
 fn panicked(error: &JoinError) -> DeliveryError {
-    DeliveryError::retryable("the handler failed by a bug, please report it", error)
+    DeliveryError::retryable("the handler failed because of a bug, please report it", error)
 }
 
 pub(super) async fn attempt(delivery: Delivery, handler: Arc<dyn Handler>) -> Result<(), DeliveryError> {

@@ -22,8 +22,8 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        text("token", &["token"], "Key of the API.").secret(),
-        text("token-prefix", &[], "Word before the token: `Bearer` if empty, `Key` for API keys."),
+        text("token", &["token"], "API key.").secret(),
+        text("token-prefix", &[], "Prefix of the token: `Bearer` if empty, `Key` for API keys."),
         text("resource", &["resource"], "Template; `{{ .Name }}` if empty."),
         text("event", &["event"], "Template; `{{ .ID }}` if empty."),
         text("environment", &["environment"], "Template."),
@@ -32,8 +32,8 @@ pub(super) static KIND: Kind = Kind {
         text("origin", &["origin"], "Origin of the alert."),
         texts("service", &["services"], "Templates; the measurement if empty."),
         texts("correlate", &["correlated"], "Templates of related events; the measurement if empty."),
-        values("attributes", &["attribute"], "Further attributes; texts are templates."),
-        duration("timeout", &["timeout"], "Time until Alerta counts the alert as expired; 24 h if zero."),
+        values("attributes", &["attribute"], "Additional attributes; strings are templates."),
+        duration("timeout", &["timeout"], "Time until Alerta expires the alert; 24 h if zero."),
     ],
     table: "alerta",
     test: &[

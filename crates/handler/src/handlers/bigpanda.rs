@@ -16,12 +16,12 @@ pub(super) static KIND: Kind = Kind {
     about: "Sends an alert to BigPanda, with the event's tags and fields.",
     method: Some(Method { name: "bigPanda", go: "BigPandaHandler", ..Method::PLAIN }),
     options: &[
-        text("app-key", &["appKey"], "Key of the application in BigPanda.").secret(),
+        text("app-key", &["appKey"], "BigPanda application key.").secret(),
         text("url", &[], "URL of the service.").hidden_by(hide_in_url),
         text("host", &["host"], "Template: what caused the alert; the tag `host` if empty."),
         text("primary-property", &["primaryProperty"], "Name of BigPanda's primary property."),
         text("secondary-property", &["secondaryProperty"], "Name of BigPanda's secondary property."),
-        values("attributes", &["attribute"], "Further attributes; texts are templates."),
+        values("attributes", &["attribute"], "Additional attributes; strings are templates."),
     ],
     table: "bigpanda",
     test: &[

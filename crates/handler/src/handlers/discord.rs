@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 pub(super) static KIND: Kind = Kind {
     name: "discord",
     config: "discord.HandlerConfig",
-    about: "Writes to a Discord channel.",
+    about: "Posts to a Discord channel.",
     method: Some(Method {
         name: "discord",
         go: "DiscordHandler",
@@ -21,9 +21,9 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        text("workspace", &["workspace"], "Name of a `[[discord]]`; the default one if empty."),
+        text("workspace", &["workspace"], "Name of a `[[discord]]` section; the default one if empty."),
         text("username", &["username"], "Name of the sender."),
-        text("avatar-url", &["avatarURL"], "Picture of the sender."),
+        text("avatar-url", &["avatarURL"], "URL of the sender's avatar."),
         text("embed-title", &["embedTitle"], "Title of the message; a template."),
     ],
     table: "discord",

@@ -27,7 +27,10 @@ pub(super) static KIND: Kind = Kind {
         open: |a| Ok(vec![("prog", a.get::<String>(0)?.into()), ("args", a.rest::<String>(1)?.into())]),
         ..Method::PLAIN
     }),
-    options: &[text("prog", &[], "The program, looked up in `PATH`."), texts("args", &[], "Its arguments.")],
+    options: &[
+        text("prog", &[], "The program, looked up in `PATH`."),
+        texts("args", &[], "Arguments of the program."),
+    ],
     table: "",
     test: &[],
     build,

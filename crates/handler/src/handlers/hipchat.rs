@@ -11,7 +11,7 @@ use serde_json::json;
 pub(super) static KIND: Kind = Kind {
     name: "hipchat",
     config: "hipchat.HandlerConfig",
-    about: "Writes to a HipChat room.",
+    about: "Posts to a HipChat room.",
     method: Some(Method { name: "hipChat", go: "HipChatHandler", ..Method::PLAIN }),
     options: &[
         text("room", &["room"], "Name or id of the room."),

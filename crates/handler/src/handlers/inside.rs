@@ -11,9 +11,9 @@ use std::time::Duration;
 pub(super) static PUBLISH: Kind = Kind {
     name: alert::PUBLISH,
     config: "alert.PublishHandlerConfig",
-    about: "Gives the event to other topics.",
+    about: "Publishes the event to other topics.",
     method: None,
-    options: &[texts("topics", &[], "The other topics.")],
+    options: &[texts("topics", &[], "The target topics.")],
     table: "",
     test: &[],
     build,
@@ -22,23 +22,23 @@ pub(super) static PUBLISH: Kind = Kind {
 pub(super) static AGGREGATE: Kind = Kind {
     name: alert::AGGREGATE,
     config: "alert.AggregateHandlerConfig",
-    about: "Collects events and gives one event for all of them to another topic.",
+    about: "Groups events and publishes one summary event to another topic.",
     method: None,
     options: &[
-        text("id", &[], "Id of the collected event; the name of the alerts' topic if empty."),
-        duration("interval", &[], "How long it collects."),
-        text("topic", &[], "The topic that gets the collected event."),
+        text("id", &[], "ID of the summary event; the name of the source topic if empty."),
+        duration("interval", &[], "How long events are collected for each summary."),
+        text("topic", &[], "The topic that receives the summary event."),
         text(
             "message",
             &[],
             "A template over `.Level .Summary .Firing .Recovered .Count .Interval .Group .Tags .ID .Details .Time \
              .Duration`; if empty, such as `CRITICAL: 2 firing (cpu db1, cpu db2), 1 recovered (cpu db3)`.",
         ),
-        texts("by", &[], "Tags. Each group of their values gets an event of its own."),
+        texts("by", &[], "Tags to group by. Each combination of their values gets its own summary event."),
         duration(
             "wait",
             &[],
-            "The first event comes so soon, the next ones an `interval` after the one before, for all groups together.",
+            "Delay before the first summary. Later ones follow at each `interval`, for all groups together.",
         ),
     ],
     table: "",
@@ -49,9 +49,12 @@ pub(super) static AGGREGATE: Kind = Kind {
 pub(super) static ESCALATE: Kind = Kind {
     name: alert::ESCALATE,
     config: "alert.EscalateHandlerConfig",
-    about: "Gives an alert to another topic when nobody acknowledges it in time.",
+    about: "Publishes an alert to another topic if it is not acknowledged in time.",
     method: None,
-    options: &[duration("after", &[], "The time to acknowledge it."), text("topic", &[], "The other topic.")],
+    options: &[
+        duration("after", &[], "How long to wait for an acknowledgement."),
+        text("topic", &[], "The target topic."),
+    ],
     table: "",
     test: &[],
     build,
@@ -71,7 +74,7 @@ impl Handler for Inside {
 
     fn deliver<'a>(&'a self, _: &'a Delivery) -> Attempt<'a> {
         let error =
-            "publish, aggregate and escalate make no deliveries; this is a bug of Farad, please report it";
+            "publish, aggregate and escalate make no deliveries; this is a bug in Farad, please report it";
         Box::pin(async move { Err(DeliveryError::lasting("cannot deliver", error)) })
     }
 }

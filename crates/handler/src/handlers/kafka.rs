@@ -33,7 +33,7 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        text("cluster", &["cluster"], "Id of a `[[kafka]]`. Not needed if there is only one."),
+        text("cluster", &["cluster"], "ID of a `[[kafka]]` section. Not needed if there is only one."),
         text("topic", &["kafkaTopic"], "Topic."),
         text(
             "template",
@@ -48,7 +48,7 @@ pub(super) static KIND: Kind = Kind {
         text(
             "partitionAlgorithm",
             &["partitionHashAlgorithm"],
-            "How the id chooses the partition: `crc32` as librdkafka (the default), `murmur2` as Java, `murmur3`, `fnv-1a` as Sarama.",
+            "Hash that maps the id to a partition: `crc32` like librdkafka (the default), `murmur2` like the Java client, `murmur3`, or `fnv-1a` like Sarama.",
         ),
     ],
     table: "kafka",

@@ -32,15 +32,15 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        text("broker-name", &["brokerName"], "Name of an `[[mqtt]]`; the default one if empty."),
+        text("broker-name", &["brokerName"], "Name of an `[[mqtt]]` section; the default one if empty."),
         text("topic", &[], "Topic; a template."),
         choice(
             "qos",
             QOS,
             &["qos"],
-            "0 or `at-most-once`, 1 or `at-least-once`, 2 or `exactly-once`. With 0, nobody knows if the message arrived.",
+            "0 or `at-most-once`, 1 or `at-least-once`, 2 or `exactly-once`. With 0, delivery is not confirmed.",
         ),
-        truth("retained", &["retained"], "The broker keeps the message for those who subscribe later."),
+        truth("retained", &["retained"], "The broker retains the message for later subscribers."),
     ],
     table: "mqtt",
     test: &[

@@ -14,8 +14,8 @@ pub(super) static KIND: Kind = Kind {
     about: "Sends alerts to OpsGenie, version 1 of its API. A recovery adds a note.",
     method: Some(Method { name: "opsGenie", go: "OpsGenieHandler", ..Method::PLAIN }),
     options: &[
-        texts("teams-list", &["teams"], "Teams that are told."),
-        texts("recipients-list", &["recipients"], "People that are told."),
+        texts("teams-list", &["teams"], "Teams to notify."),
+        texts("recipients-list", &["recipients"], "Recipients to notify."),
     ],
     table: "opsgenie",
     test: &[

@@ -16,10 +16,10 @@ pub(super) static KIND: Kind = Kind {
     about: "Opens alerts in OpsGenie, version 2 of its API. A recovery adds a note or closes the alert.",
     method: Some(Method { name: "opsGenie2", go: "OpsGenie2Handler", ..Method::PLAIN }),
     options: &[
-        texts("teams-list", &["teams"], "Teams that are told."),
-        texts("recipients-list", &["recipients"], "People that are told."),
+        texts("teams-list", &["teams"], "Teams to notify."),
+        texts("recipients-list", &["recipients"], "Recipients to notify."),
         text("recovery_action", &["recoveryAction"], "`notes` or `close`."),
-        switch("details", &["details"], "The event's details are the description, not its data."),
+        switch("details", &["details"], "Use the event's details as the description, instead of its data."),
     ],
     table: "opsgenie2",
     test: &[

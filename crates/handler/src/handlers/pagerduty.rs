@@ -11,9 +11,9 @@ use serde_json::json;
 pub(super) static KIND: Kind = Kind {
     name: "pagerduty",
     config: "pagerduty.HandlerConfig",
-    about: "Opens and resolves incidents in PagerDuty, version 1 of its events. INFO is left out.",
+    about: "Opens and resolves incidents in PagerDuty, with Events API v1. INFO events are not sent.",
     method: Some(Method { name: "pagerDuty", go: "PagerDutyHandler", ..Method::PLAIN }),
-    options: &[text("service-key", &["serviceKey"], "Key of the service in PagerDuty.").secret()],
+    options: &[text("service-key", &["serviceKey"], "PagerDuty service key.").secret()],
     table: "pagerduty",
     test: &[
         ("incident-key", Target::Id, Start::Json("\"testIncidentKey\"")),

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub(super) static KIND: Kind = Kind {
     name: "pagerduty2",
     config: "pagerduty2.HandlerConfig",
-    about: "Opens and resolves incidents in PagerDuty, version 2 of its events.",
+    about: "Opens and resolves incidents in PagerDuty, with Events API v2.",
     method: Some(Method {
         name: "pagerDuty2",
         go: "PagerDuty2Handler",

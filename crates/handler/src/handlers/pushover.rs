@@ -10,7 +10,7 @@ use model::Level;
 pub(super) static KIND: Kind = Kind {
     name: "pushover",
     config: "pushover.HandlerConfig",
-    about: "Sends a notification by Pushover.",
+    about: "Sends a notification through Pushover.",
     method: Some(Method { name: "pushover", go: "PushoverHandler", ..Method::PLAIN }),
     options: &[
         text("device", &["device"], "Devices, separated by commas; all if empty."),

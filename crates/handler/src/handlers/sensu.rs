@@ -23,7 +23,7 @@ pub(super) static KIND: Kind = Kind {
     options: &[
         text("source", &["source"], "Source of the result; a template."),
         texts("handlers", &["handlers"], "Handlers in Sensu."),
-        values("metadata", &["metadata"], "Further members of the result."),
+        values("metadata", &["metadata"], "Additional fields of the result."),
     ],
     table: "sensu",
     test: &[

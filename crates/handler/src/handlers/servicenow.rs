@@ -24,8 +24,12 @@ pub(super) static KIND: Kind = Kind {
         text("type", &["type"], "Template: type of the metric."),
         text("resource", &["resource"], "Template: part of the node."),
         text("metric_name", &["metricName"], "Template: name of the metric."),
-        text("message_key", &["messageKey"], "Template: events of one key belong together; the id if empty."),
-        values("additional_info", &["additionalInfo"], "Further information; texts are templates."),
+        text(
+            "message_key",
+            &["messageKey"],
+            "Template: events with the same key are correlated; the id if empty.",
+        ),
+        values("additional_info", &["additionalInfo"], "Additional information; strings are templates."),
     ],
     table: "servicenow",
     test: &[

@@ -13,13 +13,13 @@ use serde_json::{Value, json};
 pub(super) static KIND: Kind = Kind {
     name: "slack",
     config: "slack.HandlerConfig",
-    about: "Writes to a Slack channel. Mattermost and Rocket.Chat understand the same.",
+    about: "Posts to a Slack channel. Also works with Mattermost and Rocket.Chat.",
     method: Some(Method { name: "slack", go: "SlackHandler", ..Method::PLAIN }),
     options: &[
-        text("workspace", &["workspace"], "Name of a `[[slack]]`; the default one if empty."),
+        text("workspace", &["workspace"], "Name of a `[[slack]]` section; the default one if empty."),
         text("channel", &["channel"], "Channel or user: `#alerts`, `@jim`."),
         text("username", &["username"], "Name of the sender."),
-        text("icon-emoji", &["iconEmoji"], "Picture of the sender, `:fire:`."),
+        text("icon-emoji", &["iconEmoji"], "Emoji used as the sender's icon, such as `:fire:`."),
     ],
     table: "slack",
     test: &[

@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(super) static KIND: Kind = Kind {
     name: "smtp",
     config: "smtp.HandlerConfig",
-    about: "Sends an e-mail: the message is its subject, the details are its HTML.",
+    about: "Sends an e-mail: the message is its subject, the details are its HTML body.",
     method: Some(Method {
         name: "email",
         go: "EmailHandler",
@@ -25,8 +25,8 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        texts("to", &["to"], "Receivers; those of the configuration if there are none.").set_by(append),
-        texts("to-field", &["toTemplates"], "Templates of further receivers.").set_by(append),
+        texts("to", &["to"], "Recipients; defaults to those in the configuration.").set_by(append),
+        texts("to-field", &["toTemplates"], "Templates of additional recipients.").set_by(append),
     ],
     table: "smtp",
     test: &[
@@ -121,7 +121,7 @@ impl Email {
             }
             (true, false) => return Err(DeliveryError::lasting(FAILED, wrong)),
             (false, true) => {}
-            (false, false) => tracing::warn!(addresses = wrong, "wrong e-mail addresses get no alerts"),
+            (false, false) => tracing::warn!(addresses = wrong, "invalid e-mail addresses are not notified"),
         }
         Ok(receivers)
     }

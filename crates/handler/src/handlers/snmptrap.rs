@@ -20,7 +20,7 @@ use tokio::net::UdpSocket;
 pub(super) static KIND: Kind = Kind {
     name: "snmptrap",
     config: "snmptrap.HandlerConfig",
-    about: "Sends an SNMP trap, version 2c. Nobody acknowledges traps, so one that is lost is not sent again.",
+    about: "Sends an SNMP trap, version 2c. Traps are not acknowledged, so a lost trap is not retried.",
     method: Some(Method {
         name: "snmpTrap",
         go: "SNMPTrapHandler",
@@ -122,7 +122,7 @@ impl Trap {
         for (oid, kind, value) in &self.data {
             let text = value.render(&about)?;
             let value = Value::parse(kind, &text).ok_or_else(|| {
-                DeliveryError::lasting(FAILED, format!("{text:?} is no value of the SNMP type {kind:?}"))
+                DeliveryError::lasting(FAILED, format!("{text:?} is not a value of the SNMP type {kind:?}"))
             })?;
             values.push((oid, value));
         }

@@ -10,7 +10,7 @@ use serde_json::json;
 pub(super) static KIND: Kind = Kind {
     name: "talk",
     config: "talk.HandlerConfig",
-    about: "Writes to Talk (Jianliao).",
+    about: "Posts to Talk (Jianliao).",
     method: Some(Method { name: "talk", go: "TalkHandler", ..Method::PLAIN }),
     options: &[],
     table: "talk",

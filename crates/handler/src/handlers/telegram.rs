@@ -11,13 +11,13 @@ use serde_json::json;
 pub(super) static KIND: Kind = Kind {
     name: "telegram",
     config: "telegram.HandlerConfig",
-    about: "Writes to a Telegram chat.",
+    about: "Posts to a Telegram chat.",
     method: Some(Method { name: "telegram", go: "TelegramHandler", ..Method::PLAIN }),
     options: &[
         text("chat-id", &["chatId"], "Id of the chat, or `@channel`."),
         text("parse-mode", &["parseMode"], "`Markdown`, `MarkdownV2` or `HTML`; plain text if empty."),
-        switch("disable-web-page-preview", &["disableWebPagePreview"], "No previews of links."),
-        switch("disable-notification", &["disableNotification"], "Without a sound."),
+        switch("disable-web-page-preview", &["disableWebPagePreview"], "Disable link previews."),
+        switch("disable-notification", &["disableNotification"], "Send the message silently."),
     ],
     table: "telegram",
     test: &[

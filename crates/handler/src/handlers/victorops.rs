@@ -14,7 +14,7 @@ pub(super) static KIND: Kind = Kind {
     config: "victorops.HandlerConfig",
     about: "Opens and resolves incidents in VictorOps (Splunk On-Call).",
     method: Some(Method { name: "victorOps", go: "VictorOpsHandler", ..Method::PLAIN }),
-    options: &[text("routing-key", &["routingKey"], "Who is told.")],
+    options: &[text("routing-key", &["routingKey"], "Routing key, which selects who is notified.")],
     table: "victorops",
     test: &[
         ("routingKey", Target::Option("routing-key"), Start::Setting("routing-key")),

@@ -31,8 +31,8 @@ pub(super) static KIND: Kind = Kind {
         text("component", &["component"], "Template: part of the device."),
         text("eventclasskey", &["eventClassKey"], "Template: key of the event's class."),
         text("eventclass", &["eventClass"], "Template: the event's class."),
-        text("message", &["message"], "Template: a longer text."),
-        values("customField", &["customField"], "Further fields; texts are templates, and may be JSON."),
+        text("message", &["message"], "Template: a longer description."),
+        values("customField", &["customField"], "Additional fields; strings are templates, and may be JSON."),
     ],
     table: "zenoss",
     test: &[
@@ -136,7 +136,7 @@ fn refusal(answer: &Value) -> Option<DeliveryError> {
     let result = answer.get("result")?;
     let failed = result.get("success") == Some(&Value::Bool(false));
     failed.then(|| {
-        let why = result.get("msg").and_then(Value::as_str).unwrap_or("Zenoss did not take the event");
+        let why = result.get("msg").and_then(Value::as_str).unwrap_or("Zenoss did not accept the event");
         DeliveryError::lasting(FAILED, why)
     })
 }

@@ -20,7 +20,7 @@ pub(super) fn write(page: &mut String, table: &str) -> Result {
 }
 
 fn section(page: &mut String, heading: &str, variable: &str, settings: &dyn Table) -> Result {
-    writeln!(page, "\n| `{heading}` | Default | Variable | |\n|---|---|---|---|")?;
+    writeln!(page, "\n| `{heading}` | Default | Environment variable | Description |\n|---|---|---|---|")?;
     rows(page, "", variable, settings)
 }
 

@@ -33,7 +33,7 @@ pub fn shared_id(flow: &Flow<'_>, found: &mut Found) {
         if let Some(call) = call.filter(|_| !tells_apart) {
             found.at(
                 call,
-                format!("All groups by {groups} share this id, so the topic takes them for one alert: it ends when any of them recovers."),
+                format!("All groups by {groups} share this id, so the topic treats them as one alert: it resolves when any of them recovers."),
                 "Put the group into the id: '{{ .Name }}:{{ .Group }}', or a tag: '{{ index .Tags \"host\" }}'.",
             );
         }
@@ -101,7 +101,7 @@ pub fn nobody(flow: &Flow<'_>, found: &mut Found) {
         if !has_receiver {
             found.at(
                 &step.call,
-                "Nobody is told of this alert, unless the configuration has a handler for all alerts.",
+                "This alert sends no notifications, unless the configuration has a global handler.",
                 "Add a handler, such as .slack(), or a .topic() that has handlers.",
             );
         }
@@ -113,8 +113,8 @@ pub fn no_level(flow: &Flow<'_>, found: &mut Found) {
         if LEVELS.iter().all(|level| step.property(level).is_none()) {
             found.at(
                 &step.call,
-                "This alert has no level, so it is always OK and never tells anybody.",
-                "Say when it is bad: .crit(lambda: \"usage\" > 90.0).",
+                "This alert has no level, so it is always OK and never sends a notification.",
+                "Add a condition: .crit(lambda: \"usage\" > 90.0).",
             );
         }
     }
@@ -140,7 +140,7 @@ pub fn hidden_level(flow: &Flow<'_>, found: &mut Found) {
                 found.at(
                     of_low,
                     format!("Whenever {low} is true, {high} is too, so the alert never has the level {low}."),
-                    format!("Make the limit of {high} the more extreme one."),
+                    format!("Make the threshold of {high} the more extreme one."),
                 );
             }
         }
@@ -201,7 +201,7 @@ pub fn repeated(flow: &Flow<'_>, found: &mut Found) {
         if let Some(call) = handler.filter(|_| !is_reminder && !changes_only) {
             found.at(
                 call,
-                "While the alert lasts, this writes a message for each point.",
+                "While the alert is firing, this sends a notification for every point.",
                 "Add .stateChangesOnly(), or .stateChangesOnly(1h) for a reminder each hour.",
             );
         }

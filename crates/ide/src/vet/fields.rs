@@ -59,7 +59,7 @@ pub fn missing(flow: &Flow<'_>, found: &mut Found) {
 /// Says where a name got lost, and how to keep it.
 fn help(flow: &Flow<'_>, at: usize, name: &str, is_missing: impl Fn(&Shape) -> bool) -> String {
     if name.parse::<f64>().is_ok_and(f64::is_finite) {
-        return format!("Quotes make it the name of a field. Write the number without them: {name}.");
+        return format!("Double quotes make it a field name. Write the number without them: {name}.");
     }
     let known: Vec<&str> = flow.inputs[at].fields.known().collect();
     if let Some(near) = tick::did_you_mean(name, known.iter().copied()) {
@@ -73,15 +73,15 @@ fn help(flow: &Flow<'_>, at: usize, name: &str, is_missing: impl Fn(&Shape) -> b
             )
         }
         Some(("join", Some(first))) => {
-            format!("The join above puts names before the fields, such as \"{first}.{name}\".")
+            format!("The join above adds prefixes to the field names, such as \"{first}.{name}\".")
         }
         Some(("delete", _)) => "The delete above removes it.".to_owned(),
-        Some(("query", _)) => format!("The query gives {}. Name its columns with AS.", known.join(", ")),
+        Some(("query", _)) => format!("The query returns {}. Name its columns with AS.", known.join(", ")),
         Some((kind, None)) => {
-            format!("The {kind} above gives {} only. Name its result with .as().", known.join(", "))
+            format!("The {kind} above emits only {}. Name its result with .as().", known.join(", "))
         }
-        Some((kind, Some(_))) => format!("The {kind} above gives {} only.", known.join(", ")),
-        None => "No node above makes it.".to_owned(),
+        Some((kind, Some(_))) => format!("The {kind} above emits only {}.", known.join(", ")),
+        None => "No node above produces it.".to_owned(),
     }
 }
 
@@ -140,7 +140,7 @@ pub fn types(flow: &Flow<'_>, found: &mut Found) {
             found.add(
                 span,
                 format!("There is no `{what}`, so this gives an error for each point."),
-                "Convert one side: float(…), int(…), string(…). A float literal has a point: 100.0.",
+                "Convert one side: float(…), int(…), string(…). A float literal has a decimal point: 100.0.",
             );
         }
     }

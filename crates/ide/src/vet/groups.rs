@@ -24,7 +24,7 @@ pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
             found.at(
                 &step.call,
                 format!(
-                    "One side is grouped by {}, the other by {}: their points never meet.",
+                    "One side is grouped by {}, the other by {}: their points never match.",
                     list(&first),
                     list(&other)
                 ),

@@ -19,7 +19,7 @@ pub fn unused(flow: &Flow<'_>, found: &mut Found) {
         found.add(
             var.name.span,
             format!("Nothing uses {}, so changing it changes nothing.", var.name.name),
-            "Use it where its value stands, or remove it.",
+            "Use it, or remove it.",
         );
     }
 }
@@ -58,7 +58,7 @@ pub fn foreign_database(flow: &Flow<'_>, found: &mut Found) {
             let given: Vec<String> = dbrps.iter().map(|(db, rp)| format!("{db}.{rp}")).collect();
             found.at(
                 call,
-                format!("The task gets points of {} only, so none arrives here.", given.join(", ")),
+                format!("The task receives points from {} only, so none arrives here.", given.join(", ")),
                 "Add a line with dbrp \"database\".\"retention policy\", or correct the names.",
             );
         }

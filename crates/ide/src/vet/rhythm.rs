@@ -19,7 +19,7 @@ pub fn gaps(flow: &Flow<'_>, found: &mut Found) {
         if period < every {
             let call = step.property("period").unwrap_or(&step.call);
             let message = format!(
-                "Of each {}, {} are never looked at: period is shorter than every.",
+                "Of each {}, {} are never evaluated: period is shorter than every.",
                 shown(every),
                 shown(every - period)
             );
@@ -44,14 +44,14 @@ pub fn ended_windows(flow: &Flow<'_>, found: &mut Found) {
         let ended = above.find_map(ends_groups);
         if let Some((period, false)) = ended.filter(|(period, _)| *period < every) {
             let message = format!(
-                "The barrier above ends all groups each {}, so no window of {} is ever sent on.",
+                "The barrier above deletes all groups every {}, so no window of {} is ever emitted.",
                 shown(period),
                 shown(every)
             );
             found.at(
                 &step.call,
                 message,
-                "Use .idle() in place of .period() in the barrier, or a longer time.",
+                "Use .idle() instead of .period() in the barrier, or a longer time.",
             );
         }
     }
@@ -71,7 +71,7 @@ pub fn silent_deadman(flow: &Flow<'_>, found: &mut Found) {
         let Some((threshold, interval)) = limits(step) else { continue };
         if threshold < 0.0 {
             let message = "There are never fewer than 0 points, so this never alerts.";
-            found.at(&step.call, message, "To notice silence, give 0.0 as the first argument.");
+            found.at(&step.call, message, "To detect missing data, pass 0.0 as the first argument.");
             continue;
         }
         let is_grouped = flow.input_groups(at).is_some_and(|by| by.all || !by.tags.is_empty());
@@ -82,7 +82,7 @@ pub fn silent_deadman(flow: &Flow<'_>, found: &mut Found) {
             flow.above(at).find_map(ended).filter(|(time, part)| time.saturating_add(time / part) < interval);
         if let Some((time, _)) = ended.filter(|_| is_grouped) {
             let message = format!(
-                "A silent group is forgotten after {}, before its {} are over, so nobody hears of it.",
+                "A silent group is deleted after {}, before its {} have elapsed, so no alert fires.",
                 shown(time),
                 shown(interval)
             );
@@ -98,7 +98,7 @@ pub fn false_deadman(flow: &Flow<'_>, found: &mut Found) {
             flow.above(at).find_map(every).filter(|every| threshold >= 0.0 && interval < *every)
         {
             let message = format!(
-                "Points come here only each {}, so this alerts in every {} between them.",
+                "Points arrive here only every {}, so this alerts in every {} between them.",
                 shown(every),
                 shown(interval)
             );

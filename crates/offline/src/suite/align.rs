@@ -80,7 +80,7 @@ impl List {
             Of::Written(place) => format!("written to {place}"),
         };
         let (lines, not_shown) = self.lines(start);
-        let head = Line { time: name, expected: "expected".into(), came: "came".into(), fits: true };
+        let head = Line { time: name, expected: "expected".into(), came: "actual".into(), fits: true };
         let width = |cell: fn(&Line) -> &String| {
             lines.iter().chain([&head]).map(|line| cell(line).chars().count()).max().unwrap_or_default()
         };
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn differences_stand_side_by_side() {
-        let table = "    events  expected  came
+        let table = "    events  expected  actual
   ! 1s      a
     2s      b         b
   ! 3s      c         x

@@ -207,7 +207,7 @@ impl Search<'_> {
             kinds.into_iter().collect::<Vec<_>>().join(", ")
         };
         let Value::Str(wanted) = wanted else { return None };
-        Some(format!("nobody is told by {wanted}: the handlers of the script are {kinds}"))
+        Some(format!("no notification is sent by {wanted}: the handlers of the script are {kinds}"))
     }
 
     /// An alert never reached the level that was expected, or any one if the test names none.
@@ -390,7 +390,7 @@ impl Search<'_> {
     }
 
     fn open_window(&self, node: usize) -> String {
-        let always = "a window closes when a point comes that is later than its end".to_owned();
+        let always = "a window closes when a point arrives that is later than its end".to_owned();
         let window = self.definition(node).downcast_ref::<Window>().filter(|window| window.every > 0);
         let times = self.parents(node).next().and_then(|parent| self.seen(parent)?.lock().times);
         match (window, times) {
@@ -458,7 +458,7 @@ impl Search<'_> {
         let (place, (_, alert)) = (self.place(node), self.alerts().find(|(at, _)| *at == node)?);
         if event.previous_level == level && !alert.tells_changes_only() {
             return Some(format!(
-                "{place} tells of each point that is {level}: .stateChangesOnly() tells of changes"
+                "{place} notifies for every point that is {level}: .stateChangesOnly() notifies only of changes"
             ));
         }
         let mut names: Vec<Name> = Vec::new();

@@ -167,7 +167,7 @@ fn beside(file: &Path, path: &str) -> PathBuf {
 /// Reads a duration above zero, in nanoseconds.
 fn length(text: &str) -> Result<i64, String> {
     let length = tick::duration::parse_influx(text).ok().filter(|length| *length > 0);
-    length.ok_or_else(|| format!("{text:?} is no interval: write 10s"))
+    length.ok_or_else(|| format!("{text:?} is not an interval: write 10s"))
 }
 
 fn whole(path: &Path, why: String) -> Mistake {
@@ -215,7 +215,7 @@ impl Reader<'_> {
                 let text = text.replace('"', "");
                 let pair = text.split_once('.').map(|(db, rp)| (db.to_owned(), rp.to_owned()));
                 pair.ok_or_else(|| {
-                    format!("{text:?} is no database with its retention policy: write telegraf.autogen")
+                    format!("{text:?} is not a database and retention policy: write telegraf.autogen")
                 })
             };
             let pairs = match &dbrps.value {

@@ -119,7 +119,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Many<T> {
         impl<'de, T: Deserialize<'de>> Visitor<'de> for Either<T> {
             type Value = Many<T>;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a text or a list")
+                f.write_str("a string or a list")
             }
             fn visit_str<E: Error>(self, text: &str) -> Result<Many<T>, E> {
                 T::deserialize(StrDeserializer::new(text)).map(Many::One)
@@ -146,7 +146,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for TextOr<T> {
         impl<'de, T: Deserialize<'de>> Visitor<'de> for Either<T> {
             type Value = TextOr<T>;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a text or names with values")
+                f.write_str("a string or a mapping")
             }
             fn visit_str<E: Error>(self, text: &str) -> Result<TextOr<T>, E> {
                 Ok(TextOr::Text(text.to_owned()))

@@ -313,7 +313,9 @@ impl Node for WithCode {
         }
         let late = states.get(0).give_up(cx.now);
         if late > 0 {
-            cx.error(late, || format!("{FAILED}: there was no answer in time, or the server was restarted"));
+            cx.error(late, || {
+                format!("{FAILED}: there was no response in time, or the server was restarted")
+            });
         }
         let flows = self.release(cx, states);
         let due = states.peek(0).map_or(Time::MAX, Pending::due);
@@ -335,7 +337,7 @@ impl Node for WithCode {
         }
         let unanswered = states.get(0).give_up(Time::MAX);
         if unanswered > 0 {
-            cx.error(unanswered, || format!("{FAILED}: the task ended before there was an answer"));
+            cx.error(unanswered, || format!("{FAILED}: the task ended before there was a response"));
         }
         self.release(cx, states)
     }
@@ -353,7 +355,7 @@ impl WithCode {
         let waiting = states.peek(0).map_or(0, Pending::len);
         if waiting >= PENDING_MAX {
             cx.error(1, || {
-                format!("{FAILED}: {PENDING_MAX} others wait for an answer: the receiver is too slow")
+                format!("{FAILED}: {PENDING_MAX} other requests are pending: the receiver is too slow")
             });
             return None;
         }

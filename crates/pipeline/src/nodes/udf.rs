@@ -54,7 +54,7 @@ impl Udf {
         };
         if !call.is_empty() {
             return Err(call.refuse(format!(
-                "a user-defined function has no arguments: set its options behind it, as in @{name}().option('value')"
+                "a user-defined function has no arguments: set its options after it, as in @{name}().option('value')"
             )));
         }
         if info.wants != edge {

@@ -125,7 +125,7 @@ async fn ask(request: RequestBuilder) -> Result<String, String> {
     let answer = send(request).await?;
     match answer.status {
         200 => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
-        status => Err(format!("the metadata service answers {status}")),
+        status => Err(format!("the metadata service returned {status}")),
     }
 }
 

@@ -35,7 +35,7 @@ where
         }
         page = next;
     }
-    Err(format!("the answer has more than {PAGES_MAX} pages"))
+    Err(format!("the response has more than {PAGES_MAX} pages"))
 }
 
 /// The token in the answer of an OAuth service.
@@ -45,7 +45,7 @@ pub async fn token(request: RequestBuilder) -> Result<String, String> {
 
 /// Posts a form with credentials to an OAuth service, which gives a token for them.
 pub async fn token_for(client: &Client, url: &str, form: &[(&str, &str)]) -> Result<String, String> {
-    let url = Url::parse(url).map_err(|error| format!("{url:?} is no URL: {error}"))?;
+    let url = Url::parse(url).map_err(|error| format!("{url:?} is not a URL: {error}"))?;
     let mut encoded = url.clone();
     encoded.query_pairs_mut().clear().extend_pairs(form);
     let body = encoded.query().unwrap_or_default().to_owned();
@@ -60,6 +60,6 @@ mod tests {
     async fn an_answer_without_end_is_refused() {
         let read = |_| async { Ok((vec!["a".to_owned()], "next".to_owned())) };
         let error = pages(String::new(), read).await.expect_err("an answer without end");
-        assert_eq!(error, "the answer has more than 1000 pages");
+        assert_eq!(error, "the response has more than 1000 pages");
     }
 }

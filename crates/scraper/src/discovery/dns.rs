@@ -65,7 +65,7 @@ async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
     loop {
         let bytes = timeout(TIMEOUT, socket.recv(&mut answer)).await??;
         if answer[..bytes].starts_with(&id) {
-            return read(&answer[..bytes]).ok_or_else(|| io::Error::other("the answer cannot be read"))?;
+            return read(&answer[..bytes]).ok_or_else(|| io::Error::other("the response cannot be read"))?;
         }
     }
 }
@@ -90,7 +90,7 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
     match answer.get(3)? & 15 {
         0 => {}
         3 => return Some(Err(io::Error::other("there is no such name"))),
-        code => return Some(Err(io::Error::other(format!("the name server answers with error {code}")))),
+        code => return Some(Err(io::Error::other(format!("the name server returned error {code}")))),
     }
     let (questions, records) = (number(4)?, number(6)?);
     let mut at = 12;

@@ -153,7 +153,7 @@ async fn find(api: Arc<Api>) -> Result<Vec<String>, String> {
     for server in &api.servers {
         let url = format!("{}/api/v1/{path}", server.trim_end_matches('/'));
         let url = Url::parse(&url)
-            .map_err(|error| format!("kubernetes.api-servers has an entry that is no URL: {error}"))?;
+            .map_err(|error| format!("kubernetes.api-servers has an entry that is not a URL: {error}"))?;
         let read = |page: String| {
             let mut url = url.clone();
             url.query_pairs_mut().append_pair("limit", PAGE_SIZE);

@@ -67,7 +67,7 @@ async fn find(tree: Arc<Tree>) -> std::result::Result<Vec<String>, String> {
 async fn in_time<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> Result<T> {
     timeout(limit, work)
         .await
-        .unwrap_or_else(|_| Err(Error::new(ErrorKind::TimedOut, format!("no answer within {limit:?}"))))
+        .unwrap_or_else(|_| Err(Error::new(ErrorKind::TimedOut, format!("no response within {limit:?}"))))
 }
 
 impl Tree {
@@ -158,12 +158,12 @@ impl Session {
         let mut answer = self.receive().await?;
         // Before the answer are the number of the request, that of the last change, and the error.
         let Some((head, _)) = answer.split_first_chunk::<16>() else {
-            return Err(Error::other("it answers something else"));
+            return Err(Error::other("it returned an unexpected response"));
         };
         match i32::from_be_bytes([head[12], head[13], head[14], head[15]]) {
             0 => Ok(Some(answer.split_off(16))),
             NO_NODE => Ok(None),
-            code => Err(Error::other(format!("it answers with error {code}"))),
+            code => Err(Error::other(format!("it returned error {code}"))),
         }
     }
 
@@ -176,7 +176,7 @@ impl Session {
     }
 
     fn take_room(&mut self, bytes: usize) -> Result<()> {
-        let too_long = || Error::other(format!("it answers more than {ANSWERS_BYTES_MAX} bytes"));
+        let too_long = || Error::other(format!("it returned more than {ANSWERS_BYTES_MAX} bytes"));
         self.room = self.room.checked_sub(bytes).ok_or_else(too_long)?;
         Ok(())
     }
@@ -326,8 +326,8 @@ mod tests {
         }
         for (id, expected) in [
             ("gone", "/gone does not exist"),
-            ("endless", "it answers more than 16777216 bytes"),
-            ("wide", "it answers more than 16777216 bytes"),
+            ("endless", "it returned more than 16777216 bytes"),
+            ("wide", "it returned more than 16777216 bytes"),
         ] {
             let discoverer = find(&config, "nerve", id).expect("a discoverer");
             let error = (discoverer.find)().await.expect_err("a bad answer");

@@ -274,7 +274,7 @@ impl Syncer {
                 self.progress.send_modify(|p| p.durable = target);
             }
             Err(error) => {
-                tracing::error!(%error, "the log takes no more writes");
+                tracing::error!(%error, "the log no longer accepts writes");
                 state.failed = Some(error.clone());
                 self.progress.send_modify(|p| p.failed = Some(error));
             }

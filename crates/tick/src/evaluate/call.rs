@@ -96,7 +96,7 @@ impl Evaluator<'_> {
         if link == Link::Dynamic {
             let known = self.host.members(object, Link::Dynamic);
             let help = if known.is_empty() {
-                "no user-defined function is configured: add a table [udf.functions.NAME]".to_owned()
+                "no user-defined function is configured: add a section [udf.functions.NAME]".to_owned()
             } else {
                 format!("the configured user-defined functions are {}", known.join(", "))
             };

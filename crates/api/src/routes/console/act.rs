@@ -155,7 +155,7 @@ impl Sent {
                 let (status, problem) = match refusal.status {
                     // With its own status, the browser would ask for a password by itself.
                     StatusCode::UNAUTHORIZED => {
-                        (StatusCode::FORBIDDEN, "Name or password is wrong.".to_owned())
+                        (StatusCode::FORBIDDEN, "Incorrect user name or password.".to_owned())
                     }
                     other => (other, refusal.error_text()),
                 };
@@ -231,7 +231,7 @@ impl Sent {
         let dbrps = match dbrp.split_once('.') {
             Some((db, rp)) => Ok(vec![Dbrp { db: db.into(), rp: rp.into() }]),
             None if dbrp.is_empty() => Ok(Vec::new()),
-            None => Err(format!("Name the retention policy of {dbrp}, too, such as {dbrp}.autogen.")),
+            None => Err(format!("Include the retention policy of {dbrp}, such as {dbrp}.autogen.")),
         };
         let (vars, mut notice) = (BTreeMap::new(), String::new());
         if self.form.get("do") == "try" {
@@ -255,7 +255,7 @@ impl Sent {
                 Err(why) => notice = why,
             }
             if notice.starts_with("must specify dbrp") {
-                notice = "Say what the task reads: write telegraf.autogen under \"Database and retention policy\", or begin the script with dbrp \"telegraf\".\"autogen\".".to_owned();
+                notice = "Specify what the task reads: enter telegraf.autogen under \"Database and retention policy\", or begin the script with dbrp \"telegraf\".\"autogen\".".to_owned();
             }
         }
         let script = script::edited(&self.server.engine, text, Some(&vars), notice).await;
@@ -305,7 +305,7 @@ impl Sent {
                 Ok(()) => match self.reload(id).await {
                     Ok(()) => return Ok(saved()),
                     Err(refusal) => {
-                        notice = format!("Saved, but the task does not run: {}", refusal.error_text())
+                        notice = format!("Saved, but the task is not running: {}", refusal.error_text())
                     }
                 },
                 Err(refusal) => notice = format!("Not saved: {}", refusal.error_text()),
@@ -326,7 +326,7 @@ async fn log_out(server: &Server, parts: &Parts) -> Reply {
     let reply = ended.map_or_else(
         |error| {
             let text = format!(
-                "You are logged out in this browser, and the server could not note it: {error}. If somebody may have a copy of your cookie, change your password: this ends all your sessions."
+                "You are logged out in this browser, but the server could not record it: {error}. If someone may have a copy of your cookie, change your password: this ends all your sessions."
             );
             Reply::error(StatusCode::SERVICE_UNAVAILABLE, &text)
         },
@@ -342,7 +342,7 @@ pub fn lines(text: &str) -> String {
 
 pub fn changed_meanwhile(what: &str) -> String {
     format!(
-        "Somebody has changed this {what} since you opened it. Below is your script: save it again to replace the other one."
+        "Someone has changed this {what} since you opened it. Your script is below: save it again to overwrite their version."
     )
 }
 

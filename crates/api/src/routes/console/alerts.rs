@@ -247,10 +247,10 @@ pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply>
         let (length, page) = (console::history::LENGTH, asked.page());
         let shown = found.iter().skip((page - 1) * length).take(length).map(|(number, change)| {
             let lost = catalog.history().lost(*number).iter();
-            let lost =
-                lost.map(|lost| format!("{} did not get it: {} {}", lost.handler, lost.reason, lost.error));
+            let lost = lost
+                .map(|lost| format!("delivery to {} failed: {} {}", lost.handler, lost.reason, lost.error));
             let silenced = (!change.silence.is_empty()).then(|| format!("silenced by {}", change.silence));
-            let inhibited = change.inhibited.then(|| "held back by another alert".to_owned());
+            let inhibited = change.inhibited.then(|| "inhibited by another alert".to_owned());
             console::history::Change {
                 id: change.id.to_string(),
                 time: change.time,

@@ -34,10 +34,10 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
         members: status.members.iter().map(|one| member(&status, one)).collect(),
         shards: status.shards.iter().map(shard).collect(),
         waiting: vec![
-            ("points for the tasks", waiting.points as u64),
-            ("alerts for their topics", waiting.events as u64),
-            ("alerts for handlers", waiting.deliveries as u64),
-            ("points that tasks write back", waiting.loopback as u64),
+            ("points queued for tasks", waiting.points as u64),
+            ("alerts queued for topics", waiting.events as u64),
+            ("notifications queued for handlers", waiting.deliveries as u64),
+            ("loopback points queued for tasks", waiting.loopback as u64),
         ],
         waiting_max: stats.queue_bytes_max as u64,
         handlers: lanes(server, &stats.lanes),
@@ -54,7 +54,7 @@ fn member(status: &ClusterStatus, member: &MemberView) -> Member {
     };
     Member {
         name: status.name(&member.id).to_owned(),
-        status: if member.silent { "no answer" } else { member.status.name() },
+        status: if member.silent { "no response" } else { member.status.name() },
         since: (member.since > 0).then(|| (status.time_ms / 1000 - member.since) * 1_000_000_000),
         role,
         leads: member.leads,

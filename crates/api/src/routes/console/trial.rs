@@ -70,8 +70,7 @@ impl Sent {
         let (server, user) = (&self.server, self.asked.user.as_deref());
         let chosen = choices(server, None).into_iter().find(|one| one.value == self.form.get("data"));
         let Some(Choice { value, name }) = chosen else {
-            let why =
-                "The data is not there any more. Load the page again, and choose other data.".to_owned();
+            let why = "The data is no longer available. Reload the page and choose other data.".to_owned();
             return Tried { data: String::new(), outcome: Err(why) };
         };
         let minutes = value.strip_prefix(LAST).and_then(|minutes| minutes.parse::<u64>().ok());

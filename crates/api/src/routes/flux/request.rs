@@ -78,7 +78,7 @@ pub fn instant(text: &str) -> Result<Option<Time>, Reply> {
     }
     let time = text.parse::<jiff::Timestamp>().ok();
     let time = time.and_then(|time| Time::try_from(time.as_nanosecond()).ok());
-    let wrong = || undecoded(&format!("{} is no time such as 2026-12-24T18:00:00Z", tick::quote(text)));
+    let wrong = || undecoded(&format!("{} is not a time such as 2026-12-24T18:00:00Z", tick::quote(text)));
     time.map(Some).ok_or_else(wrong)
 }
 
@@ -97,7 +97,7 @@ pub fn text(body: &Value, name: &str) -> Result<Option<String>, Reply> {
     match member(body, name) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.clone()).filter(|text| !text.is_empty())),
-        Some(_) => Err(undecoded(&format!("{name} must be a text"))),
+        Some(_) => Err(undecoded(&format!("{name} must be a string"))),
     }
 }
 
@@ -106,7 +106,7 @@ fn number(body: &Value, name: &str) -> Result<Option<u32>, Reply> {
         None | Some(Value::Null) => Ok(None),
         Some(number) => match number.as_u64().and_then(|number| u32::try_from(number).ok()) {
             Some(number) => Ok(Some(number)),
-            None => Err(undecoded(&format!("{name} must be a whole number"))),
+            None => Err(undecoded(&format!("{name} must be an integer"))),
         },
     }
 }

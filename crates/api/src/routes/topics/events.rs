@@ -42,12 +42,12 @@ impl Event {
             return Err("an event has no id".to_owned());
         }
         let time: Timestamp =
-            time.parse().map_err(|_| format!("{time:?} is no time like 2026-01-02T15:04:05Z"))?;
+            time.parse().map_err(|_| format!("{time:?} is not a time like 2026-01-02T15:04:05Z"))?;
         // Kapacitor's zero time is out of range.
         let time = i64::try_from(time.as_nanosecond()).unwrap_or(0);
         let known = Level::ALL.into_iter().find(|known| known.name() == level);
         let level =
-            known.ok_or_else(|| format!("{level:?} is no level: write OK, INFO, WARNING or CRITICAL"))?;
+            known.ok_or_else(|| format!("{level:?} is not a level: write OK, INFO, WARNING or CRITICAL"))?;
         Ok(EventState { id, message, details, time, duration, level })
     }
 }

@@ -70,7 +70,7 @@ impl Dialer {
             }
             Some(tls) => {
                 let name = ServerName::try_from(address.name.clone()).map_err(|_| {
-                    let why = format!("{:?} is no name that a certificate could hold", address.name);
+                    let why = format!("{:?} is not a valid certificate name", address.name);
                     Failure::Refusing(Refusal::new(Reason::Certificate, why))
                 })?;
                 let mut stream = TlsConnector::from(tls.client.clone()).connect(name, stream).await?;

@@ -168,7 +168,7 @@ impl Target {
                 *slot = Slot::Empty;
                 self.backoff.lock().failed(now, is_cheap, error.clone());
                 self.counters.dials_failed.fetch_add(1, Relaxed);
-                tracing::debug!(%error, "dialed in vain");
+                tracing::debug!(%error, "connection attempt failed");
                 Err(error)
             }
         }

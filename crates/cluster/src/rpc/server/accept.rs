@@ -81,7 +81,7 @@ impl Acceptor {
                 accepted = listener.accept() => match accepted {
                     Ok((stream, from)) => self.begin(stream, from, &admitted),
                     Err(error) => {
-                        tracing::error!(%error, "cannot accept a connection of a peer; trying again");
+                        tracing::error!(%error, "cannot accept a peer connection; retrying");
                         tokio::time::sleep(ACCEPT_RETRY).await;
                     }
                 },
@@ -94,7 +94,7 @@ impl Acceptor {
         let permits =
             (self.0.handshakes.clone().try_acquire_owned(), self.0.connections.clone().try_acquire_owned());
         let (Ok(handshake), Ok(connection)) = permits else {
-            self.0.counters.reject(Rejected::Other, &from, "too many connections at once");
+            self.0.counters.reject(Rejected::Other, &from, "too many concurrent connections");
             return;
         };
         let (acceptor, admitted) = (self.clone(), admitted.clone());
@@ -129,7 +129,7 @@ impl Inner {
             Ok(Ok(wire)) => return Some(wire),
             Ok(Err(rejection)) => rejection,
             Err(_) => {
-                self.counters.reject(Rejected::Other, &from, "too slow to introduce itself");
+                self.counters.reject(Rejected::Other, &from, "the handshake timed out");
                 return None;
             }
         };
@@ -163,7 +163,7 @@ impl Inner {
         };
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first != [TLS_HANDSHAKE] {
-            return Err(refused("it wants TLS: set [rpc] tls-enabled here as well", Pipe::Plain(stream)));
+            return Err(refused("it requires TLS: set [rpc] tls-enabled here as well", Pipe::Plain(stream)));
         }
         let stream = TlsAcceptor::from(tls.server.clone()).accept(stream).await?;
         let shown = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
@@ -171,7 +171,7 @@ impl Inner {
         let pipe = Pipe::Tls(Box::new(stream.into()));
         match certificate {
             Some(certificate) => Ok((pipe, Some(certificate))),
-            None => Err(refused("it wants a certificate: set [rpc] ssl-cert", pipe)),
+            None => Err(refused("it requires a certificate: set [rpc] ssl-cert", pipe)),
         }
     }
 

@@ -111,7 +111,7 @@ impl Gate {
         if topic.kind != kind::JOIN {
             self.same_cluster(metadata)?;
             if !caller.0.knows_us {
-                let why = "who knows an address only may ask for nothing but to join";
+                let why = "a caller that knows only an address may only ask to join";
                 return Err((Some(Rejected::Other), why.to_owned()));
             }
         }

@@ -67,8 +67,8 @@ impl Session {
         let failed = match function {
             Some(function) => self.talk(&function, stopped).await,
             None => Err(Error::Protocol(format!(
-                "this member has no user-defined function of that name: every member that runs the task needs the table \
-                 [udf.functions.{}]",
+                "this member has no user-defined function of that name: every member that runs the task \
+                 needs the section [udf.functions.{}]",
                 self.function()
             ))),
         };
@@ -118,7 +118,7 @@ impl Session {
                         task = &*start.task,
                         node = &*start.node,
                         why,
-                        "an agent makes no snapshots: it begins anew whenever it is started again"
+                        "an agent does not support snapshots: its state is reset whenever it restarts"
                     );
                     (agent, input) = udf::start(function, &start, None).await?;
                     false
@@ -140,7 +140,7 @@ impl Session {
         }
         drop(input);
         if let Err(error) = agent.stop().await {
-            tracing::warn!(task = &*start.task, node = &*start.node, %error, "an agent did not end in order");
+            tracing::warn!(task = &*start.task, node = &*start.node, %error, "an agent did not exit cleanly");
         }
         Ok(())
     }

@@ -55,7 +55,7 @@ impl<'w> Parts<'w> {
         self.refused += named.count_write(&part, outcome);
         if let Err(error) = outcome {
             self.why.get_or_insert_with(|| match point {
-                Some(point) => format!("{error}; it refuses the point {point}"),
+                Some(point) => format!("{error}; it rejects the point {point}"),
                 None => error.to_string(),
             });
         }
@@ -170,7 +170,7 @@ mod tests {
         }
         let (_, _, outcome) = write(3, &BTreeSet::from([1]));
         let why = outcome.expect_err("one is refused").why;
-        assert!(why.ends_with("it refuses the point m s=\"a\nb\",v=1 1"), "{why}");
+        assert!(why.ends_with("it rejects the point m s=\"a\nb\",v=1 1"), "{why}");
     }
 
     #[test]

@@ -77,7 +77,7 @@ impl Host {
     pub fn past_piece(&self, request: &PieceRequest) -> Result<Piece, String> {
         let PieceRequest { received, shard, since, from } = request;
         let received = received.iter().map(|(selector, task)| {
-            let task = self.router.task(task).ok_or_else(|| format!("task {task} does not run"))?;
+            let task = self.router.task(task).ok_or_else(|| format!("task {task} is not running"))?;
             Ok((selector.clone(), task))
         });
         let received = received.collect::<Result<_, String>>()?;

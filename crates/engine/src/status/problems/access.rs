@@ -14,11 +14,11 @@ pub fn open_api(servers: &str, kinds: &[String]) -> Problem {
     let able: Vec<&str> = able.map(|(_, ability)| *ability).collect();
     warning(
         format!(
-            "whoever reaches the API of {servers} can {} there: it asks for no password",
+            "anyone who can reach the API of {servers} can {} there: authentication is disabled",
             list(&able, "and")
         ),
         format!(
-            "let only those reach it who may: [http] bind-address = \"127.0.0.1:9092\", a firewall, or in a container a port published on 127.0.0.1; or start with -disable-handlers {}",
+            "restrict access to it: [http] bind-address = \"127.0.0.1:9092\", a firewall, or in a container a port published on 127.0.0.1; or start with -disable-handlers {}",
             kinds.join(",")
         ),
     )

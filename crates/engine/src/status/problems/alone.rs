@@ -13,17 +13,17 @@ pub(super) fn alone(status: &ClusterStatus, found: &mut Vec<Problem>) {
         let name = status.name(&member.id);
         match until {
             None => found.push(critical(
-                format!("{name} has been alone for {}: it goes on without the others", span(now - since)),
-                "start the others again: they get the points that it has taken. Until then it tells of alerts by its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
+                format!("{name} has been isolated for {}: it continues without quorum", span(now - since)),
+                "restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
             )),
             Some(until) if now - until < TOLD => found.push(warning(
                 format!(
-                    "{name} was alone for {} and brought {} along; {} stood otherwise than it had told",
+                    "{name} was isolated for {} and backfilled {}; {} differed from what it had reported",
                     span(until - since),
                     count(*points as usize, "point"),
                     count(*differing as usize, "alert")
                 ),
-                "nothing: the cluster has counted them, and receivers were told",
+                "nothing: the cluster has counted them, and receivers were notified",
             )),
             Some(_) => {}
         }

@@ -73,9 +73,9 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
             .map(|member| member.rpc_address.as_str())
             .collect();
         found.push(critical(
-            "the control group has no leader, although enough voters are there: an election is under way, or they do not reach each other",
+            "the control group has no leader, although enough voters are up: an election is under way, or they cannot reach each other",
             format!(
-                "wait a few seconds and ask again; if it stays so, check that the voters reach each other at {}; {consequence}",
+                "wait a few seconds and check again; if it persists, check that the voters reach each other at {}; {consequence}",
                 list(&addresses, "and")
             ),
         ));
@@ -102,7 +102,7 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
     for ((needed, missing), shards) in causes {
         let what = format!("{} without a leader: points for {} wait", numbered(&shards), them(shards.len()));
         if needed == 0 {
-            let advice = "an election is under way or the shards are being set up: wait a few seconds and ask again (kapacitorctl shards); if it stays so, look at the logs of their members";
+            let advice = "an election is under way or the shards are being set up: wait a few seconds and check again (kapacitorctl shards); if it persists, check the logs of their members";
             found.push(critical(what, advice));
         } else {
             let missed = list(&missing, "and");
@@ -121,7 +121,7 @@ pub(super) fn stopped(status: &ClusterStatus, found: &mut Vec<Problem>) {
         if let Some(text) = &group.fatal {
             found.push(critical(
                 format!("{name} has stopped on {text}"),
-                "look at the log of that member, mend the cause (as a rule its disk), and restart it",
+                "check the log of that member, fix the cause (usually its disk), and restart it",
             ));
         }
     }
@@ -135,7 +135,7 @@ pub(super) fn no_further_loss(status: &ClusterStatus, found: &mut Vec<Problem>) 
     if control.leader.is_some() && control.voters.len() > 2 && there == control.quorum() {
         found.push(critical(
             format!(
-                "the control group survives no further loss: {there} of {} voters are there",
+                "the control group cannot tolerate another failure: {there} of {} voters are up",
                 control.voters.len()
             ),
             format!(
@@ -150,7 +150,7 @@ pub(super) fn even(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let voters = status.control.voters.len();
     if voters > 2 && voters.is_multiple_of(2) {
         found.push(warning(
-            format!("{voters} voters survive no more losses than {}", voters - 1),
+            format!("{voters} voters tolerate no more failures than {}", voters - 1),
             "add a member (kapacitorctl member add HOST:9091) or remove one (kapacitorctl member remove ID)",
         ));
     }
@@ -164,13 +164,19 @@ fn lacks_copies(status: &ClusterStatus, shard: &ShardView) -> bool {
 
 pub(super) fn too_few_copies(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state == State::Initialized && status.shards.is_empty() {
-        found.push(critical("the cluster is new, and has no shards yet", "wait a few seconds and ask again"));
+        found.push(critical(
+            "the cluster is new, and has no shards yet",
+            "wait a few seconds and check again",
+        ));
     }
     let few: Vec<&ShardView> = status.shards.iter().filter(|shard| lacks_copies(status, shard)).collect();
     if !few.is_empty() {
         found.push(critical(
-            format!("{} would not survive the loss of a member: copies are still being made", numbered(&few)),
-            "leave all members running until kapacitorctl status says that all is well",
+            format!(
+                "{} would not survive the loss of a member: replication is still in progress",
+                numbered(&few)
+            ),
+            "leave all members running until kapacitorctl status reports no problems",
         ));
     }
 }
@@ -189,7 +195,7 @@ pub(super) fn moving(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let moving: Vec<&ShardView> = status.shards.iter().filter(elsewhere).collect();
     if !moving.is_empty() {
         found.push(warning(
-            format!("replicas of {} are on their way to where they should be", numbered(&moving)),
+            format!("replicas of {} are being moved", numbered(&moving)),
             "nothing: members copy them; watch with kapacitorctl shards, and leave the members running until it is done",
         ));
     }
@@ -219,7 +225,7 @@ pub(super) fn lagging(status: &ClusterStatus, found: &mut Vec<Problem>) {
                 status.name(id),
                 count(groups, "group")
             ),
-            "it catches up after a restart or a pause; if the number grows, its disk or network is too slow: look at its farad_log_sync_seconds_max and farad_raft_lag_entries",
+            "it is catching up after a restart or a pause; if the number grows, its disk or network is too slow: check its farad_log_sync_seconds_max and farad_raft_lag_entries",
         ));
     }
 }
@@ -229,12 +235,12 @@ pub(super) fn behind(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if let Some(worst) = slow.iter().max_by_key(|shard| shard.behind) {
         found.push(warning(
             format!(
-                "tasks do not keep up on {}; worst: shard {} with {} entries to go",
+                "tasks cannot keep up on {}; worst: shard {} with {} unprocessed entries",
                 numbered(&slow),
                 worst.shard,
                 worst.behind
             ),
-            "look for the slow task with kapacitor stats general and kapacitor show TASK; writers are slowed when the queues are full",
+            "look for the slow task with kapacitor stats general and kapacitor show TASK; writers are throttled when the queues are full",
         ));
     }
 }
@@ -248,7 +254,7 @@ pub(super) fn old_checkpoints(status: &ClusterStatus, found: &mut Vec<Problem>) 
         let age = span(i64::try_from(worst.checkpoint_age_seconds).unwrap_or(i64::MAX));
         found.push(warning(
             format!("checkpoints of {} are old; oldest: {age} on shard {}", numbered(&old), worst.shard),
-            "a new leader must run all entries since then before it answers: look for errors about checkpoints in the logs of their leaders",
+            "a new leader must replay all entries since then before it responds: look for errors about checkpoints in the logs of their leaders",
         ));
     }
 }

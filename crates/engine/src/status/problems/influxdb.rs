@@ -19,7 +19,7 @@ pub(super) fn waiting(status: &ClusterStatus, found: &mut Vec<Problem>) {
         let points: u64 = waiting.iter().map(|(_, influxdb)| influxdb.points_waiting).sum();
         let longest = waiting.iter().map(|(_, influxdb)| influxdb.waiting_seconds).max().unwrap_or_default();
         let silent = waiting.iter().any(|(_, influxdb)| influxdb.answers == Some(false));
-        let why = if silent { "which does not answer" } else { "which does not take them" };
+        let why = if silent { "which is not responding" } else { "which does not accept them" };
         found.push(warning(
             format!(
                 "{} on {} {} waited for InfluxDB {name} for {}, {why}",
@@ -28,8 +28,8 @@ pub(super) fn waiting(status: &ClusterStatus, found: &mut Vec<Problem>) {
                 if points == 1 { "has" } else { "have" },
                 span(longest as i64)
             ),
-            "start it, or correct the urls in its [[influxdb]] table; the server's log has its errors. Points are kept until \
-             a task has 64 MB of them in a shard",
+            "start it, or correct the urls in its [[influxdb]] section; the server's log has its errors. \
+             Points are kept until a task has 64 MB of them in a shard",
         ));
     }
 }

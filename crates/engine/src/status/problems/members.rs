@@ -20,7 +20,7 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     found.push(critical(
         format!("{} belongs to no cluster yet; it sees {}", status.member_name, count(others, "other member")),
         format!(
-            "start the members in [cluster] peers until bootstrap-expect of them see each other, or have a member of the cluster take it in: kapacitorctl -url http://MEMBER:9092 member add {}",
+            "start the members in [cluster] peers until bootstrap-expect of them see each other, or add it through a member of the cluster: kapacitorctl -url http://MEMBER:9092 member add {}",
             rpc.filter(|address| !address.is_empty()).unwrap_or("HOST:9091")
         ),
     ));
@@ -52,9 +52,9 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
 fn held(member: &MemberView) -> String {
     match (member.voter, member.replicas) {
         (_, 0) => String::new(),
-        (false, replicas) => format!("; it keeps {}", count(replicas as usize, "replica")),
+        (false, replicas) => format!("; it holds {}", count(replicas as usize, "replica")),
         (true, replicas) => {
-            format!("; it votes in the control group and keeps {}", count(replicas as usize, "replica"))
+            format!("; it votes in the control group and holds {}", count(replicas as usize, "replica"))
         }
     }
 }
@@ -68,13 +68,13 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let addresses: Vec<&str> = silent.iter().map(|member| member.rpc_address.as_str()).collect();
     found.push(critical(
         format!(
-            "{} did not answer {}, although {} alive",
+            "{} did not respond to {}, although {} alive",
             list(&names, "and"),
             status.member_name,
             if names.len() == 1 { "it counts as" } else { "they count as" }
         ),
         format!(
-            "check that {} can be reached from {} (TCP, firewall, certificates), and look at the logs of both",
+            "check that {} can be reached from {} (TCP, firewall, certificates), and check the logs of both",
             list(&addresses, "and"),
             status.member_name
         ),
@@ -88,7 +88,7 @@ pub(super) fn joining(status: &ClusterStatus, found: &mut Vec<Problem>) {
         found.push(warning(
             format!("{} has been joining for {}", status.name(&member.id), span(age)),
             format!(
-                "its log says why it is not taken in; to have it try again: kapacitorctl member add {}; if it was removed on purpose, stop it",
+                "its log says why it has not been admitted; to retry: kapacitorctl member add {}; if it was removed on purpose, stop it",
                 member.rpc_address
             ),
         ));
@@ -100,11 +100,11 @@ pub(super) fn too_few(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let members = status.members.iter().filter(|member| member.status != MemberStatus::Joining).count();
     let advice = "add members until there are three: kapacitorctl member add HOST:9091";
     if status.state == State::Initialized && members == 1 {
-        found.push(warning("a cluster of one member survives no loss", advice));
+        found.push(warning("a cluster of one member cannot tolerate any failure", advice));
     } else if status.state == State::Initialized && members == 2 {
         found.push(warning(
-            "two members decide nothing without each other: when one is lost, the other goes on alone",
-            format!("{advice}; a small one with [cluster] roles = [\"witness\"] does"),
+            "two members need each other for quorum: when one fails, the other continues without quorum",
+            format!("{advice}; a small one with [cluster] roles = [\"witness\"] is enough"),
         ));
     }
 }
@@ -126,7 +126,7 @@ pub(super) fn clocks(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if !apart.is_empty() {
         found.push(warning(
             format!("clocks differ from that of {}: {}", status.member_name, list(&apart, "and")),
-            "synchronise the clocks of all members (NTP, chrony): points without a time, barriers and deadmen follow the clocks of the members that take the writes",
+            "synchronise the clocks of all members (NTP, chrony): points without a time, barriers and deadmen follow the clocks of the members that accept the writes",
         ));
     }
 }

@@ -10,16 +10,16 @@ pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
     let handlers = list(handlers, "and");
     match (*off, handlers.is_empty()) {
         (true, _) => warning(
-            format!("{servers} gives up the alerts for {handlers}: {why}"),
-            format!("switch {name} on, or take it out of these tasks and topics"),
+            format!("{servers} drops the alerts for {handlers}: {why}"),
+            format!("enable {name}, or remove it from these tasks and topics"),
         ),
         (false, true) => critical(
             format!("{servers} cannot use {name}: {why}"),
-            "mend its settings or the file that they name",
+            "fix its settings or the file that they refer to",
         ),
         (false, false) => critical(
             format!("{servers} cannot send the alerts for {handlers}: {name}: {why}"),
-            "mend its settings or the file that they name; the alerts wait for a day",
+            "fix its settings or the file that they refer to; the alerts stay queued for a day",
         ),
     }
 }

@@ -88,7 +88,7 @@ const ROWS: &[Row] = &[
         },
         &[(
             false,
-            "whoever reaches the API of k-a can run programs, write files and read files there",
+            "anyone who can reach the API of k-a can run programs, write files and read files there",
             "-disable-handlers exec,log,sideload",
         )],
     ),
@@ -106,7 +106,7 @@ const ROWS: &[Row] = &[
             status.state = State::Standalone;
             status.members[0].influxdb = vec![influxdb("main", 7, 59), influxdb("other", 1, 60)];
         },
-        &[(false, "1 point on k-a has waited for InfluxDB other for 1m0s, which does not answer", "64 MB")],
+        &[(false, "1 point on k-a has waited for InfluxDB other for 1m0s, which is not responding", "64 MB")],
     ),
     (
         THREE,
@@ -124,9 +124,9 @@ const ROWS: &[Row] = &[
                 vec![service(false, &["t/a", "t/b"]), service(true, &["t/c"]), service(false, &[])];
         },
         &[
-            (true, "k-a cannot use slack: no file", "mend its settings"),
-            (true, "k-a cannot send the alerts for t/a and t/b: slack: no file", "the alerts wait"),
-            (false, "k-a gives up the alerts for t/c: no file", "switch slack on"),
+            (true, "k-a cannot use slack: no file", "fix its settings"),
+            (true, "k-a cannot send the alerts for t/a and t/b: slack: no file", "the alerts stay queued"),
+            (false, "k-a drops the alerts for t/c: no file", "enable slack"),
         ],
     ),
     (
@@ -137,21 +137,29 @@ const ROWS: &[Row] = &[
         },
         &[(true, "k-a and k-c cannot send the alerts for t/a", "")],
     ),
-    (&["a"], |_| (), &[(false, "a cluster of one member survives no loss", "kapacitorctl member add")]),
+    (
+        &["a"],
+        |_| (),
+        &[(false, "a cluster of one member cannot tolerate any failure", "kapacitorctl member add")],
+    ),
     (
         &["a", "b"],
         |_| (),
-        &[(false, "two members decide nothing without each other", "three: kapacitorctl member add")],
+        &[(false, "two members need each other for quorum", "three: kapacitorctl member add")],
     ),
     (
         &["a", "b"],
         |status| status.members.push(MemberView { status: MemberStatus::Joining, ..MemberView::default() }),
         &[
             (true, "shards 0, 1, 2 and 3 would not survive the loss of a member", ""),
-            (false, "two members decide nothing without each other", ""),
+            (false, "two members need each other for quorum", ""),
         ],
     ),
-    (&["a", "b", "c", "d"], |_| (), &[(false, "4 voters survive no more losses than 3", "member remove ID")]),
+    (
+        &["a", "b", "c", "d"],
+        |_| (),
+        &[(false, "4 voters tolerate no more failures than 3", "member remove ID")],
+    ),
     (
         THREE,
         |status| status.state = State::Uninitialized,
@@ -163,10 +171,10 @@ const ROWS: &[Row] = &[
         &[
             (
                 true,
-                "k-c has been down for 1m30s; it votes in the control group and keeps 4 replicas",
+                "k-c has been down for 1m30s; it votes in the control group and holds 4 replicas",
                 "member remove c",
             ),
-            (true, "survives no further loss: 2 of 3 voters are there", "start k-c again, or replace"),
+            (true, "cannot tolerate another failure: 2 of 3 voters are up", "start k-c again, or replace"),
         ],
     ),
     (
@@ -217,13 +225,13 @@ const ROWS: &[Row] = &[
         },
         &[
             (true, "1 of 3 voters is there, 2 are needed; missing: k-b and k-c", "1 of k-b and k-c"),
-            (true, "k-b and k-c did not answer k-a, although they count as alive", ""),
+            (true, "k-b and k-c did not respond to k-a, although they count as alive", ""),
         ],
     ),
     (
         THREE,
         |status| status.control.leader = None,
-        &[(true, "although enough voters are there", "reach each other at k-a:9091, k-b:9091 and k-c:9091")],
+        &[(true, "although enough voters are up", "reach each other at k-a:9091, k-b:9091 and k-c:9091")],
     ),
     (
         THREE,
@@ -239,8 +247,12 @@ const ROWS: &[Row] = &[
         THREE,
         |status| status.members[1].silent = true,
         &[
-            (true, "k-b did not answer k-a, although it counts as alive", "k-b:9091 can be reached from k-a"),
-            (true, "survives no further loss", "start k-b again"),
+            (
+                true,
+                "k-b did not respond to k-a, although it counts as alive",
+                "k-b:9091 can be reached from k-a",
+            ),
+            (true, "cannot tolerate another failure", "start k-b again"),
         ],
     ),
     (
@@ -254,7 +266,7 @@ const ROWS: &[Row] = &[
     (
         THREE,
         |status| status.shards[1].wanted = ids(&["a", "b"]),
-        &[(false, "replicas of shard 1 are on their way", "kapacitorctl shards")],
+        &[(false, "replicas of shard 1 are being moved", "kapacitorctl shards")],
     ),
     (
         THREE,
@@ -276,7 +288,7 @@ const ROWS: &[Row] = &[
     (
         THREE,
         |status| status.shards[3].behind = 12_345,
-        &[(false, "worst: shard 3 with 12345 entries to go", "kapacitor stats general")],
+        &[(false, "worst: shard 3 with 12345 unprocessed entries", "kapacitor stats general")],
     ),
     (
         THREE,

@@ -8,32 +8,32 @@ use std::collections::BTreeMap;
 const HINTS: &[(&str, &str)] = &[
     (
         "key",
-        "the sender has another secret: compare [cluster] shared-secret (KAPACITOR_CLUSTER_SHARED_SECRET) on all members",
+        "the sender has a different secret: compare [cluster] shared-secret (KAPACITOR_CLUSTER_SHARED_SECRET) on all members",
     ),
     (
         "secret",
-        "the caller has another secret: compare [cluster] shared-secret (KAPACITOR_CLUSTER_SHARED_SECRET) on all members",
+        "the caller has a different secret: compare [cluster] shared-secret (KAPACITOR_CLUSTER_SHARED_SECRET) on all members",
     ),
     (
         "certificate",
-        "compare the certificate authority, the names in the certificates and their end with the advertised host names ([rpc] ssl-ca, ssl-cert and ssl-key)",
+        "compare the certificate authority, the names in the certificates and their expiry dates with the advertised host names ([rpc] ssl-ca, ssl-cert and ssl-key)",
     ),
     ("old", "clocks differ by minutes: synchronise them on all members (NTP, chrony)"),
     ("clock", "clocks differ by minutes: synchronise them on all members (NTP, chrony)"),
     ("time", "clocks differ by minutes: synchronise them on all members (NTP, chrony)"),
     (
         "twin",
-        "two processes are the same member, as a rule because a data directory was copied: stop one, and start it with an empty data directory",
+        "two processes are the same member, usually because a data directory was copied: stop one, and start it with an empty data directory",
     ),
     (
         "replay",
-        "somebody sends what was sent before: look for a duplicating network or an intruder near the peer ports",
+        "packets are being replayed: look for a duplicating network or an intruder near the peer ports",
     ),
     (
         "cluster",
         "a member of another cluster uses an address of this one: compare [cluster] peers on all members, and look at kapacitorctl member list of both",
     ),
-    ("version", "a member speaks another protocol: bring all members to versions that go together"),
+    ("version", "a member speaks another protocol: run compatible versions on all members"),
 ];
 
 /// For reasons that hint at nothing in particular.

@@ -100,7 +100,7 @@ impl Cluster {
         let error = match tokio::time::timeout(self.timeout, attempt).await {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(error)) => failed(&error),
-            Err(_) => DeliveryError::retryable(FAILED, "no broker answered in time"),
+            Err(_) => DeliveryError::retryable(FAILED, "no broker responded in time"),
         };
         if error.retryable {
             // The connection may be dead, or the partition may have moved.

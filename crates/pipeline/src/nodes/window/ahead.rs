@@ -37,7 +37,7 @@ impl StalledPoints {
         let message = || {
             let until = rfc3339(self.until);
             format!(
-                "point held up in the window: an earlier point of the group is ahead of the server's clock, the next batch is due at {until}; kapacitor reload lets the window begin anew"
+                "point held up in the window: an earlier point of the group is ahead of the server's clock, the next batch is due at {until}; kapacitor reload resets the window"
             )
         };
         (self.points > 0).then(|| (self.points, message()))
