@@ -112,7 +112,7 @@ fn a_backup_becomes_another_server() {
             "the backup is",
         ),
         (&[&bytes[..], &bytes[20..]].concat(), "damaged"),
-        (b"farad", "no backup"),
+        (b"farad", "not a Farad backup"),
     ] {
         fs::write(&damaged, bytes).expect("written");
         let error = restore(&other, &damaged).expect_err(expected);

@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
 /// whose flags it shares.
-const DATA_FLOW: &str = "model line inputs tick lambda influxql template pipeline flux alert timeline catalog files certificates http-client influx scaler config handler ide store recording replay sideload proto udf offline cluster shard engine scraper console api testkit kapacitor-db cli node";
+const DATA_FLOW: &str = "test-support golden model line inputs tick lambda influxql template pipeline flux alert timeline catalog files certificates http-client influx scaler config handler ide store recording replay sideload proto udf offline cluster shard migrate engine scraper console api testkit kapacitor-db cli node";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 8] = [
@@ -215,11 +215,15 @@ fn every_node_has_a_case_file() {
 /// The manual's pictures. `node/tests/console.rs` takes them.
 const PICTURES: &str = "docs/manual/pictures/";
 
+/// Data directories that released builds wrote.
+const STORED: &str = "tools/upgrade/stored/";
+
 /// The reason why a file does not belong in the repository.
 fn unfit(name: &str, contents: &[u8]) -> Option<&'static str> {
     let is_picture = name.starts_with(PICTURES) && contents.starts_with(b"\x89PNG\r\n");
+    let is_archive = name.starts_with(STORED) && contents.starts_with(b"\xfd7zXZ");
     match contents {
-        _ if contents.contains(&0) && !is_picture => Some("is binary"),
+        _ if contents.contains(&0) && !is_picture && !is_archive => Some("is binary"),
         _ if contents.len() > BYTES_MAX => Some("is too large"),
         _ => None,
     }

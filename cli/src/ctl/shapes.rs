@@ -20,6 +20,24 @@ pub struct Cluster {
     pub shards: Vec<Shard>,
     pub epoch: u64,
     pub replication_factor: u32,
+    /// Servers of cluster version 2 do not report it.
+    pub cluster_version: Option<ClusterVersion>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ClusterVersion {
+    pub current: u32,
+    pub supported: u32,
+    pub members: Vec<MemberVersion>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct MemberVersion {
+    pub name: String,
+    pub supported: u32,
+    pub reachable: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -2,7 +2,7 @@
 
 use super::member::head;
 use super::session::{Failure, Session};
-use super::shapes::{Cluster, Member};
+use super::shapes::{Cluster, ClusterVersion, Member, MemberVersion};
 use super::text::{bytes, columns, count, row, span};
 use super::{Command, Given};
 use std::fmt::Write;
@@ -10,12 +10,12 @@ use std::fmt::Write;
 pub(super) const STATUS: Command = Command {
     name: "status",
     arguments: "",
-    summary: "Show whether the cluster is well, and what to do if not.",
+    summary: "Show cluster health, and what to do about any problems.",
     more: "
-	Exit codes: 0 healthy (warnings do not count), 1 the cluster could not be asked, 2 not healthy.
+	Exit codes: 0 healthy (warnings do not count), 1 the cluster could not be reached, 2 not healthy.
 
-	Any member can be asked: it asks the others. Lag is the number of entries that the member misses
-	in the group in which it misses most.
+	Any member can be queried: it collects the status of the others. Lag is the number of entries that the member is missing
+	in the group in which it is furthest behind.
 ",
     flags: &[],
     run,
@@ -42,9 +42,31 @@ fn screen(cluster: &Cluster) -> String {
     } else {
         let _ = write!(text, "\n{}\n{}\n", control(cluster), shards(cluster));
     }
+    if let Some(version) = &cluster.cluster_version {
+        let _ = writeln!(text, "{}", cluster_version(version));
+    }
     for problem in &cluster.problems {
         let word = problem.severity.to_uppercase();
         let _ = write!(text, "\n{word}: {}\n    {}\n", problem.what, problem.advice);
+    }
+    text
+}
+
+fn cluster_version(version: &ClusterVersion) -> String {
+    let next = version.members.iter().map(|member| member.supported).fold(version.supported, u32::max);
+    let mut text = format!("Cluster version: {}", version.current);
+    if next > version.current {
+        let obstacle = |member: &MemberVersion| match member {
+            MemberVersion { name, supported, .. } if *supported < next => {
+                Some(format!("{name} to be upgraded (supports {supported})"))
+            }
+            MemberVersion { name, reachable, .. } => (!reachable).then(|| format!("{name} to return")),
+        };
+        let obstacles: Vec<String> = version.members.iter().filter_map(obstacle).collect();
+        let _ = match obstacles.is_empty() {
+            true => write!(text, ", rising to {next}"),
+            false => write!(text, "; version {next} waits for {}", obstacles.join(", ")),
+        };
     }
     text
 }

@@ -16,6 +16,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     pub(crate) applied: u64,
+    /// The cluster version. `None` until it is first raised, because older builds refuse its key.
+    pub(crate) version: Option<u32>,
     pub(crate) tasks: BTreeMap<Name, Arc<Task>>,
     pub(crate) templates: BTreeMap<Name, Arc<Template>>,
     pub(crate) recordings: BTreeMap<Name, Arc<Recording>>,
@@ -169,6 +171,7 @@ impl Catalog {
             Command::RestoreEvent { topic, state, now } => Ok(self.restore_event(topic, state, *now)),
             Command::EndSession { user, begun, oldest } => Ok(self.end_session(user, *begun, *oldest)),
             Command::ForgetAlerts { bytes_max } => Ok(self.forget_alerts(*bytes_max)),
+            Command::RaiseVersion { version } => self.raise_version(*version),
         }
     }
 

@@ -1,5 +1,6 @@
 //! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end.
 
+use crate::version::SUPPORTED;
 use crate::{
     Dbrp, Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId,
     MemberStatus, OutboxLimits, Recording, Replay, Status, Task, TaskKind, Template, TemplateUpdate, User,
@@ -364,6 +365,10 @@ pub enum Command {
     ForgetAlerts {
         bytes_max: u64,
     },
+    /// Raises the cluster version. Refused if a member does not support it; a lower version changes nothing.
+    RaiseVersion {
+        version: u32,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -384,7 +389,11 @@ impl Command {
         codec::encode(self)
     }
 
+    /// Fails for a command that this build must not apply.
     pub fn decode(bytes: &[u8]) -> Result<Command, Error> {
-        codec::decode("a command", bytes)
+        match codec::decode("a command", bytes)? {
+            Command::RaiseVersion { version } if version > SUPPORTED => Err(Error::ClusterVersion(version)),
+            command => Ok(command),
+        }
     }
 }

@@ -11,7 +11,7 @@ pub enum Rejection {
     #[error("no task exists")]
     NoTask(String),
     /// Somebody else has disabled it while it was started.
-    #[error("task {0} was disabled meanwhile: enable it again")]
+    #[error("task {0} was disabled in the meantime: enable it again")]
     Disabled(String),
     #[error("template {0} already exists")]
     TemplateExists(String),
@@ -20,7 +20,7 @@ pub enum Rejection {
     #[error("template ID must contain only letters, numbers, '-', '.' and '_'. {0:?}")]
     TemplateId(String),
     /// Somebody else was faster.
-    #[error("template {0} or one of its tasks was changed at the same time: look and try again")]
+    #[error("template {0} or one of its tasks was changed concurrently: review it and try again")]
     TemplateChanged(String),
     #[error("recording ID must contain only letters, numbers, '-', '.' and '_'. {0:?}")]
     RecordingId(String),
@@ -38,24 +38,24 @@ pub enum Rejection {
     NoUser,
     #[error("there are {max} users: delete some", max = crate::users::USERS_MAX)]
     TooManyUsers,
-    #[error("the configuration was changed at the same time: look and try again")]
+    #[error("the configuration was changed concurrently: review it and try again")]
     ConfigChanged,
     #[error("task not found")]
     NoFluxTask,
-    #[error("the task was changed at the same time: look and try again")]
+    #[error("the task was changed concurrently: review it and try again")]
     FluxTaskChanged,
     #[error("there are {max} Flux tasks: delete some", max = crate::flux::TASKS_MAX)]
     TooManyFluxTasks,
     /// Another member was faster, or the run was canceled.
-    #[error("the run was changed at the same time: look and try again")]
+    #[error("the run was changed concurrently: review it and try again")]
     FluxRunChanged,
     #[error("run already queued")]
     FluxRunQueued,
-    #[error("{max} runs of this task wait: try again when some have ended", max = crate::flux::OPEN_MAX)]
+    #[error("{max} runs of this task are queued: try again when some have ended", max = crate::flux::OPEN_MAX)]
     TooManyFluxRuns,
-    #[error("another member loads its load directory")]
+    #[error("another member is loading its load directory")]
     Loading,
-    #[error("{max} replays run at the moment: wait, or delete some", max = crate::recordings::REPLAYS_MAX)]
+    #[error("{max} replays are running: wait, or delete some", max = crate::recordings::REPLAYS_MAX)]
     TooManyReplays,
     /// A task, topic or handler has a name that is not allowed, or a match expression is wrong.
     #[error(transparent)]
@@ -67,18 +67,20 @@ pub enum Rejection {
     #[error("more than {max} alerts would be acknowledged: silence them", max = crate::silences::ACKS_MAX)]
     TooManyAcks,
     #[error(
-        "{max} received alerts last: send alerts that are fewer, such as one for a service in place of one for each request",
+        "{max} received alerts are firing: send fewer alerts, such as one per service instead of one per request",
         max = crate::received::RECEIVED_MAX
     )]
     TooManyAlerts,
-    #[error("this is cluster {0} already: wipe the data directory of a member that is to found another one")]
+    #[error(
+        "this is cluster {0} already: wipe the data directory of a member that is to bootstrap another one"
+    )]
     Founded(String),
     #[error(
-        "cannot found a cluster with id {id:?}, {shards} shards and replication factor {replication}: \
+        "cannot bootstrap a cluster with id {id:?}, {shards} shards and replication factor {replication}: \
          the id must not be empty, and both numbers must be at least 1"
     )]
     NoCluster { id: String, shards: u32, replication: u32 },
-    #[error("the cluster is not founded yet: try again when its first members have found each other")]
+    #[error("the cluster is not bootstrapped yet: try again when its first members have found each other")]
     NotFounded,
     #[error(
         "member {name} was removed from this cluster on {}; wipe its data directory to join as a new member",
@@ -101,6 +103,11 @@ pub enum Rejection {
     BadPlacement(String),
     #[error("shard {0} has no place yet: place the shards first")]
     NoShard(u32),
+    #[error(
+        "member {name} supports cluster version {supported}, but the cluster needs version {version}: \
+         upgrade that member"
+    )]
+    OldMember { name: String, supported: u32, version: u32 },
 }
 
 fn date(when: Time) -> String {
@@ -116,6 +123,12 @@ pub enum Error {
         "{what} has format {found}, this version reads formats up to {known}: start the newer version again"
     )]
     Version { what: &'static str, found: u8, known: u8 },
+    #[error(
+        "the data needs cluster version {0}, but this build supports versions up to {supported}: install a \
+         release that supports version {0}",
+        supported = crate::version::SUPPORTED
+    )]
+    ClusterVersion(u32),
     #[error(
         "cannot read {what}: {reason}; the control state is damaged, restore it from a backup or from another member"
     )]

@@ -5,6 +5,7 @@ use model::Name;
 
 /// The key of a stored value. Keys of one kind share their first byte.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub enum Key {
     /// Counters of the catalog itself.
     Meta,
@@ -68,6 +69,8 @@ pub enum Key {
     EndedSessions,
     /// The handlers that a script had on a topic, which is closed now.
     FormerHandlers(Name),
+    /// The cluster version.
+    Version,
 }
 
 impl Key {
@@ -112,6 +115,7 @@ impl Key {
             Key::FluxRuns(id) => put_number(&mut out, b'R', *id),
             Key::EndedSessions => out.push(b'E'),
             Key::FormerHandlers(topic) => put(&mut out, b'T', &[topic]),
+            Key::Version => out.push(b'V'),
         }
         out
     }
@@ -202,6 +206,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'R' => Key::FluxRuns(u64::from_be_bytes(take(&mut rest)?)),
         b'E' => Key::EndedSessions,
         b'T' => Key::FormerHandlers(text(&mut rest)?),
+        b'V' => Key::Version,
         _ => return None,
     };
     rest.is_empty().then_some(key)
@@ -266,6 +271,7 @@ mod tests {
             Key::FluxRuns(7),
             Key::EndedSessions,
             Key::FormerHandlers("main:a:alert2".into()),
+            Key::Version,
         ] {
             let bytes = key.encode();
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));

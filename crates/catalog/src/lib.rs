@@ -13,6 +13,8 @@ pub mod error;
 mod escalations;
 pub mod flux;
 mod former;
+#[cfg(test)]
+mod golden;
 mod handlers;
 mod heard;
 mod history;
@@ -34,6 +36,7 @@ mod tasks;
 pub mod templates;
 mod users;
 pub mod vars;
+pub mod version;
 
 pub use aggregates::Window;
 pub use catalog::{Catalog, Outcome, Published};

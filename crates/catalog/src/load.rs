@@ -2,6 +2,7 @@
 
 use crate::key::Key;
 use crate::outbox::Stored;
+use crate::version::SUPPORTED;
 use crate::{
     Catalog, Change, Cluster, Error, FluxRuns, FluxTask, Member, Recording, Removed, Replay, Run, ShardPlace,
     Task, Template, User, codec,
@@ -13,14 +14,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Serialize, Deserialize)]
-struct Meta {
+pub(crate) struct Meta {
     applied: u64,
     next_event: u64,
     next_delivery: u64,
 }
 
 #[derive(Serialize, Deserialize)]
-struct StoredTopic {
+pub(crate) struct StoredTopic {
     open: bool,
     handlers: Vec<Arc<HandlerSpec>>,
 }
@@ -65,7 +66,7 @@ impl Catalog {
 
     /// The keys of all that is held; some have no value.
     fn keys(&self) -> Vec<Key> {
-        let mut keys = vec![Key::Meta];
+        let mut keys = vec![Key::Meta, Key::Version];
         keys.extend(self.tasks.keys().cloned().map(Key::Task));
         keys.extend(self.templates.keys().cloned().map(Key::Template));
         keys.extend(self.recordings.keys().cloned().map(Key::Recording));
@@ -143,6 +144,7 @@ impl Catalog {
                 let lane = self.outbox.lanes.get(&(topic.clone(), handler.clone()))?;
                 (!lane.dropped.is_empty()).then(|| codec::encode(&lane.dropped))
             }
+            Key::Version => self.version.as_ref().map(codec::encode),
             Key::Cluster => self.cluster.as_ref().map(codec::encode),
             Key::Member(id) => self.members.get(id).map(codec::encode),
             Key::Removed(id) => self.removed.get(id).map(codec::encode),
@@ -201,13 +203,22 @@ impl Catalog {
     ) -> Result<Catalog, Error> {
         let mut catalog = Catalog::default();
         let mut deliveries: Vec<(u64, Stored)> = Vec::new();
+        let mut unreadable = None;
         for (key, value) in pairs {
             let value = value.as_ref();
-            match Key::decode(key.as_ref())? {
-                Key::Delivery(number) => deliveries.push((number, codec::decode("a delivery", value)?)),
-                key => catalog.load_one(key, value)?,
-            }
+            let loaded = Key::decode(key.as_ref()).and_then(|key| match key {
+                Key::Delivery(number) => {
+                    codec::decode("a delivery", value).map(|stored| deliveries.push((number, stored)))
+                }
+                key => catalog.load_one(key, value),
+            });
+            unreadable = unreadable.or(loaded.err());
         }
+        // A newer version explains whatever else could not be read.
+        if catalog.version() > SUPPORTED {
+            return Err(Error::ClusterVersion(catalog.version()));
+        }
+        unreadable.map_or(Ok(()), Err)?;
         for (number, stored) in deliveries {
             if !catalog.outbox.place(number, stored) {
                 return Err(Error::damaged(
@@ -268,6 +279,7 @@ impl Catalog {
                 let dropped: BTreeMap<DropReason, u64> = codec::decode("counts", value)?;
                 self.outbox.lanes.entry((topic, handler)).or_default().dropped = dropped;
             }
+            Key::Version => self.version = Some(codec::decode("the cluster version", value)?),
             Key::Cluster => self.cluster = Some(codec::decode::<Cluster>("the cluster", value)?),
             Key::Member(id) => {
                 self.members.insert(id, codec::decode::<Member>("a member", value)?);

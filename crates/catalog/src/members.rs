@@ -23,6 +23,7 @@ pub struct Member {
     pub api: String,
     /// Such as `worker`.
     pub roles: Vec<String>,
+    /// See [`crate::version::advertise`].
     pub version: String,
     /// When it first joined.
     pub joined: Time,
@@ -155,6 +156,7 @@ impl Catalog {
         if let Some(known) = self.members.get(&member.id).filter(|known| known.uuid != member.uuid) {
             return Err(Rejection::MemberIdTaken { name: known.name.to_string(), uuid: known.uuid.clone() });
         }
+        crate::version::check_support(member, self.version())?;
         let replaced =
             self.members.values().filter(|known| known.name == member.name && known.id != member.id);
         for id in replaced.map(|known| known.id).collect::<Vec<_>>() {

@@ -112,7 +112,7 @@ fn their_number_is_limited() {
         member.apply(&replay(&number.to_string(), 1, number as Time)).expect("there is room");
     }
     let error = member.apply(&replay("more", 1, 1)).unwrap_err().to_string();
-    assert_eq!(error, "200 replays run at the moment: wait, or delete some");
+    assert_eq!(error, "200 replays are running: wait, or delete some");
     for id in ["9", "7"] {
         let (end, outcome) = (finished(id.parse().expect("a number")), Arc::default());
         member.apply(&Command::EndReplay { id: id.into(), end, outcome }).expect("it runs");

@@ -131,7 +131,7 @@ fn a_task_that_was_checked_with_an_earlier_script_is_refused() {
     member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("it is new");
     let update = update(&member.catalog, "t", template("t", SCRIPTS[1]));
     member.apply(&update).expect("nothing has changed");
-    let text = "template t or one of its tasks was changed at the same time: look and try again";
+    let text = "template t or one of its tasks was changed concurrently: review it and try again";
     let join = TaskPatch { template_id: Some(Some("t".into())), ..TaskPatch::default() };
     for command in [instance("b", "t", Status::Enabled), patch("a", join.clone())] {
         assert_eq!(member.apply(&command).unwrap_err().to_string(), text);

@@ -11,10 +11,10 @@ use handler::Deliverer;
 use model::Name;
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
-use store::{Batch, Family, State};
+use store::{Batch, Family, Format, State};
 use tokio::sync::{Notify, watch};
 
 /// Wait before a failed write is tried again.
@@ -24,6 +24,11 @@ pub struct Agreed {
     pub me: MemberId,
     pub catalog: RwLock<Catalog>,
     state: Arc<State>,
+    format: Format,
+    /// The data directory is known to have at least this format.
+    recorded_format: AtomicU32,
+    /// Why this build cannot apply the catalog's log any further. The member must stop.
+    pub unreadable: OnceLock<String>,
     pub deliverer: Deliverer,
     /// The last entry of the catalog's log that was applied.
     pub applied: watch::Sender<u64>,
@@ -74,12 +79,21 @@ pub fn changes(catalog: &mut Catalog) -> Batch {
 }
 
 impl Agreed {
-    pub fn new(me: MemberId, catalog: Catalog, state: Arc<State>, deliverer: Deliverer) -> Agreed {
+    pub fn new(
+        me: MemberId,
+        catalog: Catalog,
+        state: Arc<State>,
+        format: Format,
+        deliverer: Deliverer,
+    ) -> Agreed {
         Agreed {
             me,
             applied: watch::Sender::new(catalog.applied()),
             catalog: RwLock::new(catalog),
             state,
+            format,
+            recorded_format: AtomicU32::new(0),
+            unreadable: OnceLock::new(),
             deliverer,
             delivering: AtomicBool::new(false),
             owning: Mutex::default(),
@@ -100,15 +114,15 @@ impl Agreed {
         commands: &[(u64, Command)],
         position: Batch,
         durable: bool,
-        locked: impl FnOnce(),
+        locked: impl FnOnce(&mut Catalog),
     ) -> Vec<Result<Applied, String>> {
         let (mut follow_ups, mut answers) = (FollowUps::default(), Vec::with_capacity(commands.len()));
         let mut catalog = self.catalog.write();
         for (index, command) in commands {
             answers.push(follow_ups.apply(&mut catalog, *index, command));
         }
+        locked(&mut catalog);
         let mut batch = changes(&mut catalog);
-        locked();
         drop(catalog);
         batch.append(position);
         self.write(&batch, durable);
@@ -184,12 +198,22 @@ impl Agreed {
 
     fn write(&self, batch: &Batch, durable: bool) {
         while !batch.is_empty()
-            && let Err(error) = self.state.write(batch, durable)
+            && let Err(error) = self.record_format().and_then(|()| self.state.write(batch, durable))
         {
             self.failures.fetch_add(1, Relaxed);
             tracing::error!(%error, "cannot write the control state; tasks and alerts of this member wait until it can be written");
             std::thread::sleep(RETRY);
         }
+    }
+
+    /// Raises the format of the data directory to the cluster version, so that older builds refuse it.
+    fn record_format(&self) -> store::Result<()> {
+        let version = self.catalog.read_recursive().version();
+        if self.recorded_format.load(Relaxed) < version {
+            self.format.raise(version)?;
+            self.recorded_format.store(version, Relaxed);
+        }
+        Ok(())
     }
 
     fn carry_out(&self, follow_ups: FollowUps) {
@@ -236,7 +260,7 @@ impl Agreed {
         }
         for ((topic, handler, reason), count) in waited {
             if self.owns(&self.catalog.read_recursive(), topic) {
-                tracing::error!(%topic, %handler, %reason, count, "alerts that waited for their handler were given up: too many wait, or receivers do not answer");
+                tracing::error!(%topic, %handler, %reason, count, "queued notifications were dropped: the queue is full, or receivers are not responding");
             }
         }
     }

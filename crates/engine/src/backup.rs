@@ -1,6 +1,8 @@
 //! Backups: the catalog and the last checkpoints of the shards, as one stream of pairs of keys and values. The last pair
 //! has a checksum of all others.
 
+#[cfg(test)]
+mod golden;
 mod restore;
 
 use crate::engine::Engine;
@@ -18,7 +20,7 @@ use tokio::sync::{OwnedMutexGuard, mpsc};
 use tokio::time::timeout;
 use xxhash_rust::xxh3::Xxh3;
 
-pub use restore::restore;
+pub use restore::{restore, verify};
 
 /// Begins each backup; the number is its format.
 const HEAD: &[u8] = b"farad backup 1\n";
@@ -60,7 +62,7 @@ impl Engine {
 
 fn write(state: &State, shards: u32, mut out: Chunks) {
     if let Err(error) = write_all(state, shards, &mut out) {
-        tracing::warn!(%error, "a backup was not finished");
+        tracing::warn!(%error, "a backup did not complete");
         let _ = out.send(Err(error));
     }
 }

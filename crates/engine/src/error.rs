@@ -13,6 +13,8 @@ pub enum Error {
     /// The control state does not read.
     #[error(transparent)]
     Catalog(#[from] catalog::Error),
+    #[error(transparent)]
+    Migration(#[from] Box<migrate::Error>),
     /// A shard cannot be brought back.
     #[error("{0}")]
     Shard(String),
@@ -27,6 +29,15 @@ pub enum Error {
     /// A thread does not start.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
+}
+
+/// Explains why a member stops at a committed entry that it cannot decode.
+pub(crate) fn needs_newer_build(index: u64, error: impl std::fmt::Display) -> String {
+    format!(
+        "this member stops at log entry {index}, which it cannot apply. It supports cluster versions up to \
+         {}: install the release that the other members run. Cause: {error}",
+        catalog::version::SUPPORTED
+    )
 }
 
 /// A write is not taken.
@@ -45,14 +56,14 @@ pub enum WriteError {
     Log(#[from] store::Error),
     /// A shard has no leader, or it does not answer.
     #[error(
-        "timeout: the cluster did not confirm the write within {0:?}: {1}; it may have been taken, writing it again may count points twice"
+        "timeout: the cluster did not confirm the write within {0:?}: {1}; it may have been accepted, so retrying it may count points twice"
     )]
     Unconfirmed(Duration, String),
     /// The member cannot route writes now.
-    #[error("{0}; nothing was taken, write again to another member, or later")]
+    #[error("{0}; nothing was accepted, retry on another member or later")]
     NotReady(String),
     /// The server is stopping.
-    #[error("the server is stopping: write again to another member, or later")]
+    #[error("the server is stopping: retry on another member or later")]
     Stopping,
 }
 

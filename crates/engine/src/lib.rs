@@ -23,6 +23,8 @@ pub mod fair_queue;
 mod far_ahead;
 pub mod figures;
 mod flux;
+#[cfg(test)]
+mod golden;
 mod home;
 mod host;
 pub mod incoming;
@@ -61,6 +63,7 @@ pub mod udp;
 pub mod unread;
 mod unusable;
 mod users;
+pub mod version;
 mod wanted;
 mod windows;
 mod wire;

@@ -135,8 +135,7 @@ impl Local {
         let mut entries: Vec<(usize, Sequenced, Entry)> = Vec::with_capacity(lanes.len());
         for (at, (_, runs)) in lanes.into_iter().enumerate() {
             let open = opened[at].as_ref().filter(|open| open.takes_points);
-            let open =
-                open.ok_or_else(|| WriteError::NotReady("a shard is being brought back".to_owned()))?;
+            let open = open.ok_or_else(|| WriteError::NotReady("a shard is being restored".to_owned()))?;
             if open.sequencer.has_taken(identity) {
                 continue;
             }
@@ -202,7 +201,7 @@ fn apply_changes(agreed: &Agreed, log: &Log, mut waiting: mpsc::Receiver<Change>
         let (commands, replies): (Vec<_>, Vec<_>) =
             (next..).zip(together).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
-        let answers = agreed.apply(last, &commands, Batch::new(), true, || ());
+        let answers = agreed.apply(last, &commands, Batch::new(), true, |_| ());
         for (reply, answer) in replies.into_iter().zip(answers) {
             let _ = reply.send(answer);
         }
@@ -236,11 +235,11 @@ impl LocalJournal {
         // The checkpoint must not be on disk before the entries that led to it.
         self.log.append(&[]).and_then(|written| self.log.wait_durable(written))?;
         while let Err(error) = self.state.write(&checkpoint, true) {
-            tracing::error!(shard, %error, "cannot write a checkpoint; it is tried again");
+            tracing::error!(shard, %error, "cannot write a checkpoint; retrying");
             std::thread::sleep(RETRY);
         }
         if let Err(error) = self.shorten(index) {
-            tracing::warn!(shard, %error, "cannot purge the log; it is tried again with the next checkpoint");
+            tracing::warn!(shard, %error, "cannot purge the log; retrying with the next checkpoint");
         }
         Ok(())
     }
@@ -256,7 +255,7 @@ impl LocalJournal {
                 tracing::error!(
                     shard = self.feed.shard,
                     keep = self.keep_bytes,
-                    "too many points wait for the other members: the oldest are given up, alerts go on"
+                    "too many points are queued for the other members: the oldest are dropped, alerting continues"
                 );
                 first + index.saturating_sub(first) / 2
             }

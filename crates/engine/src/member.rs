@@ -14,6 +14,8 @@ mod checkpoint_tests;
 mod follow;
 mod found;
 mod gather;
+#[cfg(test)]
+pub(crate) mod golden;
 mod machine;
 mod membership;
 pub mod options;
@@ -91,7 +93,7 @@ pub struct Member {
 /// The number of a member, from the id in its data directory.
 pub fn member_id(uuid: &str) -> Result<MemberId, Error> {
     let parsed = uuid::Uuid::parse_str(uuid.trim()).map_err(|error| {
-        Error::Cluster(format!("the file server.id of the data directory holds {uuid:?}, which is no UUID ({error}); remove it to get a new one"))
+        Error::Cluster(format!("the file server.id of the data directory holds {uuid:?}, which is not a UUID ({error}); remove it to get a new one"))
     })?;
     let (high, low) = parsed.as_u64_pair();
     Ok(high ^ low)
@@ -242,12 +244,12 @@ impl Member {
         let handed = futures::future::join_all(all.iter().map(|group| self.hand_over_any(group)));
         if tokio::time::timeout(limit, handed).await.is_err() {
             tracing::warn!(
-                "leadership was not handed over in time; the others elect new leaders by themselves"
+                "leadership was not transferred in time; the other members will elect new leaders"
             );
         }
         self.agreed().set_delivering(false);
         let _ = tokio::time::timeout(Duration::from_secs(1), self.network.leave()).await;
-        tracing::info!(took = ?begun.elapsed(), "handed leadership over");
+        tracing::info!(took = ?begun.elapsed(), "transferred leadership");
     }
 
     /// It votes and keeps logs, but runs no tasks.
@@ -279,7 +281,7 @@ impl Member {
             match group.hand_over(to, Duration::from_secs(2)).await {
                 Ok(()) => return,
                 Err(error) => {
-                    tracing::info!(group = group.number(), to = self.name_of(to), %error, "does not take leadership over")
+                    tracing::info!(group = group.number(), to = self.name_of(to), %error, "the member did not accept leadership")
                 }
             }
         }
@@ -313,7 +315,7 @@ fn start_gossip(options: &ClusterOptions, me: MemberId, uuid: &str, cluster: &st
         rpc: options.rpc_advertise.clone(),
         api: options.api_advertise.clone(),
         uuid: uuid.to_owned(),
-        version: options.version.clone(),
+        version: catalog::version::advertise(&options.version),
         started: shard::clock::wall() / 1_000_000,
     };
     let told = gossip::Options {

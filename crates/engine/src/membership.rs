@@ -4,6 +4,7 @@
 use crate::error::{ChangeError, Error, WriteError};
 use crate::host::Host;
 use crate::status::{ClusterError, ClusterStatus, MemberView};
+use crate::version::MemberVersion;
 use crate::wire::{Answer, Applied, Question, Settled};
 use bytes::Bytes;
 use catalog::Command;
@@ -111,7 +112,7 @@ pub trait Membership: Send + Sync + 'static {
         _order: Bytes,
         _limit: Duration,
     ) -> BoxFuture<'_, Result<Bytes, String>> {
-        ready(Err("this server is in no cluster".to_owned())).boxed()
+        ready(Err("this server is not in a cluster".to_owned())).boxed()
     }
 
     /// The cluster as this member sees it.
@@ -139,6 +140,11 @@ pub trait Membership: Send + Sync + 'static {
         _to: Option<&'a str>,
     ) -> BoxFuture<'a, Result<(), ClusterError>> {
         ready(Err(ClusterError::NotClustered)).boxed()
+    }
+
+    /// The cluster versions that the members support, sorted by name.
+    fn member_versions(&self) -> Vec<MemberVersion> {
+        Vec::new()
     }
 
     /// Names of the other members that can be reached.

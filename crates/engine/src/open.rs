@@ -26,7 +26,7 @@ use crate::scripts::ScriptQueue;
 use crate::trends::{self, Trends};
 use crate::unread::Unread;
 use crate::wanted::Runs;
-use crate::{alone, flux, runs, subscriptions, ticker, udp};
+use crate::{alone, flux, runs, subscriptions, ticker, udp, version};
 use handler::{Deliverer, Handlers, Report};
 use parking_lot::{Mutex, RwLock};
 use pipeline::Server;
@@ -58,15 +58,16 @@ impl Engine {
     /// it within a tokio runtime of several threads, from a thread that may block.
     pub fn open(mut options: Options, data_dir: DataDir) -> Result<Arc<Engine>, Error> {
         let data_dir = Arc::new(data_dir);
-        let state = Arc::new(State::open(data_dir.state_dir())?);
         let cluster = options.cluster.take();
+        // Without a cluster nobody else has to know the number.
+        let me = member_id(&options.server.server_id);
+        let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
+        migrate::migrate(&data_dir, me, &options.server)?;
+        let state = Arc::new(State::open(data_dir.state_dir())?);
         options.shards = number_of_shards(&state, options.shards, cluster.is_some())?;
         let log = open_log(&data_dir, &options)?;
         let kills = crate::process::out_of_memory_kills().unwrap_or_default();
         let crashes = Crashes::open(&data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
-        // Without a cluster nobody else has to know the number.
-        let me = member_id(&options.server.server_id);
-        let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
         let catalog = load_catalog(&state)?;
         let configuration = Arc::new(Configuration::open(&mut options, catalog.config_overrides()));
         let (deliverer, reports) = deliverer(&mut options);
@@ -76,7 +77,7 @@ impl Engine {
         let agents = Agents::new(std::mem::take(&mut options.functions));
         let options = Arc::new(options);
         let recordings = Recordings::new(options.recordings_dir.clone(), options.recordings_bytes_max);
-        let agreed = Arc::new(Agreed::new(me, catalog, state.clone(), deliverer.clone()));
+        let agreed = Arc::new(Agreed::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
         let recovery = Arc::new(Recovery {
             settings: settings(&options),
             log,
@@ -189,8 +190,9 @@ fn start_background_work(engine: &Arc<Engine>) {
     }
     tokio::spawn(lost::end_lost_jobs(Arc::downgrade(engine)));
     tokio::spawn(subscriptions::follow(Arc::downgrade(engine)));
-    // A member without a majority cannot tell who else carries out a run.
+    // An isolated member cannot tell who else carries out a run, or which builds the others have.
     if engine.options().provisional.is_none() {
+        tokio::spawn(version::raise(Arc::downgrade(engine)));
         tokio::spawn(flux::runner::run(Arc::downgrade(engine)));
     }
 }
@@ -206,7 +208,7 @@ fn open_log(data_dir: &DataDir, options: &Options) -> Result<Arc<Log>, Error> {
     let (log, found) = Log::open(data_dir.log_dir(), log_options)?;
     tracing::info!(entries = found.entries, segments = found.segments, took = ?found.took, "opened the log");
     if let Some(torn) = found.torn {
-        tracing::warn!(path = %torn.path.display(), offset = torn.offset, "cut off a record that was being written when the process died; it was never acknowledged");
+        tracing::warn!(path = %torn.path.display(), offset = torn.offset, "truncated a record that was being written when the process died; it was never acknowledged");
     }
     Ok(Arc::new(log))
 }

@@ -38,8 +38,8 @@ async fn other_version() {
     Member::open(dir.path()).await.stop().await;
     std::fs::write(dir.path().join("FORMAT"), "farad 99\n").expect("written");
     let error = refused(dir.path(), |_| {}).await;
-    assert!(error.contains("has layout version 99, this server reads version 2"), "{error}");
-    assert!(error.contains("run the server version that wrote it"), "{error}");
+    assert!(error.contains("names format 99, but this build supports formats 1 to 3"), "{error}");
+    assert!(error.contains("install a release that supports format 99"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -23,6 +23,11 @@ pub mod kind {
     pub const TICK: u8 = 5;
     /// An [`super::Answered`].
     pub const ANSWER: u8 = 6;
+
+    /// False for a kind that only a newer build writes.
+    pub fn is_known(kind: u8) -> bool {
+        (POINTS..=ANSWER).contains(&kind)
+    }
 }
 
 /// Bytes of the largest entry with points.

@@ -1,4 +1,4 @@
-//! The folder that belongs to one member: lock, layout version, identity files and sub-folders.
+//! The directory that belongs to one member: lock, format version, identity files and subdirectories.
 //!
 //! Other files may lie beside ours and are left alone: a mounted working directory, a log file. A folder
 //! that Kapacitor has used is taken over with its `cluster.id` and `server.id`, so that a user changes
@@ -12,21 +12,17 @@ use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Result};
 use crate::files;
-
-/// The version of the layout on disk that this build reads and writes.
-pub const LAYOUT_VERSION: u32 = 2;
+use crate::format::{self, Format};
 
 const LOCK: &str = "LOCK";
-const FORMAT: &str = "FORMAT";
-const FORMAT_NAME: &str = "farad";
 
 /// There from the beginning to the end of a restore.
 const UNRESTORED: &str = "unfinished-restore";
 
 /// The server's own files. A folder that Kapacitor has used brings the last two.
-const FILES: &[&str] = &[LOCK, FORMAT, UNRESTORED, "cluster.id", "server.id"];
+const FILES: &[&str] = &[LOCK, format::FILE, UNRESTORED, "cluster.id", "server.id"];
 
-/// The server's own folders. Without [`FORMAT`] they must be missing or empty.
+/// The server's own folders. Without a [`Format`] they must be missing or empty.
 const FOLDERS: &[&str] = &["log", "state", "snapshots", "set-aside", ALONE, REPLACED];
 
 const ALONE: &str = "alone";
@@ -42,7 +38,14 @@ const REPLACES: &str = "replaces";
 pub struct DataDir {
     path: PathBuf,
     // Held for its lock: the kernel releases it when the file is closed, also when we are killed.
-    _lock: File,
+    lock: File,
+}
+
+impl Drop for DataDir {
+    fn drop(&mut self) {
+        // Closing is not enough while a forked child that has not called exec yet shares the descriptor.
+        let _ = self.lock.unlock();
+    }
 }
 
 impl DataDir {
@@ -50,27 +53,58 @@ impl DataDir {
     ///
     /// # Errors
     /// [`Error::Locked`] when another process uses it, [`Error::NotOurs`] when something else
-    /// has a name that this server needs, [`Error::Version`] for another layout, [`Error::Unrestored`] after a restore that
+    /// has a name that this server needs, [`Error::UnknownFormat`], [`Error::Unrestored`] after a restore that
     /// was interrupted, [`Error::Io`] and [`Error::DiskFull`] from the operating system.
     pub fn open(path: impl AsRef<Path>) -> Result<DataDir> {
         let dir = DataDir::open_to_restore(path)?;
         let marker = dir.path.join(UNRESTORED);
-        if marker.exists() { Err(Error::Unrestored { path: dir.path, marker }) } else { Ok(dir) }
+        if marker.exists() { Err(Error::Unrestored { path: dir.path.clone(), marker }) } else { Ok(dir) }
     }
 
     /// The same for [`DataDir::begin_restore`], which does not mind that an earlier restore was interrupted.
     pub fn open_to_restore(path: impl AsRef<Path>) -> Result<DataDir> {
         let path = path.as_ref();
         files::create_dir(path)?;
-        let format = path.join(FORMAT);
-        // Checked before LOCK is made, so that a refused folder is left exactly as it was.
-        if files::read_text(&format)?.is_none() {
+        let format = Format::of(path);
+        // Checked before LOCK is written, so that a refused directory is left exactly as it was.
+        if format.read()?.is_none() {
             refuse_taken_names(path)?;
         }
         let lock = take_lock(path)?;
-        check_format(&format)?;
-        replace(path)?;
-        Ok(DataDir { path: path.to_owned(), _lock: lock })
+        match format.read()? {
+            None => format.raise(format::INITIAL)?,
+            // What an interrupted migration has staged is not committed.
+            Some(..format::INITIAL) => {}
+            Some(_) => replace(path)?,
+        }
+        Ok(DataDir { path: path.to_owned(), lock })
+    }
+
+    pub fn format(&self) -> Format {
+        Format::of(&self.path)
+    }
+
+    /// Returns an empty directory in which a migration stages the converted `log` and `state`.
+    ///
+    /// # Errors
+    /// [`Error::Io`] and [`Error::DiskFull`].
+    pub fn begin_migration(&self) -> Result<PathBuf> {
+        let staging = self.alone_dir();
+        remove_dir(&staging)?;
+        files::create_dir(&staging)?;
+        Ok(staging)
+    }
+
+    /// Puts the staged `log` and `state` in place, and returns the directory that keeps the originals. Both must be
+    /// flushed and closed. Raising the format is the commit point: after it, [`DataDir::open`] completes the swap.
+    ///
+    /// # Errors
+    /// [`Error::Io`] and [`Error::DiskFull`].
+    pub fn commit_migration(&self, version: u32) -> Result<PathBuf> {
+        self.replace_at_next_open()?;
+        self.format().raise(version)?;
+        replace(&self.path)?;
+        Ok(self.path.join(REPLACED))
     }
 
     pub fn path(&self) -> &Path {
@@ -183,10 +217,12 @@ fn replace(path: &Path) -> Result<()> {
             rename(alone.join(name), path.join(name))?;
         }
     }
+    files::sync_dir(&replaced)?;
+    files::sync_dir(path)?;
     fs::remove_dir_all(&alone).map_err(|source| Error::io("remove", &alone, 0, source))
 }
 
-/// Refuses a folder without [`FORMAT`] in which one of our folders exists and is not empty: it belongs to
+/// Refuses a folder without a [`Format`] in which one of our folders exists and is not empty: it belongs to
 /// something else, because `FORMAT` is written before anything is put into them.
 fn refuse_taken_names(path: &Path) -> Result<()> {
     for name in FOLDERS {
@@ -228,17 +264,4 @@ fn take_lock(dir: &Path) -> Result<File> {
         file.set_len(0).and_then(|()| file.rewind()).and_then(|()| writeln!(file, "{}", std::process::id()));
     written.map_err(|source| Error::io("write", &path, 16, source))?;
     Ok(file)
-}
-
-fn check_format(path: &Path) -> Result<()> {
-    let expected = format!("{FORMAT_NAME} {LAYOUT_VERSION}");
-    match files::read_text(path)? {
-        None => files::replace(path, format!("{expected}\n").as_bytes()),
-        Some(text) if text.trim() == expected => Ok(()),
-        Some(text) => {
-            let text = text.trim();
-            let found = text.strip_prefix(FORMAT_NAME).unwrap_or(text).trim().to_owned();
-            Err(Error::Version { path: path.to_owned(), found, wanted: LAYOUT_VERSION })
-        }
-    }
 }

@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::format::{NEWEST, OLDEST};
+
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// A failure of the disk, or a request that the store cannot carry out.
@@ -20,8 +22,8 @@ pub enum Error {
     },
     /// No space (or no quota) is left. Nothing was written; the same call may succeed later.
     #[error(
-        "no space left to write {needed} bytes to {}: free disk space or enlarge the volume; \
-         writing resumes by itself",
+        "no space left to write {needed} bytes to {}: free disk space or enlarge the volume; writing \
+         resumes automatically",
         path.display()
     )]
     DiskFull { path: PathBuf, needed: u64 },
@@ -33,25 +35,29 @@ pub enum Error {
     Locked { path: PathBuf, pid: Option<u32> },
     #[error(
         "{} cannot be the data directory: it holds {entry:?} of another program, and this server needs \
-         that name; move it away, or name another folder",
+         that name; move it away, or use another directory",
         path.display()
     )]
     NotOurs { path: PathBuf, entry: String },
+    /// `found` is `None` if the file names no version.
+    #[error("{} {}. The data directory was not changed", path.display(), unknown_format(*found))]
+    UnknownFormat { path: PathBuf, found: Option<u32> },
+    /// A segment of the log has another version.
     #[error(
-        "{} has layout version {found}, this server reads version {wanted}: run the server version \
-         that wrote it, or start with an empty data directory",
+        "{} has version {found}, but this build reads version {wanted}: install the release that wrote \
+         it, or restore a backup into an empty data directory",
         path.display()
     )]
     Version { path: PathBuf, found: String, wanted: u32 },
     #[error(
-        "a backup was not restored to its end into {}: run kapacitord restore again, or remove {} to start with no data",
+        "a backup was not completely restored into {}: run kapacitord restore again, or remove {} to start with no data",
         path.display(), marker.display()
     )]
     Unrestored { path: PathBuf, marker: PathBuf },
     /// Bytes that were safely on disk are no longer what they were.
     #[error(
         "{} is damaged at byte {offset}: {reason}; restore the data directory from a backup, or \
-         move it away and let this member start anew",
+         move it away and let this member start empty",
         path.display()
     )]
     Corrupt {
@@ -111,6 +117,20 @@ impl Error {
 /// No space, no quota, or a file size limit: all of them mean that the disk takes no more.
 fn is_full(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::ENOSPC | libc::EDQUOT | libc::EFBIG))
+}
+
+fn unknown_format(found: Option<u32>) -> String {
+    let supported = format!("this build supports formats {OLDEST} to {NEWEST}");
+    match found {
+        Some(found) => format!(
+            "names format {found}, but {supported}: install a release that supports format {found}, or \
+             restore a backup from before the upgrade into an empty data directory"
+        ),
+        None => format!(
+            "is truncated or damaged: it must hold \"farad N\", where N is the format, and {supported}. \
+             Copy the file from another member, or restore a backup into an empty data directory"
+        ),
+    }
 }
 
 fn holder(pid: Option<u32>) -> String {

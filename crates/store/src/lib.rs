@@ -3,13 +3,14 @@
 //!
 //! Everything here works on bytes and knows nothing of points, tasks or Raft.
 //!
-//! * [`DataDir`] owns the folder: lock, layout version, identity files.
+//! * [`DataDir`] owns the directory: lock, format version, identity files.
 //! * [`Log`] is one append-only log for many groups; see [`mod@log`] for what is on disk.
 //! * [`State`] is RocksDB with a column family for each kind of state.
 
 pub mod data_dir;
 mod error;
 mod files;
+pub mod format;
 pub mod log;
 pub mod marks;
 pub mod state;
@@ -17,6 +18,7 @@ pub mod state;
 pub use data_dir::DataDir;
 pub use error::{Error, Result};
 pub use files::free_bytes;
+pub use format::Format;
 pub use log::{Bounds, Entry, Log, LogStats, Options, Position, Reader, Record, Recovery, Sync, Torn};
 pub use marks::{Mark, Marks};
 pub use state::{Batch, Family, State};

@@ -7,16 +7,29 @@ use crate::call::Call;
 use crate::json;
 use crate::reply::{Content, Reply};
 use crate::routes::member;
-use engine::status::ClusterError;
+use engine::status::{ClusterError, ClusterStatus};
+use engine::version::ClusterVersion;
 use http::StatusCode;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 const MEMBERS: &str = "/kapacitor/v1/cluster/members/";
 
+/// The cluster as all its members together see it, and its version.
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "ClusterStatus")]
+pub struct Cluster {
+    #[serde(flatten)]
+    status: ClusterStatus,
+    cluster_version: ClusterVersion,
+}
+
 /// GET /cluster: gathers the status of all members.
 pub async fn show(call: Call) -> Reply {
-    shown(&call.server.engine.cluster_status().await)
+    let engine = &call.server.engine;
+    shown(&Cluster { status: engine.cluster_status().await, cluster_version: engine.cluster_version() })
 }
 
 /// GET /cluster/members
@@ -44,7 +57,7 @@ pub async fn add(mut call: Call) -> Reply {
     let address = member(&given, "address").and_then(Value::as_str).unwrap_or_default().trim();
     if address.is_empty() {
         return Reply::bad_request(
-            "must provide address: the host:port at which the new member's RPC listens (9091 as a rule)",
+            "must provide address: the host:port at which the new member's RPC listens (usually 9091)",
         );
     }
     match call.server.engine.add_member(address.to_owned()).await {
@@ -83,7 +96,7 @@ pub async fn leader(mut call: Call) -> Reply {
 async fn order(call: &mut Call) -> Result<Value, Reply> {
     match body::json(call).await? {
         Ok(given) if given.is_object() => Ok(given),
-        Ok(_) => Err(Reply::bad_request("invalid json: an object is wanted")),
+        Ok(_) => Err(Reply::bad_request("invalid json: expected an object")),
         Err(error) => Err(Reply::bad_request(&format!("invalid json: {error}"))),
     }
 }

@@ -46,8 +46,8 @@ pub async fn belong(member: Weak<Member>, own: String) {
             return;
         }
         member.note_refusals();
-        if let Some(removed) = member.is_removed() {
-            member.end(removed);
+        if let Some(why) = member.is_removed().or_else(|| member.agreed().unreadable.get().cloned()) {
+            member.end(why);
             return;
         }
         let pause = match member.cluster_id() {
@@ -173,7 +173,7 @@ impl Member {
         if **self.identity.cluster.load() != id {
             self.identity.cluster.store(Arc::new(id.to_owned()));
             if let Err(error) = self.network().set_cluster(id) {
-                tracing::error!(%error, "cannot tell others the id of the cluster");
+                tracing::error!(%error, "cannot announce the cluster id");
             }
             tracing::info!(cluster = id, "belongs to the cluster");
         }
@@ -190,7 +190,7 @@ impl Member {
             rpc: options.rpc_advertise.clone(),
             api: options.api_advertise.clone(),
             roles: options.roles.clone(),
-            version: options.version.clone(),
+            version: catalog::version::advertise(&options.version),
             joined: 0,
             status: MemberStatus::Alive,
             status_since: 0,
@@ -210,7 +210,7 @@ impl Member {
             return;
         }
         if let Err(error) = self.change(&Command::PutMember { member: card, now: wall() }).await {
-            tracing::warn!(?error, "cannot tell the cluster where this member is");
+            tracing::warn!(?error, "cannot announce this member's address to the cluster");
         }
     }
 
@@ -254,7 +254,7 @@ impl Member {
             && self.is_only_voter()
         {
             let why = format!(
-                "this member has data of its own and cannot join the cluster of {}: empty its data directory, or found the cluster from it and let the others join",
+                "this member has data of its own and cannot join the cluster of {}: empty its data directory, or bootstrap the cluster from it and let the others join",
                 of_cluster.about.name
             );
             self.end(why.clone());
@@ -292,7 +292,7 @@ impl Member {
         let alone = members.is_empty()
             && self.options.peers.iter().any(|peer| *peer != self.options.gossip_advertise);
         if expected == 1 && alone && self.age() < HEAR {
-            return Err("looks for a cluster among the peers before it founds one".to_owned());
+            return Err("looking for a cluster among the peers before bootstrapping one".to_owned());
         }
         let smallest = members.iter().all(|seen| self.options.name < seen.about.name);
         let others: Vec<MemberId> = members.iter().map(|seen| seen.about.id).collect();

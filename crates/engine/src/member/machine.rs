@@ -2,8 +2,9 @@
 
 use super::replica::{read_pairs, write_pair};
 use crate::agreement::Agreed;
+use crate::error::needs_newer_build;
 use crate::host::Host;
-use crate::wire::{self, Applied};
+use crate::wire;
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::{self, Committed, Content, Machine, Position, Proposal, SnapshotSource};
@@ -33,6 +34,10 @@ pub fn is_clustered(log: &Log, state: &State) -> Result<bool, store::Error> {
     Ok(log.last_index(0).is_some() || state.get(Family::Raft, POSITION)?.is_some())
 }
 
+fn is_migrated(entry: &Committed) -> bool {
+    matches!(&entry.content, Content::Proposal(proposal) if proposal.kind == migrate::format1::COMMAND)
+}
+
 fn saved(position: &Position) -> Batch {
     let mut batch = Batch::new();
     batch.put(Family::Raft, POSITION, position.encode());
@@ -46,7 +51,7 @@ pub fn adopt(host: &Host) -> Result<(), crate::Error> {
     if is_clustered(log, state)? || index == 0 && log.groups().is_empty() {
         return Ok(());
     }
-    tracing::info!("this member was alone until now; what it has becomes the beginning of a cluster");
+    tracing::info!("this member was standalone until now; its data becomes the initial state of a cluster");
     let failed = |error: raft::Error| crate::Error::Cluster(error.to_string());
     for shard in 0..host.options.shards {
         // A backup has nothing of a shard in which nothing had happened. Without a first entry its group has no voter.
@@ -71,39 +76,52 @@ impl ControlMachine {
         Ok(ControlMachine { agreed, position: Arc::new(Mutex::new(position)) })
     }
 
-    fn apply_all(&self, entries: Vec<Committed>) -> Vec<Bytes> {
+    fn apply_all(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
+        let mut answers = Vec::with_capacity(entries.len());
+        for run in entries.chunk_by(|a, b| is_migrated(a) == is_migrated(b)) {
+            answers.extend(self.apply_run(run)?);
+        }
+        Ok(answers)
+    }
+
+    /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
+    fn apply_run(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
         let mut position = self.position.lock().clone().unwrap_or_default();
-        let (mut answers, mut commands, mut places) =
-            (Vec::with_capacity(entries.len()), Vec::new(), Vec::new());
-        for entry in entries {
+        let (mut commands, mut places) = (Vec::new(), Vec::new());
+        for (place, entry) in entries.iter().enumerate() {
             position.id = entry.id;
-            let mut answer = Bytes::new();
-            match entry.content {
-                Content::Proposal(proposal) => match Command::decode(&proposal.bytes) {
-                    Ok(command) => {
-                        places.push(answers.len());
-                        commands.push((entry.id.index, command));
-                    }
-                    // All members of this version skip it alike.
-                    Err(error) => {
-                        let index = entry.id.index;
-                        tracing::error!(index, %error, "a command of the control group cannot be read; are all members of one version?");
-                        answer = wire::encode(&Err::<Applied, String>(error.to_string()));
-                    }
-                },
-                Content::Membership(membership) => position.membership = membership,
+            match &entry.content {
+                Content::Proposal(proposal) => {
+                    let command = Command::decode(&proposal.bytes);
+                    commands
+                        .push((entry.id.index, command.map_err(|error| self.halt(entry.id.index, &error))?));
+                    places.push(place);
+                }
+                Content::Membership(membership) => position.membership = membership.clone(),
                 Content::Blank => {}
             }
-            answers.push(answer);
         }
         // The log is flushed and replayed after a power failure, so this need not be.
-        let applied = self.agreed.apply(position.id.index, &commands, saved(&position), false, || {
+        let applied = self.agreed.apply(position.id.index, &commands, saved(&position), false, |catalog| {
+            if entries.first().is_some_and(is_migrated) {
+                migrate::format1::restrict(catalog);
+            }
             *self.position.lock() = Some(position.clone());
         });
+        let mut answers = vec![Bytes::new(); entries.len()];
         for (place, applied) in places.into_iter().zip(applied) {
             answers[place] = wire::encode(&applied);
         }
-        answers
+        Ok(answers)
+    }
+
+    /// Makes the member stop. The returned error stops the control group.
+    fn halt(&self, index: u64, error: &catalog::Error) -> io::Error {
+        let cause = match error {
+            catalog::Error::Damaged { what, reason } => format!("cannot decode {what}: {reason}"),
+            other => other.to_string(),
+        };
+        io::Error::other(self.agreed.unreadable.get_or_init(|| needs_newer_build(index, cause)).clone())
     }
 
     fn replace(&self, position: Position, snapshot: std::fs::File) -> io::Result<()> {
@@ -111,7 +129,7 @@ impl ControlMachine {
         read_pairs(BufReader::new(snapshot), |key, value| entries.push((key, value)))?;
         let (index, batch) = (position.id.index, saved(&position));
         let replaced = self.agreed.replace(index, entries, batch, || *self.position.lock() = Some(position));
-        replaced.map_err(io::Error::other)
+        replaced.map_err(|error| self.halt(index, &error))
     }
 }
 
@@ -121,7 +139,7 @@ impl Machine for ControlMachine {
     }
 
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
-        async move { Ok(block_in_place(|| self.apply_all(entries))) }.boxed()
+        async move { block_in_place(|| self.apply_all(&entries)) }.boxed()
     }
 
     fn saved(&self) -> Option<(Position, Arc<dyn SnapshotSource>)> {
@@ -152,5 +170,60 @@ impl SnapshotSource for CatalogSource {
         }
         out.flush()?;
         Ok(position)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::Catalog;
+    use catalog::version::SUPPORTED;
+    use cluster::raft::EntryId;
+    use handler::{Deliverer, Handlers};
+    use store::DataDir;
+
+    fn open(data_dir: &DataDir) -> ControlMachine {
+        let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
+        let (handlers, runtime) = (Handlers::new(Default::default()), tokio::runtime::Handle::current());
+        let deliverer =
+            Deliverer::new(Default::default(), handlers, tokio::sync::mpsc::channel(1).0, runtime);
+        let agreed = Agreed::new(1, Catalog::new(), state.clone(), data_dir.format(), deliverer);
+        ControlMachine::open(Arc::new(agreed), &state).unwrap()
+    }
+
+    fn entry(index: u64, command: Vec<u8>) -> Committed {
+        Committed { id: EntryId { term: 1, index }, content: Content::Proposal(proposal(command.into())) }
+    }
+
+    #[tokio::test]
+    async fn nothing_is_applied_after_a_command_that_needs_a_newer_build() {
+        let next = SUPPORTED + 1;
+        let harmless = || Command::DeleteTask { id: "t".into() }.encode();
+        for (command, cause) in [
+            (vec![1, 0xff, 0x7f], "cannot decode a command".to_owned()),
+            (Command::RaiseVersion { version: next }.encode(), format!("needs cluster version {next}")),
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            let machine = open(&DataDir::open(dir.path()).unwrap());
+            machine.apply_all(&[entry(1, harmless())]).unwrap();
+            let error =
+                machine.apply_all(&[entry(2, command), entry(3, harmless())]).unwrap_err().to_string();
+            assert!(error.contains("entry 2") && error.contains(&format!("up to {SUPPORTED}")), "{error}");
+            assert!(error.contains(&cause), "{error}");
+            assert_eq!(machine.agreed.unreadable.get(), Some(&error));
+            assert_eq!(machine.position().unwrap().id.index, 1);
+            assert_eq!(machine.agreed.catalog.read().applied(), 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_format_of_the_directory_follows_the_cluster_version() {
+        let dir = tempfile::tempdir().unwrap();
+        let data_dir = DataDir::open(dir.path()).unwrap();
+        let machine = open(&data_dir);
+        machine.apply_all(&[entry(1, Command::DeleteTask { id: "t".into() }.encode())]).unwrap();
+        assert_eq!(data_dir.format().read().unwrap(), Some(2));
+        machine.apply_all(&[entry(2, Command::RaiseVersion { version: SUPPORTED }.encode())]).unwrap();
+        assert_eq!(data_dir.format().read().unwrap(), Some(SUPPORTED));
     }
 }

@@ -6,6 +6,7 @@ use crate::error::{Error, WriteError};
 use crate::host::Host;
 use crate::membership::{Answers, Lanes, Membership, Way};
 use crate::status::{ClusterError, ClusterStatus, MemberView};
+use crate::version::MemberVersion;
 use crate::wire::{Applied, Question, Settled};
 use bytes::Bytes;
 use catalog::Command;
@@ -83,10 +84,9 @@ impl Membership for Member {
             if self.wait_current(limit).await {
                 let mut in_order = self.in_order.subscribe();
                 let waited = tokio::time::timeout_at(begun + limit, in_order.wait_for(|in_order| *in_order));
-                return waited
-                    .await
-                    .map(drop)
-                    .map_err(|_| "another member brings points that it took alone".into());
+                return waited.await.map(drop).map_err(|_| {
+                    "another member is backfilling the points that it accepted while isolated".into()
+                });
             }
             Err(Member::no_quorum(self)
                 .unwrap_or_else(|| "this member is catching up with the others".into()))
@@ -150,6 +150,10 @@ impl Membership for Member {
         let catalog = self.agreed().catalog.read_recursive();
         let others = catalog.members().filter(|member| member.id != self.me() && self.is_seen(member.id));
         others.map(|member| member.name.to_string()).collect()
+    }
+
+    fn member_versions(&self) -> Vec<MemberVersion> {
+        self.versions()
     }
 
     fn lost(&self) -> Option<Duration> {

@@ -1,6 +1,7 @@
 //! One member's replica of a shard: the group's log and the checkpoint. The pipeline runs only while the member leads.
 
 use super::checkpoint::{self, End, WHOLE};
+use crate::error::needs_newer_build;
 use crate::journal::{Journal, Proposed};
 use crate::replica::Replica;
 use bytes::Bytes;
@@ -168,7 +169,7 @@ impl ShardMachine {
                 shard,
                 index = entry.id.index,
                 why,
-                "cannot take a checkpoint; the log is kept, and the leader is asked for a whole one"
+                "cannot accept a checkpoint; the log is kept, and the leader is asked for a full one"
             );
             self.saved.at.lock().missed = true;
             false
@@ -188,6 +189,10 @@ impl Machine for ShardMachine {
                 let taken = match &entry.content {
                     Content::Proposal(proposal) if proposal.kind == kind::CHECKPOINT => {
                         self.checkpoint(&entry, proposal).await
+                    }
+                    Content::Proposal(proposal) if !kind::is_known(proposal.kind) => {
+                        let error = format!("it has the unknown kind {}", proposal.kind);
+                        return Err(io::Error::other(needs_newer_build(entry.id.index, error)));
                     }
                     _ => true,
                 };

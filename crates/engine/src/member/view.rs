@@ -6,8 +6,9 @@ use crate::status::{
     ClusterError, ClusterStatus, GossipView, GroupView, MemberStatus, MemberView, Role, RpcView, ShardView,
     State, gather::gathered,
 };
+use crate::version::MemberVersion;
 use crate::wire::{self, Answer, Join, Joined, Order, Question};
-use catalog::Command;
+use catalog::{Command, version};
 use cluster::gossip::Seen;
 use cluster::raft::{self, Group};
 use cluster::{Carrier, MemberId, Topic, carrier::kind};
@@ -79,6 +80,26 @@ impl Member {
         gathered(self.local_status(), answers.chain(missing))
     }
 
+    /// The cluster versions that the members support, including those that are still joining. Gossip takes precedence
+    /// over the catalog, because it learns first that a member has restarted with another build.
+    pub(super) fn versions(&self) -> Vec<MemberVersion> {
+        let catalog = self.agreed().catalog.read_recursive();
+        let mut members = BTreeMap::new();
+        let mut add = |name: &str, supported, reachable| {
+            members.insert(name.to_owned(), MemberVersion { name: name.to_owned(), supported, reachable });
+        };
+        for member in catalog.members() {
+            add(&member.name, member.supported_version(), false);
+        }
+        for seen in self.network().seen() {
+            if seen.alive && catalog.removed(seen.about.id).is_none() {
+                add(&seen.about.name, version::split(&seen.about.version).1, true);
+            }
+        }
+        add(&self.options.name, version::SUPPORTED, true);
+        members.into_values().collect()
+    }
+
     fn member_views(&self) -> Vec<MemberView> {
         let unusable_services = self.host.unusable_services();
         let catalog = self.agreed().catalog.read_recursive();
@@ -106,7 +127,7 @@ impl Member {
                     roles: member.roles.clone(),
                     status,
                     since,
-                    version: member.version.clone(),
+                    version: version::split(&member.version).0.to_owned(),
                     this: member.id == self.me(),
                     ..MemberView::default()
                 }
@@ -128,7 +149,7 @@ impl Member {
             roles: self.options.roles.clone(),
             status: MemberStatus::Joining,
             since: seen.since / 1000,
-            version: seen.about.version.clone(),
+            version: version::split(&seen.about.version).0.to_owned(),
             ..MemberView::default()
         }));
         if catalog.member(self.me()).is_none() {
@@ -305,7 +326,7 @@ impl Member {
             while self.keeps_shards(id) || self.is_seen(id) && self.has_copies(id).await {
                 if begun.elapsed() >= LEAVE {
                     return Err(ClusterError::Unavailable(format!(
-                        "{} still keeps shards after {LEAVE:?}: see kapacitorctl shards; it goes on leaving, run the command again",
+                        "{} still holds shards after {LEAVE:?}: see kapacitorctl shards; it is still leaving, run the command again",
                         self.name_of(id)
                     )));
                 }

@@ -227,7 +227,7 @@ impl Member {
             rpc: address.clone(),
             api: address.clone(),
             uuid,
-            version: "test".into(),
+            version: catalog::version::advertise("test"),
             started: shard::clock::wall() / 1_000_000,
         };
         let Cluster { net, cards, founders, replace_after, .. } = &self.cluster;

@@ -1,7 +1,8 @@
 //! The JSON of the API, for its description. `Option` is for what may be missing or null.
 #![expect(dead_code, reason = "only the schemas of these types are used")]
 
-pub use engine::status::{ClusterStatus, MemberView, ShardView};
+pub use crate::routes::cluster::Cluster;
+pub use engine::status::{MemberView, ShardView};
 
 use schemars::generate::SchemaGenerator;
 use schemars::{JsonSchema, Schema, json_schema};

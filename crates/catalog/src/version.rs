@@ -1,0 +1,112 @@
+//! The cluster version, which says what commands, messages and stored types may be used. It rises once every member
+//! supports the next one, and never falls (`docs/internals/formats.md`).
+
+use crate::key::Key;
+use crate::{Catalog, Member, Outcome, Rejection};
+
+/// The version of a catalog that stores none, and the one that a build supports if it advertises none.
+pub const BASE: u32 = 2;
+
+/// The newest version that this build supports.
+pub const SUPPORTED: u32 = 3;
+
+/// Separates the release from the supported cluster version in what a member advertises. Builds of version 2 pass the
+/// whole string on, so it needs no field that they could not decode.
+const SEPARATOR: &str = "+cluster.";
+
+/// The string that a member of this build advertises as its version, in gossip and in [`Member::version`].
+pub fn advertise(release: &str) -> String {
+    format!("{release}{SEPARATOR}{SUPPORTED}")
+}
+
+/// Splits an advertised version into the release and the newest cluster version that it supports.
+pub fn split(advertised: &str) -> (&str, u32) {
+    let parts = advertised.rsplit_once(SEPARATOR);
+    parts.and_then(|(release, number)| Some((release, number.parse().ok()?))).unwrap_or((advertised, BASE))
+}
+
+impl Member {
+    /// The newest cluster version that the member supported when it last registered.
+    pub fn supported_version(&self) -> u32 {
+        split(&self.version).1
+    }
+}
+
+impl Catalog {
+    pub fn version(&self) -> u32 {
+        self.version.unwrap_or(BASE)
+    }
+
+    pub(crate) fn raise_version(&mut self, version: u32) -> Result<Outcome, Rejection> {
+        if version > self.version() {
+            // A member may have joined or been rolled back since the proposer looked.
+            self.members.values().try_for_each(|member| check_support(member, version))?;
+            self.version = Some(version);
+            self.dirty.insert(Key::Version);
+        }
+        Ok(Outcome::Done)
+    }
+}
+
+pub(crate) fn check_support(member: &Member, version: u32) -> Result<(), Rejection> {
+    match member.supported_version() {
+        supported if supported >= version => Ok(()),
+        supported => Err(Rejection::OldMember { name: member.name.to_string(), supported, version }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Command, Error, MemberStatus};
+
+    fn member(id: u64, version: &str) -> Member {
+        Member {
+            id,
+            uuid: id.to_string(),
+            name: format!("m{id}").into(),
+            gossip: String::new(),
+            rpc: String::new(),
+            api: String::new(),
+            roles: Vec::new(),
+            version: version.to_owned(),
+            joined: 0,
+            status: MemberStatus::Alive,
+            status_since: 0,
+        }
+    }
+
+    #[test]
+    fn advertised_versions_split_into_release_and_cluster_version() {
+        assert_eq!(split(&advertise("1.2.0+deb12")), ("1.2.0+deb12", SUPPORTED));
+        assert_eq!(split("0.1.0"), ("0.1.0", BASE));
+    }
+
+    #[test]
+    fn the_version_rises_when_all_members_support_it_and_then_keeps_older_ones_out() {
+        let (old, new) = ("0.1.0", &*advertise("0.2.0"));
+        let mut catalog = Catalog::new();
+        let mut apply = |command| catalog.apply(catalog.applied() + 1, &command).map(|_| catalog.version());
+        let put = |id, version| Command::PutMember { member: member(id, version), now: 0 };
+        let raise = |version| Command::RaiseVersion { version };
+        let refused = Err(Rejection::OldMember { name: "m2".into(), supported: BASE, version: SUPPORTED });
+        let bootstrap =
+            Command::Found { cluster: "c".into(), shards: 1, replication: 1, member: member(1, new), now: 0 };
+        assert_eq!(apply(bootstrap), Ok(BASE));
+        assert_eq!(apply(put(2, new)), Ok(BASE));
+        assert_eq!(apply(put(2, old)), Ok(BASE), "a member can be rolled back");
+        assert_eq!(apply(raise(SUPPORTED)), refused);
+        assert_eq!(apply(put(2, new)), Ok(BASE));
+        assert_eq!(apply(raise(SUPPORTED)), Ok(SUPPORTED));
+        assert_eq!(apply(raise(BASE)), Ok(SUPPORTED));
+        assert_eq!(apply(put(2, old)), refused);
+        assert_eq!(Catalog::load(catalog.entries()).map(|loaded| loaded.version()), Ok(SUPPORTED));
+    }
+
+    #[test]
+    fn a_catalog_of_a_newer_version_is_refused_by_its_version_and_not_as_damaged() {
+        let next = SUPPORTED + 1;
+        let entries = [(b"?".to_vec(), Vec::new()), (Key::Version.encode(), crate::codec::encode(&next))];
+        assert_eq!(Catalog::load(entries).unwrap_err(), Error::ClusterVersion(next));
+    }
+}

@@ -1,0 +1,143 @@
+//! The catalog and its commands.
+
+use super::Migration;
+use super::runs::{self, Running};
+use crate::Cause;
+use crate::progress::Progress;
+use crate::transcode::{Result, transcode};
+use catalog::key::Key;
+use catalog::{Catalog, Command};
+use model::Name;
+use store::Family;
+
+/// The kind of a proposal that holds a converted command. [`restrict`] must follow when it is applied.
+pub const COMMAND: u8 = 2;
+
+/// The first bytes of the catalog keys that format 1 has.
+const KEYS: &[u8] = b"mktesodlcbxprhin";
+
+const RUN_KEY: u8 = b'r';
+
+/// The first byte of every command and catalog value.
+const ENCODING: u8 = 1;
+
+/// Format 2 added a field to this variant of `Command`.
+const START_TASK: u32 = 18;
+
+/// Format 2 inserted a variant here.
+const MOVE_TOPIC: u32 = 20;
+
+/// Drops what format 1 did not record, such as the history and tags of alerts. Members stop at different points of the
+/// log. One that applies old commands after its migration must reach the same catalog as one that applied them before.
+pub fn restrict(catalog: &mut Catalog) {
+    let mut entries = catalog.entries();
+    entries.retain(|(key, _)| KEYS.contains(&key[0]));
+    catalog.replace(entries).expect("the values of format 1 refer to no others");
+}
+
+pub fn command(old: &[u8]) -> std::result::Result<Vec<u8>, String> {
+    let new = transcode(old, |t| {
+        t.copy::<u8>()?;
+        let variant: u32 = t.take()?;
+        t.put(variant + u32::from(variant >= MOVE_TOPIC))?;
+        if variant == START_TASK {
+            t.copy::<Name>()?;
+            // It continues no earlier run.
+            t.put(None::<()>)?;
+            let definition: Vec<u8> = t.take()?;
+            t.put(runs::definition(&definition)?.1)?;
+        }
+        t.copy_rest()
+    });
+    let new = new.map_err(|error| error.to_string())?;
+    Command::decode(&new).map(|_| new).map_err(|error| error.to_string())
+}
+
+/// Returns the revision and the converted definition of a run in the catalog.
+fn read_run(old: &[u8]) -> Result<(u64, Vec<u8>)> {
+    let (_, revision, definition): (u8, u64, &[u8]) = postcard::from_bytes(old)?;
+    Ok((revision, runs::definition(definition)?.1))
+}
+
+fn encode_run(revision: u64, definition: &[u8]) -> Vec<u8> {
+    postcard::to_allocvec(&(ENCODING, revision, revision, definition)).expect("plain values always encode")
+}
+
+impl Migration<'_> {
+    pub(super) fn convert_catalog(&mut self) -> std::result::Result<(), Cause> {
+        let mut progress = Progress::begin("the catalog".to_owned(), None);
+        let mut runs = Vec::new();
+        self.convert_values(Family::Control, b"", |key, value| {
+            progress.advance();
+            if key.first() != Some(&RUN_KEY) {
+                return Ok(Some(value.to_vec()));
+            }
+            let (revision, definition) =
+                read_run(value).map_err(|why| Cause::unreadable("a running task", why))?;
+            let value = encode_run(revision, &definition);
+            runs.push((revision, definition));
+            Ok(Some(value))
+        })?;
+        runs.into_iter().for_each(|(revision, definition)| self.runs.note_catalog_run(revision, definition));
+        Ok(())
+    }
+
+    /// Records the tasks that a single server was running. The shards stop those that the catalog lacks.
+    pub(super) fn add_runs(&self, running: &Running) -> std::result::Result<(), Cause> {
+        running.iter().try_for_each(|(id, run)| {
+            self.put(
+                Family::Control,
+                Key::Run(id.clone()).encode(),
+                encode_run(run.revision, &run.definition),
+            )
+        })
+    }
+
+    /// Fails unless the converted catalog loads.
+    pub(super) fn check_catalog(&self) -> std::result::Result<(), Cause> {
+        let mut entries = Vec::new();
+        self.new
+            .state
+            .scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
+        Catalog::load(entries)?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Level, TagSet};
+
+    fn converted(old: impl serde::Serialize) -> Command {
+        Command::decode(&command(&postcard::to_allocvec(&(ENCODING, old)).unwrap()).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn variants_on_both_sides_of_the_inserted_one_keep_their_meaning() {
+        assert!(matches!(converted((19u32, "t")), Command::StopTask { id } if &*id == "t"));
+        let delete_handler = (22u32, "topic", "h", 7i64, (1u32, 2u64, 3i64));
+        assert!(
+            matches!(converted(delete_handler), Command::DeleteHandler { id, now: 7, .. } if &*id == "h")
+        );
+        assert!(command(&[ENCODING, 19]).is_err());
+    }
+
+    #[test]
+    fn a_restricted_catalog_keeps_levels_and_drops_what_format_1_did_not_record() {
+        let state = ("a", "message", "", 1i64, 0i64, Level::Critical);
+        let (origin, no_data) = (("cpu", "task", "host=a", "", TagSet::new([("host", "a")])), (0u8, 0u8));
+        let event =
+            ((0u32, 1u64, 0u32), vec!["t"], state, Level::Ok, true, origin, no_data, "alert2", [0u8; 3]);
+        let publish = converted((4u32, vec![event], 1i64, (100u32, 1u64 << 20, i64::MAX)));
+        let mut catalog = Catalog::new();
+        catalog.apply(1, &publish).unwrap();
+        let has_history = |catalog: &Catalog| {
+            catalog.entries().iter().any(|(key, _)| matches!(Key::decode(key), Ok(Key::Change(_))))
+        };
+        assert!(has_history(&catalog));
+        restrict(&mut catalog);
+        assert!(!has_history(&catalog));
+        assert_eq!(catalog.topic("t").unwrap().event("a").unwrap().level, Level::Critical);
+    }
+}
