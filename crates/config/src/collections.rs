@@ -12,7 +12,7 @@ use crate::setting::{Field, Setting, Shape, Table};
 /// Reads a list of texts. Reports anything else and returns `None`.
 fn read_texts(value: &Spanned<DeValue<'_>>, walk: &mut FileWalk<'_>) -> Option<Vec<String>> {
     let DeValue::Array(items) = value.get_ref() else {
-        walk.wrong_type(value.span(), "a list of texts", value.get_ref());
+        walk.wrong_type(value.span(), "a list of strings", value.get_ref());
         return None;
     };
     let mut texts = Vec::new();
@@ -20,7 +20,7 @@ fn read_texts(value: &Spanned<DeValue<'_>>, walk: &mut FileWalk<'_>) -> Option<V
         match item.get_ref().as_str() {
             Some(text) => texts.push(text.to_owned()),
             None => {
-                walk.wrong_type(item.span(), "a list of texts", item.get_ref());
+                walk.wrong_type(item.span(), "a list of strings", item.get_ref());
                 return None;
             }
         }
@@ -38,7 +38,7 @@ impl Setting for Vec<String> {
     }
 
     fn wanted(&self) -> &'static str {
-        "a list of texts"
+        "a list of strings"
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, _field: &Field, walk: &mut FileWalk<'_>) {
@@ -74,13 +74,13 @@ impl Setting for BTreeMap<String, String> {
     }
 
     fn wanted(&self) -> &'static str {
-        "a table of texts"
+        "a table of strings"
     }
 
     // As in Go, entries are added to those the default has.
     fn read(&mut self, value: &Spanned<DeValue<'_>>, _field: &Field, walk: &mut FileWalk<'_>) {
         let DeValue::Table(entries) = value.get_ref() else {
-            return walk.wrong_type(value.span(), "a table of texts", value.get_ref());
+            return walk.wrong_type(value.span(), "a table of strings", value.get_ref());
         };
         for (key, item) in entries {
             match item.get_ref().as_str() {
@@ -88,7 +88,7 @@ impl Setting for BTreeMap<String, String> {
                     self.insert(key.get_ref().to_string(), text.to_owned());
                 }
                 None => walk.inside(key.get_ref(), |walk| {
-                    walk.wrong_type(item.span(), "a text", item.get_ref());
+                    walk.wrong_type(item.span(), "a string", item.get_ref());
                 }),
             }
         }
@@ -113,12 +113,12 @@ impl Setting for BTreeMap<String, Vec<String>> {
     }
 
     fn wanted(&self) -> &'static str {
-        "a table of lists of texts"
+        "a table of lists of strings"
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, _field: &Field, walk: &mut FileWalk<'_>) {
         let DeValue::Table(entries) = value.get_ref() else {
-            return walk.wrong_type(value.span(), "a table of lists of texts", value.get_ref());
+            return walk.wrong_type(value.span(), "a table of lists of strings", value.get_ref());
         };
         for (key, item) in entries {
             walk.inside(key.get_ref(), |walk| {

@@ -166,7 +166,7 @@ fn missing_quotes(text: &str, offset: usize) -> Option<String> {
         return None;
     }
     let bare = value.trim_start().starts_with(|first: char| first.is_alphanumeric() || "/:.".contains(first));
-    bare.then(|| format!("text needs quotes: {} = \"…\"", key.trim()))
+    bare.then(|| format!("a string needs quotes: {} = \"…\"", key.trim()))
 }
 
 /// The field for a key: the exact name first, then any case, then another accepted name.
@@ -183,7 +183,7 @@ fn find_field(fields: &[Field], name: &str) -> Option<usize> {
 /// A found value in words, for messages. Texts are not shown: they may be secrets.
 fn describe(value: &DeValue<'_>) -> String {
     match value {
-        DeValue::String(_) => "a text".to_owned(),
+        DeValue::String(_) => "a string".to_owned(),
         DeValue::Integer(number) => format!("the number {}", number.as_str()),
         DeValue::Float(number) => format!("the number {}", number.as_str()),
         DeValue::Boolean(flag) => flag.to_string(),

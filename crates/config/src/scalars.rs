@@ -75,7 +75,7 @@ fn shown(value: &DeValue<'_>, field: &Field) -> String {
 }
 
 impl Plain for String {
-    const WANTED: &'static str = "a text";
+    const WANTED: &'static str = "a string";
 
     fn plain_zero() -> Self {
         String::new()

@@ -35,38 +35,40 @@ use crate::setting::tables;
 tables! {
     /// The configuration of one member.
     Config {
-        /// Name under which other hosts, InfluxDB among them, reach this member.
+        /// Name at which other hosts, including InfluxDB, reach this server; .ServerInfo.Hostname in
+        /// templates. In a cluster it is the member's name and must be unique.
         hostname "hostname": String = "localhost";
-        /// Directory for the member's identity and all its data.
+        /// Directory for the server's identity and all its data. Required in a configuration file.
         data_dir "data_dir": String = "";
-        /// Start without the overrides that were set through the API.
-        /// A way out when an override keeps the server from starting.
+        /// Starts without the overrides that were set through the API. Use it when an override prevents the
+        /// server from starting.
         skip_config_overrides "skip-config-overrides": bool = false;
-        /// Retention policy of a write that names none.
+        /// Retention policy of writes that specify none, such as Telegraf's. Set it to "autogen" for tasks
+        /// that read telegraf.autogen.
         default_retention_policy "default-retention-policy": String = "";
 
         /// Alert topics.
         alert "alert": Alert = Alert::default();
-        /// Users and their privileges.
+        /// Users and their permissions.
         auth "auth": Auth = Auth::default();
         /// The HTTP server: API and writes.
         http "http": Http = Http::default();
         /// Recordings.
         replay "replay": Replay = Replay::default();
-        /// The database file of Kapacitor.
+        /// Kapacitor's database file.
         storage "storage": Storage = Storage::default();
         /// Tasks.
         task "task": Task = Task::default();
         /// Flux tasks.
         fluxtask "fluxtask": Fluxtask = Fluxtask::default();
-        /// A folder of tasks, templates and handlers that are defined at start.
+        /// A directory of tasks, templates and handlers that are defined at startup.
         load "load": Load = Load::default();
-        /// InfluxDB clusters: subscribed to, queried and written to.
-        /// With several enabled ones exactly one is the default.
+        /// InfluxDB clusters to subscribe to, query and write to. If several are enabled, exactly one must be
+        /// the default.
         influxdb "influxdb": Vec<Influxdb> = vec![Influxdb::default()], elements("name");
         /// The server's log.
         logging "logging": Logging = Logging::default();
-        /// Changing the configuration through the API.
+        /// Configuration overrides through the API.
         config_override "config-override": ConfigOverride = ConfigOverride::default();
         /// TLS of the HTTP server.
         tls "tls": Tls = Tls::default();
@@ -79,7 +81,7 @@ tables! {
         opentsdb "opentsdb": Opentsdb = Opentsdb::default();
         /// The OpenTelemetry input.
         opentelemetry "opentelemetry": Opentelemetry = Opentelemetry::default(), own;
-        /// Inputs for line protocol in UDP datagrams.
+        /// Inputs for line protocol over UDP.
         udp "udp": Vec<Udp> = Vec::new();
 
         /// The Alerta handler.
@@ -147,7 +149,7 @@ tables! {
         nerve "nerve": Vec<Nerve> = Vec::new(), elements("id");
         /// Scrape targets from Serversets.
         serverset "serverset": Vec<Serverset> = Vec::new(), elements("id");
-        /// Scrape targets listed here.
+        /// A static list of scrape targets.
         static_discovery "static-discovery": Vec<StaticDiscovery> = Vec::new(), elements("id");
         /// Scrape targets from Triton.
         triton "triton": Vec<Triton> = Vec::new(), elements("id");
@@ -157,20 +159,21 @@ tables! {
         /// Docker Swarm clusters, for swarmAutoscale.
         swarm "swarm": Vec<Swarm> = Vec::new(), elements("id");
 
-        /// Usage reports to the vendor. Farad sends none.
+        /// Kapacitor's usage reporting. Farad sends no reports.
         reporting "reporting": Reporting = Reporting::default();
-        /// The server's own statistics, as points.
+        /// Internal statistics, emitted as points.
         stats "stats": Stats = Stats::default();
-        /// User-defined functions.
+        /// User-defined functions (UDFs).
         udf "udf": Udf = Udf::default();
-        /// The dead man's switch on all tasks.
+        /// Defaults of the deadman node, which alerts when throughput is too low.
         deadman "deadman": Deadman = Deadman::default();
 
-        /// The member's engine: durability, queues and limits.
+        /// Durability, queues and memory limits.
         farad "farad": Farad = Farad::default(), own;
-        /// The cluster this member belongs to.
+        /// Clustering for high availability. Unless enabled is true, only shards has an effect. Use the same
+        /// values on all members, except for the addresses and roles.
         cluster "cluster": Cluster = Cluster::default(), own;
-        /// Traffic between members.
+        /// RPC between cluster members.
         rpc "rpc": Rpc = Rpc::default(), own;
         retired {
             "static" => "the labels of a [[static-discovery]] belong in [static-discovery.labels]";

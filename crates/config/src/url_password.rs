@@ -33,7 +33,7 @@ pub(crate) fn restore(given: &mut Value, mut present: Value) -> Result<(), Strin
             url.clone_from(present);
         } else if password(url) == Some(REDACTED) {
             return Err(format!(
-                "{REDACTED} in {url} stands for a password in answers: give the password itself"
+                "{REDACTED} in {url} is a redacted password from a response: specify the password itself"
             ));
         }
     }

@@ -278,7 +278,7 @@ fn collect(table: &dyn Table, name: &str, path: &str, out: &mut Vec<(String, Str
                     ("a number", _) => "0.25".to_owned(),
                     ("a duration such as 10s or 1h30m", _) => "1m1s".to_owned(),
                     ("a size in bytes such as 67108864 or 64MiB", _) => "3KiB".to_owned(),
-                    ("a text", _) => "x:1".to_owned(),
+                    ("a string", _) => "x:1".to_owned(),
                     // Lists are overridden by element, choices have their own words.
                     _ => continue,
                 };

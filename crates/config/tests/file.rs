@@ -128,8 +128,8 @@ fn problems_in_a_file() {
         ),
         ("[[influxdb]]\nzzzzzz = 1", &["line 3: unknown key influxdb[0].zzzzzz"]),
         ("[htttp]\nx = 1", &["line 2: unknown key htttp (did you mean http?)"]),
-        ("[http]\nlog-enabled = 'yes'", &["line 3: http.log-enabled must be true or false, found a text"]),
-        ("[smtp]\nport = '25'", &["line 3: smtp.port must be a whole number, found a text"]),
+        ("[http]\nlog-enabled = 'yes'", &["line 3: http.log-enabled must be true or false, found a string"]),
+        ("[smtp]\nport = '25'", &["line 3: smtp.port must be a whole number, found a string"]),
         ("[smtp]\nport = 2.5", &["line 3: smtp.port must be a whole number, found the number 2.5"]),
         (
             "[smtp]\nport = 99999999999999999999",
@@ -158,11 +158,11 @@ fn problems_in_a_file() {
         ("http = 1", &["line 2: http must be a table, found the number 1"]),
         (
             "[[influxdb]]\nurls = 'http://a'",
-            &["line 3: influxdb[0].urls must be a list of texts, found a text"],
+            &["line 3: influxdb[0].urls must be a list of strings, found a string"],
         ),
         (
             "[[influxdb]]\nurls = ['a', 1]",
-            &["line 3: influxdb[0].urls must be a list of texts, found the number 1"],
+            &["line 3: influxdb[0].urls must be a list of strings, found the number 1"],
         ),
         (
             "[[influxdb]]\nsubscription-mode = 'x'",
@@ -174,7 +174,7 @@ fn problems_in_a_file() {
                 "line 3: http.shutdown-timeout is set twice, as Shutdown-Timeout and as shutdown-timeout (keep one of them)",
             ],
         ),
-        ("[telegram]\ntoken = 5", &["line 3: telegram.token must be a text, found the number 5"]),
+        ("[telegram]\ntoken = 5", &["line 3: telegram.token must be a string, found the number 5"]),
         // All problems at once.
         (
             "a = 1\n[http]\nb = 2\nlog-enabled = 3",
@@ -197,7 +197,7 @@ fn text_without_quotes_is_recognised() {
     for value in ["127.0.0.1:19092", "/var/lib/kapacitor", ":9092", "localhost"] {
         let problems = load(&format!("[http]\nbind-address = {value}\n")).expect_err(value);
         assert_eq!(problems.len(), 1, "{problems:?}");
-        let hint = "(text needs quotes: bind-address = \"…\")";
+        let hint = "(a string needs quotes: bind-address = \"…\")";
         assert!(problems[0].starts_with("line 3: ") && problems[0].ends_with(hint), "{problems:?}");
     }
     for text in ["[http]\nlog-enabled = True", "hostname = 'a'\nhostname = 5"] {

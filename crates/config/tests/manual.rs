@@ -27,7 +27,7 @@ fn tables() -> Vec<(&'static str, Box<dyn Table>)> {
 
 /// The settings of a table: key, type, default and meaning.
 fn rows(name: &str, table: &dyn Table) -> String {
-    let mut text = format!("\n| `[[{name}]]` | Type | Default | |\n|---|---|---|---|\n");
+    let mut text = format!("\n| `[[{name}]]` | Type | Default | Description |\n|---|---|---|---|\n");
     for (field, setting) in table.fields().iter().zip(table.settings()) {
         let default = match setting.shape() {
             Shape::Plain(value) => format!("`{value}`"),
@@ -40,7 +40,7 @@ fn rows(name: &str, table: &dyn Table) -> String {
     text
 }
 
-/// `UPDATE=1` rewrites the part of the page behind the first table.
+/// `FARAD_WRITE_MANUAL=1` rewrites the part of the page behind the first table.
 #[test]
 fn the_manual_lists_all_settings_of_scrapers() {
     let tables = tables();
@@ -52,9 +52,12 @@ fn the_manual_lists_all_settings_of_scrapers() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/manual/scraping.md");
     let page = std::fs::read_to_string(path).expect("the page");
     let start = page.find("\n| `[[scraper]]` |").unwrap_or(page.len());
-    if std::env::var_os("UPDATE").is_some() {
+    if std::env::var_os("FARAD_WRITE_MANUAL").is_some() {
         std::fs::write(path, format!("{}{listed}", &page[..start])).expect("written");
     } else {
-        assert!(page[start..] == listed, "docs/manual/scraping.md is old: run this test with UPDATE=1");
+        assert!(
+            page[start..] == listed,
+            "docs/manual/scraping.md is old: run this test with FARAD_WRITE_MANUAL=1"
+        );
     }
 }

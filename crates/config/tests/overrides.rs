@@ -135,7 +135,7 @@ fn refusals_say_why() {
         (
             "smtp/",
             json!({"set": {"enabled": "x"}}),
-            "cannot set option enabled: must be true or false, found a text",
+            "cannot set option enabled: must be true or false, found a string",
         ),
         (
             "smtp/",
@@ -146,7 +146,7 @@ fn refusals_say_why() {
         (
             "smtp/",
             json!({"set": {"to": [1]}}),
-            "cannot set option to: must be a list of texts, found the number 1",
+            "cannot set option to: must be a list of strings, found the number 1",
         ),
         ("smtp/", json!({"set": {"idle-timeout": "x"}}), "cannot set option idle-timeout: cannot be \"x\""),
         (
@@ -155,7 +155,11 @@ fn refusals_say_why() {
             "failed to override configuration smtp/: unknown options [a b] in section smtp",
         ),
         ("smtp/", json!({"set": {"enabled": true, "port": 0}}), "smtp.port: invalid port 0"),
-        ("httppost/ep", json!({"set": {"headers": {"c": 1}}}), "cannot set option headers: c must be a text"),
+        (
+            "httppost/ep",
+            json!({"set": {"headers": {"c": 1}}}),
+            "cannot set option headers: c must be a string",
+        ),
         (
             "httppost/ep",
             json!({"set": {"basic-auth": {"user": "a"}}}),
@@ -213,13 +217,13 @@ fn passwords_in_urls_are_hidden() {
 #[test]
 fn urls_that_were_shown_keep_their_passwords() {
     let (a, b) = ("http://eve:eins@a:8086", "http://eve:zwei@b:8086");
-    let refused = "xxxxx in http://eve:xxxxx@a:8087 stands for a password";
+    let refused = "xxxxx in http://eve:xxxxx@a:8087 is a redacted password";
     for (given, expected) in [
         (json!(["http://eve:xxxxx@a:8086", "http://eve:xxxxx@b:8086"]), Ok(vec![a, b])),
         (json!(["http://eve:xxxxx@b:8086", "http://d:8086"]), Ok(vec![b, "http://d:8086"])),
         (json!(["http://eve:drei@a:8086"]), Ok(vec!["http://eve:drei@a:8086"])),
         (json!(["http://eve:xxxxx@a:8087"]), Err(refused)),
-        (json!(["http://bob:xxxxx@a:8086"]), Err("give the password itself")),
+        (json!(["http://bob:xxxxx@a:8086"]), Err("specify the password itself")),
     ] {
         let changed = overridden(&[("influxdb/db", json!({"set": {"urls": given}}))]);
         match (changed, expected) {
@@ -230,7 +234,7 @@ fn urls_that_were_shown_keep_their_passwords() {
     }
     let copied = json!({"add": {"name": "copy", "urls": ["http://eve:xxxxx@a:8086"]}});
     let error = overridden(&[("influxdb", copied)]).expect_err("its password is not known");
-    assert!(error.contains("give the password itself"), "{error}");
+    assert!(error.contains("specify the password itself"), "{error}");
 }
 
 #[test]

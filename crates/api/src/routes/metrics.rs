@@ -18,7 +18,7 @@ use std::time::Duration;
 pub async fn show(call: Call) -> Reply {
     let engine = &call.server.engine;
     let mut text = Text::default();
-    text.family("farad_build_info", Kind::Gauge, "The version that runs.");
+    text.family("farad_build_info", Kind::Gauge, "Always 1; the label has the version of the server.");
     text.sample(&[("version", &call.server.settings.version)], 1.0);
     process(&mut text);
     whole(&mut text, engine);
@@ -36,16 +36,11 @@ pub async fn show(call: Call) -> Reply {
 fn process(text: &mut Text) {
     let process = Process::read();
     let figures = [
-        ("process_cpu_seconds_total", Kind::Counter, "Time on a processor.", process.cpu_seconds),
-        ("process_resident_memory_bytes", Kind::Gauge, "Memory in use.", process.resident_bytes.map(float)),
-        (
-            "process_virtual_memory_bytes",
-            Kind::Gauge,
-            "Memory that is mapped.",
-            process.virtual_bytes.map(float),
-        ),
-        ("process_threads", Kind::Gauge, "Threads.", process.threads.map(float)),
-        ("process_open_fds", Kind::Gauge, "Files and sockets that are open.", process.open_files.map(float)),
+        ("process_cpu_seconds_total", Kind::Counter, "User and system CPU time.", process.cpu_seconds),
+        ("process_resident_memory_bytes", Kind::Gauge, "Resident memory.", process.resident_bytes.map(float)),
+        ("process_virtual_memory_bytes", Kind::Gauge, "Virtual memory.", process.virtual_bytes.map(float)),
+        ("process_threads", Kind::Gauge, "Number of threads.", process.threads.map(float)),
+        ("process_open_fds", Kind::Gauge, "Open file descriptors.", process.open_files.map(float)),
     ];
     for (name, kind, help, value) in figures {
         if let Some(value) = value {
@@ -58,27 +53,31 @@ fn whole(text: &mut Text, engine: &Engine) {
     let stats = engine.stats();
     let (tasks, enabled) = engine.task_counts();
     let series: u64 = stats.series.iter().map(|series| u64::from(*series)).sum();
-    text.single("farad_uptime_seconds", Kind::Gauge, "Since the engine was opened.", seconds(stats.uptime));
-    text.single("farad_tasks", Kind::Gauge, "Tasks that are defined.", float(tasks as u64));
-    text.single("farad_tasks_enabled", Kind::Gauge, "Tasks that are enabled.", float(enabled as u64));
-    text.family("farad_queue_bytes", Kind::Gauge, "What waits between a write and the handlers of alerts.");
+    text.single("farad_uptime_seconds", Kind::Gauge, "Time since the server started.", seconds(stats.uptime));
+    text.single("farad_tasks", Kind::Gauge, "Number of defined tasks.", float(tasks as u64));
+    text.single("farad_tasks_enabled", Kind::Gauge, "Number of enabled tasks.", float(enabled as u64));
+    text.family(
+        "farad_queue_bytes",
+        Kind::Gauge,
+        "Size of each queue between a write and the alert handlers.",
+    );
     let engine::Waiting { points, events, deliveries, loopback } = stats.waiting;
     for (what, bytes) in
         [("points", points), ("events", events), ("deliveries", deliveries), ("loopback", loopback)]
     {
         text.sample(&[("what", what)], float(bytes as u64));
     }
-    let help = "How much of points and events may wait before writers are slowed.";
+    let help = "Size of queued points and events at which writers get backpressure.";
     text.single("farad_queue_bytes_max", Kind::Gauge, help, float(stats.queue_bytes_max as u64));
-    let help = "Writes refused because the tasks did not keep up.";
+    let help = "Writes rejected because the tasks did not keep up.";
     text.single("farad_writes_refused_total", Kind::Counter, help, float(stats.writes_refused));
-    let help = "Entries of the log that were skipped because they could not be run.";
+    let help = "Log entries skipped because they could not be processed.";
     text.single("farad_log_entries_skipped_total", Kind::Counter, help, float(stats.entries_skipped));
     let help = "Failed attempts to write the control state.";
     text.single("farad_control_failures_total", Kind::Counter, help, float(stats.control_failures));
     text.single("farad_series", Kind::Gauge, "Series that tasks read.", float(series));
-    text.single("farad_groups", Kind::Gauge, "Groups that tasks know.", float(stats.groups));
-    let help = "Groups forgotten because they were idle.";
+    text.single("farad_groups", Kind::Gauge, "Groups that tasks keep state for.", float(stats.groups));
+    let help = "Groups evicted because they were idle.";
     text.single("farad_groups_expired_total", Kind::Counter, help, float(stats.groups_expired));
     text.family("farad_shard_next_index", Kind::Counter, "Next index of the shard's log.");
     for (shard, index) in stats.next_index.iter().enumerate() {
@@ -89,22 +88,32 @@ fn whole(text: &mut Text, engine: &Engine) {
 fn log(text: &mut Text, engine: &Engine) {
     let log = engine.stats().log;
     let figures = [
-        ("farad_log_appends_total", Kind::Counter, "Appends to the log.", float(log.appends)),
-        ("farad_log_records_total", Kind::Counter, "Records appended.", float(log.records)),
-        ("farad_log_bytes_total", Kind::Counter, "Bytes appended.", float(log.bytes)),
+        ("farad_log_appends_total", Kind::Counter, "Appends to the write-ahead log.", float(log.appends)),
+        ("farad_log_records_total", Kind::Counter, "Records appended to the log.", float(log.records)),
+        ("farad_log_bytes_total", Kind::Counter, "Bytes appended to the log.", float(log.bytes)),
         ("farad_log_writes_total", Kind::Counter, "Writes to the log's files.", float(log.writes)),
         (
             "farad_log_disk_full_total",
             Kind::Counter,
-            "Appends refused for want of space.",
+            "Appends rejected because the disk was full.",
             float(log.disk_full),
         ),
-        ("farad_log_segments", Kind::Gauge, "Segments on disk.", float(log.segments)),
-        ("farad_log_segment_bytes", Kind::Gauge, "Bytes of the segments.", float(log.segment_bytes)),
-        ("farad_log_syncs_total", Kind::Counter, "Flushes to the platter.", float(log.syncs)),
-        ("farad_log_sync_seconds_total", Kind::Counter, "Time of all flushes.", seconds(log.sync_time)),
-        ("farad_log_sync_seconds_max", Kind::Gauge, "Time of the longest flush.", seconds(log.sync_time_max)),
-        ("farad_log_pending_bytes", Kind::Gauge, "Bytes that are not flushed yet.", float(log.pending_bytes)),
+        ("farad_log_segments", Kind::Gauge, "Log segments on disk.", float(log.segments)),
+        ("farad_log_segment_bytes", Kind::Gauge, "Size of the log segments.", float(log.segment_bytes)),
+        ("farad_log_syncs_total", Kind::Counter, "Fsyncs of the log.", float(log.syncs)),
+        (
+            "farad_log_sync_seconds_total",
+            Kind::Counter,
+            "Total duration of the fsyncs.",
+            seconds(log.sync_time),
+        ),
+        (
+            "farad_log_sync_seconds_max",
+            Kind::Gauge,
+            "Duration of the longest fsync.",
+            seconds(log.sync_time_max),
+        ),
+        ("farad_log_pending_bytes", Kind::Gauge, "Log bytes not yet fsynced.", float(log.pending_bytes)),
     ];
     for (name, kind, help, value) in figures {
         text.single(name, kind, help, value);
@@ -112,8 +121,7 @@ fn log(text: &mut Text, engine: &Engine) {
 }
 
 fn clients(text: &mut Text, clients: &Clients) {
-    let help =
-        "Connections and requests refused because too many came, and those whose heads found no memory.";
+    let help = "Connections and requests rejected by rate limits, or for lack of memory for request headers.";
     text.family("farad_http_refused_total", Kind::Counter, help);
     for (what, refused) in [
         ("connections", &clients.connections_refused),
@@ -125,7 +133,7 @@ fn clients(text: &mut Text, clients: &Clients) {
 }
 
 fn ingress(text: &mut Text, engine: &Engine) {
-    text.family("farad_ingress_points_total", Kind::Counter, "Points taken.");
+    text.family("farad_ingress_points_total", Kind::Counter, "Points accepted.");
     for taken in engine.local_ingress() {
         let labels = [
             ("database", &*taken.db),
@@ -134,7 +142,7 @@ fn ingress(text: &mut Text, engine: &Engine) {
         ];
         text.sample(&labels, float(taken.points));
     }
-    let help = "Points taken that reach no task although somebody may expect it.";
+    let help = "Points that were accepted but reach no task, by reason.";
     text.family("farad_points_unread_total", Kind::Counter, help);
     for (db, reason, points) in engine.stats().unread {
         text.sample(&[("database", &db), ("reason", &reason.to_string())], float(points));
@@ -146,12 +154,12 @@ fn inputs(text: &mut Text, engine: &Engine) {
     text.family(
         "farad_input_points_total",
         Kind::Counter,
-        "Points that did not come as line protocol over HTTP.",
+        "Points from inputs other than line protocol over HTTP.",
     );
     for input in &inputs {
         text.sample(&input_labels(input), float(input.points));
     }
-    let help = "Datagrams, lines, values and answers of these inputs that were lost, by reason.";
+    let help = "Datagrams, lines, values and scrapes that an input dropped, by reason.";
     text.family("farad_input_lost_total", Kind::Counter, help);
     for input in &inputs {
         for (reason, count) in input.lost {
@@ -166,24 +174,24 @@ fn input_labels(input: &InputView) -> [(&str, &str); 3] {
 }
 
 fn tasks(text: &mut Text, views: &[TaskView]) {
-    text.family("farad_task_executing", Kind::Gauge, "Whether a task runs.");
+    text.family("farad_task_executing", Kind::Gauge, "1 if the task is running.");
     for view in views {
         text.sample(&[("task", &view.task.id)], f64::from(u8::from(view.executing())));
     }
     // The samples of a family must stand together, so the tasks are walked once per figure.
     type Figure = fn(&pipeline::stats::NodeStats) -> f64;
     let figures: [(&str, Kind, &str, Figure); 5] = [
-        ("farad_node_collected_total", Kind::Counter, "Messages that came in.", |stats| {
+        ("farad_node_collected_total", Kind::Counter, "Points or batches that the node received.", |stats| {
             float(stats.collected.load(Relaxed))
         }),
-        ("farad_node_emitted_total", Kind::Counter, "Messages that went out.", |stats| {
+        ("farad_node_emitted_total", Kind::Counter, "Points or batches that the node emitted.", |stats| {
             float(stats.emitted.load(Relaxed))
         }),
-        ("farad_node_errors_total", Kind::Counter, "Points that could not be used.", |stats| {
+        ("farad_node_errors_total", Kind::Counter, "Points that caused an error in the node.", |stats| {
             float(stats.errors.load(Relaxed))
         }),
-        ("farad_node_groups", Kind::Gauge, "Groups.", |stats| float(stats.working_cardinality())),
-        ("farad_node_exec_seconds", Kind::Gauge, "Mean time a message.", |stats| {
+        ("farad_node_groups", Kind::Gauge, "Groups in the node.", |stats| float(stats.working_cardinality())),
+        ("farad_node_exec_seconds", Kind::Gauge, "Mean processing time per point or batch.", |stats| {
             float(stats.avg_exec_ns()) / 1e9
         }),
     ];
@@ -195,7 +203,7 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
-    let help = "Points that could not be used, by reason.";
+    let help = "Points that caused an error in the node, by reason.";
     text.family("farad_node_error_reasons_total", Kind::Counter, help);
     for view in views {
         for (node, reasons) in view.reasons() {
@@ -205,7 +213,11 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
-    text.family("farad_node_counter_total", Kind::Counter, "What only one kind of node counts.");
+    text.family(
+        "farad_node_counter_total",
+        Kind::Counter,
+        "Counters specific to a type of node, such as alerts_triggered.",
+    );
     for task in views.iter().filter_map(|view| view.running.as_ref()) {
         for (number, node) in task.graph.nodes.iter().enumerate() {
             for (counter, value) in node.kind.counters.iter().zip(&task.stats(number).counters) {
@@ -220,22 +232,24 @@ fn deliveries(text: &mut Text, engine: &Engine) {
     let lanes = engine.stats().lanes;
     type Figure = fn(&handler::LaneStats) -> f64;
     let figures: [(&str, Kind, &str, Figure); 8] = [
-        ("farad_deliveries_delivered_total", Kind::Counter, "Deliveries that arrived.", |lane| {
+        ("farad_deliveries_delivered_total", Kind::Counter, "Notifications delivered.", |lane| {
             float(lane.delivered)
         }),
-        ("farad_deliveries_failed_total", Kind::Counter, "Attempts that failed.", |lane| float(lane.failed)),
-        ("farad_deliveries_retried_total", Kind::Counter, "Attempts after the first.", |lane| {
-            float(lane.retried)
+        ("farad_deliveries_failed_total", Kind::Counter, "Failed delivery attempts.", |lane| {
+            float(lane.failed)
         }),
-        ("farad_deliveries_dropped_total", Kind::Counter, "Deliveries given up.", |lane| float(lane.dropped)),
-        ("farad_deliveries_queued", Kind::Gauge, "Deliveries that wait.", |lane| float(lane.queued as u64)),
-        ("farad_deliveries_queued_bytes", Kind::Gauge, "Bytes of their events.", |lane| {
+        ("farad_deliveries_retried_total", Kind::Counter, "Delivery retries.", |lane| float(lane.retried)),
+        ("farad_deliveries_dropped_total", Kind::Counter, "Notifications dropped.", |lane| {
+            float(lane.dropped)
+        }),
+        ("farad_deliveries_queued", Kind::Gauge, "Notifications queued.", |lane| float(lane.queued as u64)),
+        ("farad_deliveries_queued_bytes", Kind::Gauge, "Size of the queued notifications.", |lane| {
             float(lane.queued_bytes)
         }),
-        ("farad_deliveries_in_flight", Kind::Gauge, "Attempts under way.", |lane| {
+        ("farad_deliveries_in_flight", Kind::Gauge, "Delivery attempts in progress.", |lane| {
             float(lane.in_flight as u64)
         }),
-        ("farad_deliveries_oldest_seconds", Kind::Gauge, "Age of the oldest delivery that waits.", |lane| {
+        ("farad_deliveries_oldest_seconds", Kind::Gauge, "Age of the oldest queued notification.", |lane| {
             lane.oldest.map_or(0.0, seconds)
         }),
     ];

@@ -9,79 +9,79 @@ use crate::setting::tables;
 tables! {
     /// Scrape targets from Azure.
     Azure {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
         /// Port of the targets.
         port "port": i64 = 80, filled;
-        /// Id of the subscription.
+        /// Subscription ID.
         subscription_id "subscription-id": String = "";
-        /// Id of the tenant.
+        /// Tenant ID.
         tenant_id "tenant-id": String = "";
-        /// Id of the application that asks.
+        /// Client ID of the application.
         client_id "client-id": String = "";
-        /// Secret of the application.
+        /// Client secret of the application.
         client_secret "client-secret": String = "", redacted;
-        /// How often the targets are looked up.
+        /// Interval between target refreshes.
         refresh_interval "refresh-interval": Duration = minutes(5), filled;
     }
 
     /// Scrape targets from Consul.
     Consul {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
-        /// Consul as host:port.
+        /// Address of Consul, as host:port.
         address "address": String = "127.0.0.1:8500", filled;
-        /// Token of Consul's access control.
+        /// ACL token.
         token "token": String = "", redacted;
-        /// Datacenter; that of the agent when empty.
+        /// Datacenter; that of the agent if empty.
         datacenter "datacenter": String = "";
-        /// Has no effect: no tag of a service reaches a point.
+        /// Ignored: service tags are not added to points.
         tag_separator "tag-separator": String = ",", filled;
-        /// http or https.
+        /// URL scheme: http or https.
         scheme "scheme": String = "http", filled;
         /// User name.
         username "username": String = "";
         /// Password.
         password "password": String = "", redacted;
-        /// Services to look for; all when empty.
+        /// Services to discover; all if empty.
         services "services": Vec<String> = Vec::new();
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// The name that the server's certificate must have, if it is not the host.
+        /// Name expected in the server's certificate, if it differs from the host.
         ssl_server_name "ssl-server-name": String = "";
-        /// Do not verify the server's certificate. Insecure.
+        /// Skips verification of the server's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
     }
 
     /// Scrape targets from DNS records.
     Dns {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
-        /// Names to look up.
+        /// DNS names to query.
         record_names "record-names": Vec<String> = Vec::new();
-        /// How often the targets are looked up.
+        /// Interval between target refreshes.
         refresh_interval "refresh-interval": Duration = seconds(30), filled;
-        /// SRV, A or AAAA.
+        /// Record type: SRV, A or AAAA.
         kind "type": String = "SRV", filled;
-        /// Port of the targets; SRV records bring their own.
+        /// Port of the targets; SRV records contain their own.
         port "port": i64 = 0;
     }
 
     /// Scrape targets from EC2; also the credentials of ec2Autoscale.
     Ec2 {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers and scripts choose it.
+        /// ID that scrapers and scripts refer to.
         id "id": String = "";
         /// Region, such as eu-west-1.
         region "region": String = "";
@@ -89,9 +89,9 @@ tables! {
         access_key "access-key": String = "";
         /// Secret key.
         secret_key "secret-key": String = "", redacted;
-        /// Profile of the shared credentials.
+        /// Profile in the shared credentials file.
         profile "profile": String = "";
-        /// How often the targets are looked up.
+        /// Interval between target refreshes.
         refresh_interval "refresh-interval": Duration = minutes(1), filled;
         /// Port of the targets.
         port "port": i64 = 80, filled;
@@ -99,57 +99,57 @@ tables! {
 
     /// Scrape targets from files.
     FileDiscovery {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
-        /// Paths ending in .json, .yml or .yaml; the file's name may hold one *.
+        /// Paths ending in .json, .yml or .yaml; the file name may contain one *.
         files "files": Vec<String> = Vec::new();
-        /// How often the files are read again.
+        /// Interval between reloads of the files.
         refresh_interval "refresh-interval": Duration = minutes(5), filled;
     }
 
     /// Scrape targets from Google Compute Engine.
     Gce {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
-        /// Id of the project.
+        /// Project ID.
         project "project": String = "";
         /// Zone, such as europe-west1-b.
         zone "zone": String = "";
-        /// Which instances, such as status=RUNNING; all when empty.
+        /// Instance filter, such as status=RUNNING; all instances if empty.
         filter "filter": String = "";
-        /// How often the targets are looked up.
+        /// Interval between target refreshes.
         refresh_interval "refresh-interval": Duration = minutes(1), filled;
         /// Port of the targets.
         port "port": i64 = 80, filled;
-        /// Has no effect: no tag of an instance reaches a point.
+        /// Ignored: instance tags are not added to points.
         tag_separator "tag-separator": String = ",", filled;
     }
 
     /// Scrape targets from Marathon.
     Marathon {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
-        /// URLs of its servers.
+        /// URLs of the servers.
         servers "servers": Vec<String> = Vec::new();
-        /// How often the targets are looked up.
+        /// Interval between target refreshes.
         refresh_interval "refresh-interval": Duration = seconds(30), filled;
         /// Bearer token.
         bearer_token "bearer-token": String = "", redacted;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// The name that the server's certificate must have, if it is not the host.
+        /// Name expected in the server's certificate, if it differs from the host.
         ssl_server_name "ssl-server-name": String = "";
-        /// Do not verify the server's certificate. Insecure.
+        /// Skips verification of the server's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
         retired {
             "timeout" => "Kapacitor no longer uses it";
@@ -158,37 +158,37 @@ tables! {
 
     /// Scrape targets from Nerve.
     Nerve {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
         /// ZooKeeper servers as host or host:port.
         servers "servers": Vec<String> = Vec::new();
-        /// Paths to look under, each from /.
+        /// Absolute ZooKeeper paths that hold the targets.
         paths "paths": Vec<String> = Vec::new();
-        /// How long ZooKeeper may take for an answer.
+        /// Timeout of ZooKeeper requests.
         timeout "timeout": Duration = seconds(10), filled;
     }
 
     /// Scrape targets from Serversets.
     Serverset {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
         /// ZooKeeper servers as host or host:port.
         servers "servers": Vec<String> = Vec::new();
-        /// Paths to look under, each from /.
+        /// Absolute ZooKeeper paths that hold the targets.
         paths "paths": Vec<String> = Vec::new();
-        /// How long ZooKeeper may take for an answer.
+        /// Timeout of ZooKeeper requests.
         timeout "timeout": Duration = seconds(10), filled;
     }
 
-    /// Scrape targets listed here.
+    /// A static list of scrape targets.
     StaticDiscovery {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
         /// Targets as host:port.
         targets "targets": Vec<String> = Vec::new();
@@ -198,69 +198,70 @@ tables! {
 
     /// Scrape targets from Triton.
     Triton {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scrapers choose it.
+        /// ID that a scraper's discoverer-id refers to.
         id "id": String = "";
-        /// Has no effect: the certificate says whose containers are found.
+        /// Ignored: the client certificate determines the account.
         account "account": String = "";
-        /// Suffix of the targets' names.
+        /// DNS suffix of the targets.
         dns_suffix "dns-suffix": String = "";
         /// Host of the discovery service.
         endpoint "endpoint": String = "";
         /// Port of the discovery service, and of the targets.
         port "port": i64 = 9163, filled;
-        /// How often the targets are looked up.
+        /// Interval between target refreshes.
         refresh_interval "refresh-interval": Duration = minutes(1), filled;
         /// Version of the discovery service's API.
         version "version": i64 = 1, filled;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// The name that the server's certificate must have, if it is not the host.
+        /// Name expected in the server's certificate, if it differs from the host.
         ssl_server_name "ssl-server-name": String = "";
-        /// Do not verify the server's certificate. Insecure.
+        /// Skips verification of the server's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
     }
 
     /// One Kubernetes cluster.
     Kubernetes {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scripts and scrapers choose it.
+        /// ID that scrapers and scripts refer to.
         id "id": String = "";
-        /// The server runs in this cluster; everything else is found out.
+        /// The server runs in this cluster and uses its pod's service account.
         in_cluster "in-cluster": bool = false;
         /// URLs of the API servers.
         api_servers "api-servers": Vec<String> = Vec::new();
         /// Bearer token.
         token "token": String = "", redacted;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ca_path "ca-path": String = "";
-        /// Namespace where a script names none, and that of scrape targets; these are in all when it is empty.
+        /// Default namespace for scripts, and the namespace of scrape targets; if empty, targets are
+        /// discovered in all namespaces.
         namespace "namespace": String = "";
-        /// What is a scrape target: node, pod, service or endpoints, which also count when it is empty.
+        /// Resource type to scrape: node, pod, service or endpoints (also if empty).
         resource "resource": String = "";
     }
 
     /// One Docker Swarm cluster.
     Swarm {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which scripts choose it.
+        /// Name that scripts refer to with .cluster().
         id "id": String = "";
-        /// URLs of its managers.
+        /// URLs of the managers.
         servers "servers": Vec<String> = Vec::new();
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// Do not verify the manager's certificate. Insecure.
+        /// Skips verification of the manager's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
     }
 }

@@ -21,109 +21,110 @@ tables! {
 
     /// One endpoint for the post handler and the httpPost node.
     Httppost {
-        /// Name by which handlers and scripts choose it.
+        /// Name that handlers and scripts refer to.
         endpoint "endpoint": String = "example";
-        /// URL; may be a template over the event.
+        /// URL; may be a template.
         url "url": String = "http://example.com";
         /// Headers of each request.
         headers "headers": BTreeMap<String, String> = BTreeMap::new(), redacted;
-        /// Credentials of each request.
+        /// HTTP basic authentication for each request.
         basic_auth "basic-auth": BasicAuth = BasicAuth::default(), redacted;
         /// Template of the body for an alert event.
         alert_template "alert-template": String = "";
-        /// The same, as the absolute path of a file; only one of the two may be set.
+        /// Absolute path of a file with that template; set only one of the two.
         alert_template_file "alert-template-file": String = "";
         /// Template of the body for a row of data.
         row_template "row-template": String = "";
-        /// The same, as the absolute path of a file; only one of the two may be set.
+        /// Absolute path of a file with that template; set only one of the two.
         row_template_file "row-template-file": String = "";
     }
 
     /// One Kafka cluster.
     Kafka {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which handlers choose it.
+        /// Name that handlers refer to.
         id "id": String = "default";
         /// Brokers as host:port.
         brokers "brokers": Vec<String> = Vec::new();
-        /// How long a network operation may take; 10s when 0.
+        /// Timeout of network operations; 10s if 0.
         timeout "timeout": Duration = Duration::ZERO;
-        /// Messages sent together; 100 when 0.
+        /// Maximum number of messages per batch; 100 if 0.
         batch_size "batch-size": i64 = 0;
-        /// How long an incomplete batch waits; 1s when 0.
+        /// Ignored: messages do not wait for a batch to fill.
         batch_timeout "batch-timeout": Duration = Duration::ZERO;
-        /// Speak TLS; the ssl settings have no effect without.
+        /// Enables TLS; required for the ssl settings to apply.
         use_ssl "use-ssl": bool = false;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// Do not verify the broker's certificate. Insecure.
+        /// Skips verification of the broker's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
         /// User name for SASL.
         sasl_username "sasl-username": String = "", nameless;
         /// Password for SASL.
         sasl_password "sasl-password": String = "", nameless, redacted;
-        /// Further values sent with SASL.
+        /// SASL extensions, sent with OAUTHBEARER.
         sasl_extensions "sasl_extensions": BTreeMap<String, String> = BTreeMap::new(), nameless, alias("sasl-extensions");
-        /// PLAIN (when empty), SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI or OAUTHBEARER.
+        /// SASL mechanism: PLAIN (if empty), SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. GSSAPI is not
+        /// supported.
         sasl_mechanism "sasl-mechanism": String = "", nameless;
-        /// Version of the SASL handshake; 0 for Azure EventHub.
+        /// Ignored; accepted for compatibility with Kapacitor.
         sasl_version "sasl-version": Option<i64> = None, nameless;
-        /// GSSAPI: name of the service.
+        /// Ignored: GSSAPI (Kerberos) is not supported.
         sasl_gssapi_service_name "sasl-gssapi-service-name": String = "", nameless;
-        /// GSSAPI: KRB5_USER_AUTH or KRB5_KEYTAB_AUTH.
+        /// Ignored: GSSAPI (Kerberos) is not supported.
         sasl_gssapi_auth_type "sasl-gssapi-auth-type": String = "", nameless;
-        /// GSSAPI: no FAST pre-authentication.
+        /// Ignored: GSSAPI (Kerberos) is not supported.
         sasl_gssapi_disable_pafxfast "sasl-gssapi-disable-pafxfast": bool = false, nameless;
-        /// GSSAPI: path of the Kerberos configuration.
+        /// Ignored: GSSAPI (Kerberos) is not supported.
         sasl_gssapi_kerberos_config_path "sasl-gssapi-kerberos-config-path": String = "", nameless;
-        /// GSSAPI: path of the key table.
+        /// Ignored: GSSAPI (Kerberos) is not supported.
         sasl_gssapi_key_tab_path "sasl-gssapi-key-tab-path": String = "", nameless;
-        /// GSSAPI: realm.
+        /// Ignored: GSSAPI (Kerberos) is not supported.
         sasl_gssapi_realm "sasl-gssapi-realm": String = "", nameless;
-        /// OAuth: custom (when empty), auth0 or azuread.
+        /// OAuth provider: custom (if empty), auth0 or azuread.
         sasl_oauth_service "sasl-oauth-service": String = "", nameless;
-        /// OAuth: id of the client.
+        /// OAuth client ID.
         sasl_oauth_client_id "sasl-oauth-client-id": String = "", nameless;
-        /// OAuth: secret of the client.
+        /// OAuth client secret.
         sasl_oauth_client_secret "sasl-oauth-client-secret": String = "", nameless, redacted;
-        /// OAuth: URL that hands out tokens.
+        /// URL of the OAuth token endpoint.
         sasl_oauth_token_url "sasl-oauth-token-url": String = "", nameless;
-        /// OAuth: scopes to ask for.
+        /// OAuth scopes to request.
         sasl_oauth_scopes "sasl-oauth-scopes": Vec<String> = Vec::new(), nameless;
-        /// OAuth: further parameters, such as audience for auth0.
+        /// Additional OAuth parameters, such as audience for auth0.
         sasl_oauth_parameters "sasl-oauth-parameters": BTreeMap<String, String> = BTreeMap::new(), nameless;
-        /// OAuth: how long before its end a token is renewed.
+        /// How long before its expiry an OAuth token is renewed.
         sasl_oauth_token_expiry_margin "sasl-oauth-token-expiry-margin": Duration = seconds(10), nameless;
-        /// OAuth: a fixed token instead of a service.
+        /// A static OAuth token, instead of a provider.
         sasl_access_token "sasl-access-token": String = "", nameless, redacted;
-        /// OAuth: tenant for azuread.
+        /// Tenant ID for azuread.
         sasl_oauth_tenant_id "sasl-oauth-tenant-id": String = "", nameless;
     }
 
     /// One MQTT broker.
     Mqtt {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name by which handlers choose it.
+        /// Name that handlers refer to.
         name "name": String = "default";
-        /// Use it where a handler names none.
+        /// Makes this the broker for handlers that specify none.
         default "default": bool = false;
-        /// tcp://, ssl:// or ws:// with host and port.
+        /// URL of the broker: tcp://, ssl:// or ws:// with host and port.
         url "url": String = "";
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// Do not verify the broker's certificate. Insecure.
+        /// Skips verification of the broker's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
-        /// Id of this client; the name when empty.
+        /// Client ID; name if empty.
         client_id "client-id": String = "";
         /// User name.
         username "username": String = "";
@@ -133,49 +134,49 @@ tables! {
 
     /// The Sensu handler.
     Sensu {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Sensu client as host:port.
+        /// Address of the Sensu client, as host:port.
         addr "addr": String = "";
-        /// Source of the events.
+        /// Source field of the events.
         source "source": String = "Kapacitor";
-        /// Handlers in Sensu.
+        /// Sensu handlers for the events.
         handlers "handlers": Vec<String> = Vec::new();
     }
 
     /// The ServiceNow handler.
     Servicenow {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
         /// URL of the events API.
         url "url": String = "https://instance.service-now.com/api/global/em/jsonv2";
-        /// Source of the events.
+        /// Source field of the events.
         source "source": String = "";
         /// User name.
         username "username": String = "";
         /// Password.
         password "password": String = "", redacted;
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
-        /// With global: only when the level changes.
+        /// With global, notifies only when the level changes.
         state_changes_only "state-changes-only": bool = false;
     }
 
     /// The SNMP trap handler.
     Snmptrap {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
         /// Trap receiver as host:port.
         addr "addr": String = "localhost:162";
-        /// Community.
+        /// SNMP community.
         community "community": String = "kapacitor", redacted;
-        /// How often a trap is sent again.
+        /// Ignored: a failed delivery is retried like that of any other handler.
         retries "retries": i64 = 1;
     }
 
     /// The Zenoss handler.
     Zenoss {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
         /// URL of the event router.
         url "url": String = "https://tenant.zenoss.io:8080/zport/dmd/evconsole_router";
@@ -189,27 +190,27 @@ tables! {
         method "method": String = "add_event";
         /// Type of the call.
         kind "type": String = "rpc";
-        /// Transaction id.
+        /// Transaction ID.
         tid "tid": i64 = 1;
         /// Name of the collector.
         collector "collector": String = "Kapacitor";
         /// Zenoss's severity for each level.
         severity_map "severity-map": SeverityMap = SeverityMap::default();
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
-        /// With global: only when the level changes.
+        /// With global, notifies only when the level changes.
         state_changes_only "state-changes-only": bool = false;
     }
 
     /// Zenoss's severity for each level.
     SeverityMap {
-        /// For OK.
+        /// Severity for OK.
         ok "OK": Severity = "Clear";
-        /// For INFO.
+        /// Severity for INFO.
         info "Info": Severity = "Info";
-        /// For WARNING.
+        /// Severity for WARNING.
         warning "Warning": Severity = "Warning";
-        /// For CRITICAL.
+        /// Severity for CRITICAL.
         critical "Critical": Severity = "Critical";
     }
 }
@@ -230,7 +231,7 @@ impl From<&str> for Severity {
 }
 
 impl Plain for Severity {
-    const WANTED: &'static str = "a text or a whole number";
+    const WANTED: &'static str = "a string or a whole number";
 
     fn plain_zero() -> Self {
         Severity::Word(String::new())

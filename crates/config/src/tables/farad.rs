@@ -19,97 +19,108 @@ choice! {
 }
 
 choice! {
-    /// What a member does that hears no majority of its cluster.
+    /// What a member does without quorum.
     WithoutMajority, "\"alone\" or \"stop\"" {
-        /// It goes on alone, and tells of alerts by the points that it gets itself.
+        /// Continues in isolation, and notifies based on the points that it receives itself.
         Alone "alone",
-        /// It refuses points and tells of nothing until a majority is back.
+        /// Rejects writes and sends no notifications until quorum returns.
         Stop "stop",
     }
 }
 
 tables! {
-    /// The member's engine: durability, queues and limits.
+    /// Durability, queues and memory limits.
     Farad {
-        /// When a write is forced to the disk: "interval" (at most sync-interval after the
-        /// acknowledgement) or "always" (before it).
+        /// When the write-ahead log is fsynced: "interval" (at most sync-interval after a write is
+        /// acknowledged) or "always" (before it is acknowledged).
         sync "sync": Sync = Sync::Interval, own;
-        /// Longest time that an acknowledged write is only in the system's cache.
+        /// Maximum time between acknowledging a write and fsyncing it.
         sync_interval "sync-interval": Duration = seconds(1), own, filled;
-        /// How often the state of the tasks is saved; a restart replays what came after.
+        /// Interval between checkpoints of changed task state; a restart replays the log after the last one.
+        /// Large state is saved less often, so that saving takes at most 5% of the time.
         checkpoint_interval "checkpoint-interval": Duration = seconds(10), own, filled;
-        /// Largest body of a request after decompression; larger ones are refused with 413.
-        /// 0 for no limit.
+        /// Maximum size of a request body after decompression; larger ones get 413. 0 means no limit.
         max_body_bytes "max-body-bytes": Size = Size(1 << 30), own;
-        /// Bytes of points that may wait before a shard; a full queue slows its writers.
+        /// Maximum size of queued points and alert events. A full queue applies backpressure to writers.
         queue_bytes_max "queue-bytes-max": Size = Size(16 << 20), own, filled;
-        /// How long the tasks remember a group after its last point; 0s for ever, as Kapacitor does. A
-        /// script can say otherwise for its task: from().groupTTL(1h).
+        /// How long tasks keep a group after its last point; 0s means forever, as in Kapacitor. A script can
+        /// override it with from().groupTTL(1h).
         group_ttl "group-ttl": Duration = seconds(0), own;
-        /// Memory of the server above which the groups that have been idle longest are forgotten, which
-        /// the log then says; 0 for no limit.
+        /// Server memory usage above which the longest-idle groups are evicted, which is logged; 0 means no
+        /// limit.
         group_memory_max "group-memory-max": Size = Size(0), own;
-        /// Memory that a task may take before it is stopped with a reason; each shard has an equal part.
-        /// 0 for a quarter of what the machine or the container has.
+        /// Memory that a task may use before it is stopped with an error, divided equally among the shards. 0
+        /// derives it from the memory of the machine or container.
         task_memory_max "task-memory-max": Size = Size(0), own;
-        /// Memory for the names of series, which are never forgotten; when it is full, points of new series
-        /// reach no task. 0 for an eighth of what the machine or the container has.
+        /// Memory for series names, which are never freed. When it is full, points of new series are counted
+        /// but reach no task. 0 derives it from the memory of the machine or container.
         series_memory_max "series-memory-max": Size = Size(0), own;
-        /// Points that are further ahead of the server's clock reach no task, for windows would wait until
-        /// the others are as late; 0s for no limit.
+        /// Points that are further ahead of the server's clock reach no task, because they would stall
+        /// windows and joins; 0s means no limit.
         future_limit "future-limit": Duration = days(30), own;
-        /// How long a write may wait for a full queue before it is refused with 503.
+        /// How long a write may wait for queue capacity, and in a cluster for its commit, before it gets 503.
         write_timeout "write-timeout": Duration = seconds(30), own, filled;
-        /// Bytes of log on the disk above which a checkpoint is made at once, so that the log
-        /// can be cut; 0 for no such limit.
+        /// Size of the write-ahead log that triggers an immediate checkpoint, so that the log can be
+        /// truncated; 0 means no limit.
         log_bytes_max "log-bytes-max": Size = Size(4 << 30), own;
     }
 
-    /// The cluster this member belongs to.
+    /// Clustering for high availability. Unless enabled is true, only shards has an effect. Use the same
+    /// values on all members, except for the addresses and roles.
     Cluster {
-        /// Join other members.
+        /// Runs this server as a member of a cluster, and opens the gossip and RPC ports.
         enabled "enabled": bool = false, own;
-        /// Address for finding members, UDP.
+        /// Address to listen on for gossip (UDP).
         bind_address "bind-address": String = ":9090", own, filled;
-        /// The same address as other members reach it; hostname and the port when empty.
+        /// Address at which other members reach this port. If empty, the host of bind-address (or hostname,
+        /// if that has none) with its port.
         advertise_address "advertise-address": String = "", own;
-        /// Members to ask first, as host:port; one DNS name may stand for many.
+        /// Seed members to contact first, as host:port; one DNS name may resolve to several.
         peers "peers": Vec<String> = Vec::new(), own, commas;
-        /// Members that must see each other before a new cluster starts; 0 never starts one, and waits
-        /// until this member is added to one.
+        /// Number of members (0 to 99) that must see each other before a new cluster is bootstrapped. With 1,
+        /// a member that reaches no peer for 10 seconds bootstraps its own. With 0, it waits for kapacitorctl
+        /// member add.
         bootstrap_expect "bootstrap-expect": i64 = 1, own;
-        /// Secret that all members share; packets between them are encrypted with it.
+        /// Secret that authenticates members and encrypts gossip. Required: 32 or more random characters,
+        /// such as the output of kapacitorctl secret.
         shared_secret "shared-secret": String = "", own, redacted;
-        /// Shards, fixed when the data directory is made. 0 takes what it has; for a new one 6 in a
-        /// cluster, and twice the cores of this machine, 4 to 16, for a member alone.
+        /// Number of shards (1 to 1024), fixed when the data directory is created. 0 keeps the existing
+        /// number; a new directory then gets 6 in a cluster, or twice the number of cores (4 to 16) on a
+        /// single server.
         shards "shards": i64 = 0, own;
-        /// Members that keep each shard; all when they are fewer.
+        /// Replicas of each shard (1 to 9), or all members if there are fewer. The value of the bootstrapping
+        /// member applies permanently. Below 5, a five-member cluster survives the loss of two only if no
+        /// shard had most of its replicas on them.
         replication_factor "replication-factor": i64 = 5, own, filled;
-        /// How long a member may be down before its shards get replicas elsewhere.
+        /// How long a member may be down before its replicas and its vote move to other members.
         replace_after "replace-after": Duration = minutes(5), own, filled;
-        /// What this member does without a majority of the others: "alone" goes on and tells of alerts, "stop" waits.
+        /// What a member does without quorum: "alone" continues to evaluate the points that it receives and
+        /// to notify; "stop" rejects writes until quorum returns.
         without_majority "without-majority": WithoutMajority = WithoutMajority::Alone, own;
-        /// Time without a majority before this member goes on alone.
+        /// Time without quorum before a member continues in isolation.
         alone_after "alone-after": Duration = seconds(10), own, filled;
-        /// Bytes of points that a member alone keeps for the others, at most half of what is free on its disk.
+        /// Maximum size of the points that an isolated member keeps for backfill; never more than half of its
+        /// free disk space.
         alone_bytes_max "alone-bytes-max": Size = Size(10 << 30), own, filled;
-        /// What this member does; everything when empty. A "witness" only votes and keeps logs.
+        /// Roles of this member. A "witness" only votes and stores logs; other roles are only displayed.
         roles "roles": Vec<String> = Vec::new(), own, commas;
     }
 
-    /// Traffic between members.
+    /// RPC between cluster members.
     Rpc {
-        /// Address to listen on, TCP.
+        /// Address to listen on (TCP).
         bind_address "bind-address": String = ":9091", own, filled;
-        /// The same address as other members reach it; hostname and the port when empty.
+        /// Address at which other members reach this port. If empty, the host of bind-address (or hostname,
+        /// if that has none) with its port.
         advertise_address "advertise-address": String = "", own;
-        /// Speak mutual TLS; needs the three paths below.
+        /// Enables mutual TLS 1.3; requires ssl-ca, ssl-cert and ssl-key. Changed files are reloaded within
+        /// 10 seconds, or on SIGHUP.
         tls_enabled "tls-enabled": bool = false, own;
-        /// Path of the certificate authorities that sign members' certificates, PEM.
+        /// Path of the CA certificates that sign the members' certificates (PEM).
         ssl_ca "ssl-ca": String = "", own;
-        /// Path of this member's certificate, PEM.
+        /// Path of this member's certificate (PEM).
         ssl_cert "ssl-cert": String = "", own;
-        /// Path of this member's key, PEM.
+        /// Path of this member's private key (PEM).
         ssl_key "ssl-key": String = "", own;
     }
 }

@@ -25,57 +25,58 @@ fn excluded() -> BTreeMap<String, Vec<String>> {
 tables! {
     /// One InfluxDB cluster.
     Influxdb {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = true;
-        /// Name by which scripts choose it.
+        /// Name that scripts refer to with .cluster().
         name "name": String = "default";
-        /// Use it where a script names none.
+        /// Makes this the InfluxDB for scripts that specify none.
         default "default": bool = false;
-        /// URLs of its servers.
+        /// URLs of the servers; the next one is tried when one does not respond.
         urls "urls": Vec<String> = texts(&["http://localhost:8086"]);
-        /// User name.
+        /// User name (InfluxDB 1.x).
         username "username": String = "";
         /// Password.
         password "password": String = "", redacted;
-        /// API token (InfluxDB 2.x), instead of user name and password.
+        /// API token (InfluxDB 2.x and 3.x), instead of user name and password.
         token "token": String = "", redacted;
-        /// Sign requests with the shared secret of [http].
+        /// Signs requests with http.shared-secret.
         http_shared_secret "http-shared-secret": bool = false;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// Do not verify the server's certificate. Insecure.
+        /// Skips verification of the server's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
-        /// How long a request may take; 0 for no limit.
+        /// Timeout of requests; with 0s, a query may run as long as InfluxDB keeps responding.
         timeout "timeout": Duration = Duration::ZERO;
-        /// Do not subscribe; tasks then see only what is written to this server.
+        /// Neither creates nor drops subscriptions. Tasks then see only the points that are written to this
+        /// server.
         disable_subscriptions "disable-subscriptions": bool = false;
-        /// How InfluxDB sends subscribed points: http, https or udp.
+        /// Protocol over which InfluxDB sends subscribed points: http, https or udp.
         subscription_protocol "subscription-protocol": String = "http", filled;
-        /// One set of subscriptions for the cluster, or one for each server.
+        /// "cluster" keeps one set of subscriptions for the cluster, "server" one for each server.
         subscription_mode "subscription-mode": SubscriptionMode = SubscriptionMode::Cluster;
-        /// Databases, each with its retention policies, to subscribe to; all when empty.
+        /// Databases to subscribe to, each with its retention policies; all if empty.
         subscriptions "subscriptions": BTreeMap<String, Vec<String>> = BTreeMap::new();
-        /// Databases, each with its retention policies, never to subscribe to.
+        /// Databases never to subscribe to, each with its retention policies.
         excluded_subscriptions "excluded-subscriptions": BTreeMap<String, Vec<String>> = excluded();
-        /// Name under which this InfluxDB reaches the server; hostname when empty.
+        /// Host name at which this InfluxDB reaches the server; hostname if empty.
         kapacitor_hostname "kapacitor-hostname": String = "";
-        /// Port under which this InfluxDB reaches the server; that of [http] when 0.
+        /// Port at which this InfluxDB reaches the server; that of http.bind-address if 0.
         http_port "http-port": i64 = 0;
-        /// Host part of the address for UDP subscriptions.
+        /// Host to listen on for UDP subscriptions.
         udp_bind "udp-bind": String = "";
-        /// UDP packets that may wait.
+        /// Maximum number of queued UDP datagrams per port.
         udp_buffer "udp-buffer": i64 = 1000, filled;
-        /// Bytes of the system's receive buffer; its own default when 0.
+        /// Size of the socket's receive buffer in bytes; 0 uses the system default.
         udp_read_buffer "udp-read-buffer": i64 = 0;
-        /// How long to try to connect at start.
+        /// Ignored: the server starts even while InfluxDB is unavailable.
         startup_timeout "startup-timeout": Duration = minutes(5), filled;
-        /// How often new databases are looked for.
+        /// Interval between checks for new databases to subscribe to.
         subscriptions_sync_interval "subscriptions-sync-interval": Duration = minutes(1), filled;
-        /// Path that is put before /write in the subscription's URL.
+        /// Path prefix before /write in the subscription URL.
         subscription_path "subscription-path": String = "";
         /// Compression of writes: gzip or none.
         compression "compression": String = "gzip", filled;

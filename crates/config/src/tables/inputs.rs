@@ -8,113 +8,115 @@ use crate::setting::tables;
 tables! {
     /// One Graphite input.
     Graphite {
-        /// Listen.
+        /// Enables the listener.
         enabled "enabled": bool = false;
         /// Address to listen on.
         bind_address "bind-address": String = ":2003", filled;
-        /// Database of its points.
+        /// Database that the points are assigned to.
         database "database": String = "graphite", filled;
-        /// Retention policy of its points.
+        /// Retention policy that the points are assigned to.
         retention_policy "retention-policy": String = "";
-        /// tcp or udp.
+        /// Transport protocol: tcp or udp.
         protocol "protocol": String = "tcp", filled;
-        /// Datagrams that may wait.
+        /// Maximum number of queued UDP datagrams.
         batch_size "batch-size": i64 = 5000, filled;
-        /// Has no effect: points are written at once.
+        /// Ignored: points are written immediately.
         batch_pending "batch-pending": i64 = 10, filled;
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         batch_timeout "batch-timeout": Duration = seconds(1), filled;
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         consistency_level "consistency-level": String = "one", filled;
-        /// Templates that turn a metric's name into measurement, tags and field.
+        /// Templates that map a metric name to measurement, tags and field.
         templates "templates": Vec<String> = Vec::new();
-        /// Tags of every point, as key=value.
+        /// Tags added to every point, as key=value.
         tags "tags": Vec<String> = Vec::new();
-        /// Text between the parts that a template joins.
+        /// Separator between the name parts that a template joins.
         separator "separator": String = ".", filled;
-        /// Bytes of the system's receive buffer; its own default when 0.
+        /// Size of the socket's receive buffer in bytes; 0 uses the system default.
         udp_read_buffer "udp-read-buffer": i64 = 0;
     }
 
     /// The collectd input.
     Collectd {
-        /// Listen.
+        /// Enables the listener.
         enabled "enabled": bool = false;
         /// Address to listen on (UDP).
         bind_address "bind-address": String = ":25826", filled;
-        /// Database of its points.
+        /// Database that the points are assigned to.
         database "database": String = "collectd", filled;
-        /// Retention policy of its points.
+        /// Retention policy that the points are assigned to.
         retention_policy "retention-policy": String = "";
-        /// Datagrams that may wait.
+        /// Maximum number of queued UDP datagrams.
         batch_size "batch-size": i64 = 5000, filled;
-        /// Has no effect: points are written at once.
+        /// Ignored: points are written immediately.
         batch_pending "batch-pending": i64 = 10, filled;
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         batch_timeout "batch-timeout": Duration = seconds(10), filled;
-        /// Bytes of the system's receive buffer; its own default when 0.
+        /// Size of the socket's receive buffer in bytes; 0 uses the system default.
         read_buffer "read-buffer": i64 = 0;
-        /// File or folder of collectd's type descriptions.
+        /// File or directory with collectd's type definitions.
         typesdb "typesdb": String = "/usr/share/collectd/types.db", filled;
-        /// none, sign or encrypt.
+        /// Required packet security: none, sign or encrypt.
         security_level "security-level": String = "none", filled;
         /// Path of the file with users and passwords.
         auth_file "auth-file": String = "/etc/collectd/auth_file", filled;
-        /// What becomes of a value with several parts: split or join.
+        /// How multi-value metrics are mapped: split (one point per value) or join (one point with several
+        /// fields).
         parse_multivalue_plugin "parse-multivalue-plugin": String = "split", filled;
     }
 
     /// The OpenTSDB input.
     Opentsdb {
-        /// Listen.
+        /// Enables the listener.
         enabled "enabled": bool = false;
-        /// Address to listen on, telnet and HTTP.
+        /// Address to listen on, for both the telnet protocol and HTTP.
         bind_address "bind-address": String = ":4242", filled;
-        /// Database of its points.
+        /// Database that the points are assigned to.
         database "database": String = "opentsdb", filled;
-        /// Retention policy of its points.
+        /// Retention policy that the points are assigned to.
         retention_policy "retention-policy": String = "";
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         consistency_level "consistency-level": String = "one", filled;
-        /// Speak TLS.
+        /// Enables TLS.
         tls_enabled "tls-enabled": bool = false;
-        /// Path of certificate and key, PEM.
+        /// Path of the certificate and private key (PEM).
         certificate "certificate": String = "/etc/ssl/influxdb.pem";
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         batch_size "batch-size": i64 = 1000, filled;
-        /// Has no effect: points are written at once.
+        /// Ignored: points are written immediately.
         batch_pending "batch-pending": i64 = 5, filled;
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         batch_timeout "batch-timeout": Duration = seconds(1), filled;
-        /// Has no effect: the log has an example at most every ten seconds.
+        /// Ignored: an example is logged at most every 10 seconds.
         log_point_errors "log-point-errors": bool = true;
     }
 
     /// The OpenTelemetry input.
     Opentelemetry {
-        /// Listen for gRPC. OTLP over HTTP needs no port: it goes to /v1/metrics of the API.
+        /// Enables the OTLP/gRPC listener. OTLP/HTTP needs no listener: it is served at /v1/metrics of the
+        /// API.
         enabled "enabled": bool = false;
         /// Address to listen on.
         bind_address "bind-address": String = ":4317", filled;
-        /// Database of its points, also of those over HTTP whose URL names none.
+        /// Database that the points are assigned to; also for OTLP/HTTP, unless the URL specifies one.
         database "database": String = "opentelemetry", filled;
-        /// Retention policy of its points; the default one when empty.
+        /// Retention policy that the points are assigned to; the default one if empty.
         retention_policy "retention-policy": String = "";
     }
 
     /// One input for line protocol in UDP datagrams.
     Udp {
-        /// Listen.
+        /// Enables the listener.
         enabled "enabled": bool = false;
         /// Address to listen on.
         bind_address "bind-address": String = "";
-        /// Bytes of the system's receive buffer; its own default when 0.
+        /// Size of the socket's receive buffer in bytes; 0 uses the system default.
         read_buffer "read-buffer": i64 = 0;
-        /// Datagrams that may wait.
+        /// Maximum number of queued UDP datagrams.
         buffer "buffer": i64 = 1000, filled;
-        /// Database of its points.
+        /// Database that the points are assigned to.
         database "database": String = "";
-        /// Retention policy of its points.
+        /// Retention policy that the points are assigned to.
         retention_policy "retention-policy": String = "";
     }
 }

@@ -7,113 +7,113 @@ use crate::setting::tables;
 tables! {
     /// The Alerta handler.
     Alerta {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
         /// URL of the service.
         url "url": String = "";
-        /// Do not verify the server's certificate. Insecure.
+        /// Skips verification of the server's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
-        /// Token where a handler names none.
+        /// Default token.
         token "token": String = "", redacted;
-        /// Word before the token: Bearer when empty, Key for old servers.
+        /// Authorization scheme: Bearer if empty, or Key for API keys.
         token_prefix "token-prefix": String = "";
-        /// Environment where a handler names none.
+        /// Default environment.
         environment "environment": String = "";
-        /// Origin where a handler names none.
+        /// Default origin.
         origin "origin": String = "";
-        /// How long the service may wait before it counts an alert as expired.
+        /// Time after which Alerta expires an alert.
         timeout "timeout": Duration = Duration::ZERO;
     }
 
     /// The BigPanda handler.
     Bigpanda {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
-        /// Key of the application in BigPanda.
+        /// BigPanda application key.
         app_key "app-key": String = "";
-        /// Token where a handler names none.
+        /// Default token.
         token "token": String = "", redacted;
-        /// With global: only when the level changes.
+        /// With global, notifies only when the level changes.
         state_changes_only "state-changes-only": bool = false;
-        /// Do not verify the server's certificate. Insecure.
+        /// Skips verification of the server's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
         /// URL of the service.
         url "url": String = "https://api.bigpanda.io/data/v2/alerts";
-        /// What of the event is sent as attributes: tags, fields, or both with a comma.
+        /// Event data to send as attributes: tags, fields, or both separated by a comma.
         auto_attributes "auto-attributes": String = "tags,fields";
     }
 
     /// The OpsGenie handler, version 1 of its API.
     Opsgenie {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Key of the API.
+        /// API key.
         api_key "api-key": String = "", redacted;
-        /// Teams where a handler names none.
+        /// Default teams.
         teams "teams": Vec<String> = Vec::new();
-        /// Receivers where a handler names none.
+        /// Default recipients.
         recipients "recipients": Vec<String> = Vec::new();
         /// URL of the service.
         url "url": String = "https://api.opsgenie.com/v1/json/alert";
         /// URL that a recovery is sent to.
         recovery_url "recovery_url": String = "https://api.opsgenie.com/v1/json/alert/note";
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
     }
 
     /// The OpsGenie handler, version 2 of its API.
     Opsgenie2 {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Key of the API.
+        /// API key.
         api_key "api-key": String = "", redacted;
-        /// Teams where a handler names none.
+        /// Default teams.
         teams "teams": Vec<String> = Vec::new();
-        /// Receivers where a handler names none.
+        /// Default recipients.
         recipients "recipients": Vec<String> = Vec::new();
         /// URL of the service.
         url "url": String = "https://api.opsgenie.com/v2/alerts";
-        /// What a recovery does: notes (add a note) or close.
+        /// Action on recovery: notes (add a note) or close.
         recovery_action "recovery_action": String = "notes";
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
-        /// Use the event's details as the description.
+        /// Uses the event's details as the description.
         details "details": bool = false;
     }
 
     /// The PagerDuty handler, version 1 of its API.
     Pagerduty {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
         /// URL of the service.
         url "url": String = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
-        /// Service key where a handler names none.
+        /// Default service key.
         service_key "service-key": String = "", redacted;
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
     }
 
     /// The PagerDuty handler, version 2 of its API.
     Pagerduty2 {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
         /// URL of the service.
         url "url": String = "https://events.pagerduty.com/v2/enqueue";
-        /// Routing key where a handler names none.
+        /// Default routing key.
         routing_key "routing-key": String = "", redacted;
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
     }
 
     /// The Pushover handler.
     Pushover {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Token of the application.
+        /// Application token.
         token "token": String = "", redacted;
-        /// Key of the user or group.
+        /// User or group key.
         user_key "user-key": String = "", redacted;
         /// URL of the service.
         url "url": String = "https://api.pushover.net/1/messages.json";
@@ -121,17 +121,17 @@ tables! {
 
     /// The VictorOps (Splunk On-Call) handler.
     Victorops {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Key of the API.
+        /// API key.
         api_key "api-key": String = "", redacted;
-        /// Routing key where a handler names none.
+        /// Default routing key.
         routing_key "routing-key": String = "";
         /// URL of the service.
         url "url": String = "https://alert.victorops.com/integrations/generic/20131114/alert";
-        /// Send every alert, without a handler in the script.
+        /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
-        /// Send the data as JSON instead of as a text that holds JSON.
+        /// Sends the data as JSON instead of as a string that contains JSON.
         json_data "json-data": bool = false;
     }
 }

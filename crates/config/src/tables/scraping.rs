@@ -9,51 +9,51 @@ use crate::setting::tables;
 tables! {
     /// One scraper of Prometheus metrics.
     Scraper {
-        /// Use it.
+        /// Enables this section.
         enabled "enabled": bool = false;
-        /// Name in the log.
+        /// Name of the scraper, for the log and the API.
         name "name": String = "";
-        /// prometheus, which is the only one.
+        /// Type of the scraper; only prometheus is supported.
         kind "type": String = "prometheus", filled;
-        /// Database of its points.
+        /// Database that the points are assigned to.
         db "db": String = "";
-        /// Retention policy of its points.
+        /// Retention policy that the points are assigned to.
         rp "rp": String = "";
-        /// http or https.
+        /// URL scheme: http or https.
         scheme "scheme": String = "http", filled;
         /// Path of the metrics on a target.
         metrics_path "metrics-path": String = "/metrics", filled;
         /// Query parameters, each with a list of values.
         params "params": BTreeMap<String, Vec<String>> = BTreeMap::new();
-        /// How often a target is scraped.
+        /// Interval between scrapes of a target.
         scrape_interval "scrape-interval": Duration = minutes(1), filled;
-        /// How long a scrape may take.
+        /// Timeout of a scrape.
         scrape_timeout "scrape-timeout": Duration = seconds(10), filled;
         /// User name.
         username "username": String = "";
         /// Password.
         password "password": String = "", redacted;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         ssl_ca "ssl-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         ssl_cert "ssl-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         ssl_key "ssl-key": String = "";
-        /// The name that the server's certificate must have, if it is not the host.
+        /// Name expected in the server's certificate, if it differs from the host.
         ssl_server_name "ssl-server-name": String = "";
-        /// Do not verify the target's certificate. Insecure.
+        /// Skips verification of the target's certificate. Insecure.
         insecure_skip_verify "insecure-skip-verify": bool = false;
         /// Bearer token.
         bearer_token "bearer-token": String = "", redacted;
-        /// The proxy through which targets are asked. Empty: that of `HTTP_PROXY` and `HTTPS_PROXY`.
+        /// Proxy for scrapes; if empty, HTTP_PROXY and HTTPS_PROXY apply.
         proxy_url "proxy-url": String = "";
-        /// Id of the discoverer that yields the targets.
+        /// ID of the discovery section that provides the targets.
         discoverer_id "discoverer-id": String = "";
-        /// Kind of that discoverer, such as consul or static-discovery.
+        /// Type of that section, such as consul or static-discovery.
         discoverer_service "discoverer-service": String = "";
-        /// Most targets that are scraped; 0 for as many as the memory has room for.
+        /// Maximum number of targets; with 0, only the server-wide limit applies.
         target_limit "target-limit": i64 = 0;
-        /// Targets that are not scraped, as host:port.
+        /// Targets to exclude, as host:port.
         blacklist "blacklist": Vec<String> = Vec::new();
     }
 }

@@ -10,40 +10,41 @@ use crate::size::Size;
 tables! {
     /// Alert topics.
     Alert {
-        /// Keep the state of topics over a restart.
+        /// Ignored: the state of topics is always persisted.
         persist_topics "persist-topics": bool = true;
-        /// Events that may wait for the handlers of one topic.
+        /// Ignored: delivery queues are limited by memory.
         topic_buffer_length "topic-buffer-length": i64 = 5000;
     }
 
-    /// Users and their privileges.
+    /// Users and their permissions.
     Auth {
-        /// Keep users in the server.
+        /// Enables the API for managing users, even while http.auth-enabled is false.
         enabled "enabled": bool = false;
-        /// How long a user's privileges may be remembered.
+        /// How long a verified password, or a user from the meta node, is cached.
         cache_expiration "cache-expiration": Duration = minutes(10);
-        /// Cost of hashing a password: 2^cost rounds of bcrypt.
+        /// Cost of password hashing: 2^cost rounds of bcrypt.
         bcrypt_cost "bcrypt-cost": i64 = 10, filled;
-        /// Password of the user "admin", who is made when credentials are demanded and no administrator exists.
+        /// Password of the user "admin", which is created if authentication is enabled and no administrator
+        /// exists.
         admin_password "admin-password": String = "", own, redacted;
-        /// host:port of an InfluxDB Enterprise meta node that keeps the users instead.
+        /// host:port of an InfluxDB Enterprise meta node that manages the users instead.
         meta_addr "meta-addr": String = "";
-        /// User name towards the meta node.
+        /// User name for the meta node.
         meta_username "meta-username": String = "";
-        /// Password towards the meta node.
+        /// Password for the meta node.
         meta_password "meta-password": String = "", redacted;
-        /// Shared secret for bearer tokens towards the meta node; user name and password are
-        /// ignored when it is set.
+        /// Shared secret that signs bearer tokens for the meta node; takes precedence over user name and
+        /// password.
         meta_internal_shared_secret "meta-internal-shared-secret": String = "", redacted;
-        /// Speak TLS with the meta node.
+        /// Connects to the meta node over TLS.
         meta_use_tls "meta-use-tls": bool = false;
-        /// Path of the certificate authorities, PEM.
+        /// Path of the CA certificates (PEM).
         meta_ca "meta-ca": String = "";
-        /// Path of the client certificate, PEM.
+        /// Path of the client certificate (PEM).
         meta_cert "meta-cert": String = "";
-        /// Path of the client key, PEM.
+        /// Path of the client's private key (PEM).
         meta_key "meta-key": String = "";
-        /// Do not verify the meta node's certificate. Insecure.
+        /// Skips verification of the meta node's certificate. Insecure.
         meta_insecure_skip_verify "meta-insecure-skip-verify": bool = false;
     }
 
@@ -51,28 +52,27 @@ tables! {
     Http {
         /// Address to listen on, host:port; an empty host means all.
         bind_address "bind-address": String = ":9092";
-        /// Demand credentials.
+        /// Requires authentication for requests.
         auth_enabled "auth-enabled": bool = false;
-        /// Log each request.
+        /// Logs each request.
         log_enabled "log-enabled": bool = true;
-        /// Log the body of each write. For debugging only.
+        /// Logs the size of each write, for debugging.
         write_tracing "write-tracing": bool = false;
-        /// Let /debug/pprof be used without credentials.
+        /// Allows /debug/pprof without authentication.
         pprof_enabled "pprof-enabled": bool = false;
-        /// Origins of web pages that may use the API from a browser, such as https://dash.example;
-        /// "*" for all.
+        /// Origins that may use the API from a browser (CORS), such as https://dash.example; "*" allows all.
         allowed_origins "allowed-origins": Vec<String> = Vec::new(), own, commas;
-        /// Connections that the clients of one address may have at the same time; 0 for no limit.
+        /// Maximum concurrent connections per client address; 0 means no limit.
         max_connections_per_client "max-connections-per-client": i64 = 4096, own;
-        /// Requests that the clients of one address may make in a second; 0 for no limit.
+        /// Rate limit in requests per second per client address; 0 means no limit.
         max_requests_per_client "max-requests-per-client": i64 = 10_000, own;
-        /// Speak HTTPS.
+        /// Serves HTTPS instead of HTTP.
         https_enabled "https-enabled": bool = false;
-        /// Path of the certificate, PEM; may hold the key as well.
+        /// Path of the certificate (PEM); the file may also contain the private key.
         https_certificate "https-certificate": String = "/etc/ssl/kapacitor.pem";
-        /// Path of the key, PEM, when it is not in the certificate's file.
+        /// Path of the private key (PEM), if it is not in the certificate file.
         https_private_key "https-private-key": String = "";
-        /// How long running requests may take to finish when the server stops.
+        /// How long requests in progress may take to finish at shutdown.
         shutdown_timeout "shutdown-timeout": Duration = seconds(10);
         /// Secret that signs bearer tokens.
         shared_secret "shared-secret": String = "", redacted;
@@ -80,135 +80,137 @@ tables! {
 
     /// Recordings.
     Replay {
-        /// Directory of the recordings.
+        /// Directory for recordings.
         dir "dir": String = "./replay";
-        /// Bytes of all recordings together. One that would need more fails. 0 for no limit but the disk, of
-        /// which recordings leave 1 GiB free.
+        /// Maximum total size of all recordings; a recording that would exceed it fails. With 0, only the
+        /// disk limits them.
         size_max "size-max": Size = Size(10 << 30), own;
     }
 
-    /// The database file of Kapacitor.
+    /// Kapacitor's database file.
     Storage {
-        /// Path of Kapacitor's BoltDB file. Farad keeps its own data in data_dir.
+        /// Path of Kapacitor's BoltDB file. Farad only suggests importing it, and stores its own data in
+        /// data_dir.
         boltdb "boltdb": String = "./kapacitor.db";
     }
 
     /// Tasks.
     Task {
-        /// Directory of the task database of Kapacitor before 1.0.
+        /// Ignored: the task database of Kapacitor before 1.0.
         dir "dir": String = "./tasks";
-        /// How often the state of user-defined functions is saved.
+        /// Ignored: the state of a UDF is saved together with its output.
         snapshot_interval "snapshot-interval": Duration = minutes(1);
     }
 
     /// Flux tasks.
     Fluxtask {
-        /// Serve the API of Flux tasks.
+        /// Enables Flux tasks and their API.
         enabled "enabled": bool = false;
-        /// Name of the InfluxDB that takes the history of runs; the default one when empty,
-        /// no history with "none".
+        /// Name of the InfluxDB that stores the run history. If empty, the default one; "none" disables the
+        /// history.
         task_run_influxdb "task-run-influxdb": String = "";
-        /// Bucket (db/rp for InfluxDB 1.x) for the history of runs.
+        /// Bucket (db/rp for InfluxDB 1.x) for the run history.
         task_run_bucket "task-run-bucket": String = "kapacitor_fluxtask_logs";
         /// Organization of the bucket, by name.
         task_run_org "task-run-org": String = "";
-        /// Organization of the bucket, by id; only one of the two may be set.
+        /// Organization of the bucket, by ID; set only one of the two.
         task_run_orgid "task-run-orgid": String = "";
-        /// Measurement of the history of runs.
+        /// Measurement of the run history.
         task_run_measurement "task-run-measurement": String = "runs";
         /// Secrets that Flux scripts may read.
         secrets "secrets": BTreeMap<String, String> = BTreeMap::new(), redacted;
-        /// Name of the InfluxDB that Flux scripts use; the default one when empty.
+        /// Name of the InfluxDB that runs Flux scripts; the default one if empty.
         default_influxdb "default-influxdb": String = "";
     }
 
-    /// A folder of tasks, templates and handlers that are defined at start.
+    /// A directory of tasks, templates and handlers that are defined at startup.
     Load {
-        /// Read the folder at start and at SIGHUP.
+        /// Loads the directory at startup and on SIGHUP.
         enabled "enabled": bool = false;
-        /// The folder, as an absolute path, with tasks/, templates/ and handlers/.
+        /// Absolute path of the directory that contains tasks/, templates/ and handlers/.
         dir "dir": String = "./load";
     }
 
     /// The server's log.
     Logging {
-        /// STDERR, STDOUT or the path of a file.
+        /// Log destination: STDERR, STDOUT or the path of a file.
         file "file": String = "STDERR";
-        /// DEBUG, INFO, WARN, ERROR or OFF.
+        /// Log level: DEBUG, INFO, WARN, ERROR or OFF.
         level "level": String = "DEBUG", filled;
     }
 
-    /// Changing the configuration through the API.
+    /// Configuration overrides through the API.
     ConfigOverride {
-        /// Allow it.
+        /// Allows the API to override the configuration.
         enabled "enabled": bool = true;
     }
 
     /// TLS of the HTTP server.
     Tls {
-        /// Cipher suites by their standard names; all safe ones when empty.
+        /// Cipher suites for TLS 1.2, by their standard names; all secure ones if empty.
         ciphers "ciphers": Vec<String> = Vec::new();
-        /// Lowest version to speak: tls1.2 or tls1.3.
+        /// Minimum TLS version: tls1.2 or tls1.3.
         min_version "min-version": String = "";
-        /// Highest version to speak: tls1.2 or tls1.3.
+        /// Maximum TLS version: tls1.2 or tls1.3.
         max_version "max-version": String = "";
     }
 
-    /// Usage reports to the vendor. Farad sends none.
+    /// Kapacitor's usage reporting. Farad sends no reports.
     Reporting {
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         enabled "enabled": bool = true;
-        /// Has no effect.
+        /// Ignored; accepted for compatibility with Kapacitor.
         url "url": String = "https://usage.influxdata.com";
     }
 
-    /// The server's own statistics, as points.
+    /// Internal statistics, emitted as points.
     Stats {
-        /// Emit them into the stream.
+        /// Writes the statistics to the stream, where tasks can read them.
         enabled "enabled": bool = true;
-        /// How often.
+        /// Interval between writes of the statistics.
         stats_interval "stats-interval": Duration = seconds(10);
-        /// Database under which a task finds them.
+        /// Database that the points are assigned to.
         database "database": String = "_kapacitor";
-        /// Retention policy under which a task finds them.
+        /// Retention policy that the points are assigned to.
         retention_policy "retention-policy": String = "autogen";
-        /// Share of the messages whose processing is timed, 0 to 1.
+        /// Ignored; must be between 0 and 1.
         timing_sample_rate "timing-sample-rate": f64 = 0.1;
-        /// Timed messages that the moving average counts.
+        /// Ignored; accepted for compatibility with Kapacitor.
         timing_movavg_size "timing-movavg-size": i64 = 1000;
     }
 
-    /// User-defined functions.
+    /// User-defined functions (UDFs).
     Udf {
-        /// The functions, by the name that TICKscripts use.
+        /// One section per function; scripts call it as @NAME().
         functions "functions": BTreeMap<String, UdfFunction> = BTreeMap::new();
     }
 
     /// One user-defined function: a process (prog) or a socket.
     UdfFunction {
-        /// How long it may stay silent before it counts as dead; more than 1ms.
+        /// How long the agent may be unresponsive before it is considered dead. Required, and more than 1ms;
+        /// 10s is typical.
         timeout "timeout": Duration = Duration::ZERO;
-        /// Path of the Unix socket where it listens.
+        /// Path of the Unix socket that the agent listens on; an alternative to prog.
         socket "socket": String = "";
-        /// Program to start.
+        /// Program to start, once for each node of a task.
         prog "prog": String = "";
         /// Arguments of the program.
         args "args": Vec<String> = Vec::new();
-        /// Environment of the program.
+        /// Environment variables of the program.
         env "env": BTreeMap<String, String> = BTreeMap::new();
     }
 
-    /// The dead man's switch on all tasks.
+    /// Defaults of the deadman node, which alerts when throughput is too low.
     Deadman {
-        /// How often throughput is checked.
+        /// Interval at which throughput is checked.
         interval "interval": Duration = seconds(10);
-        /// Points per interval at or below which the alert goes off.
+        /// The alert fires at or below this number of points per interval.
         threshold "threshold": f64 = 0.0;
-        /// Id of the alert; NODE_NAME stands for the node's name.
+        /// Template of the alert ID; NODE_NAME is replaced by the node's name.
         id "id": String = "{{ .Group }}:NODE_NAME for task '{{ .TaskName }}'";
-        /// Message of the alert; INTERVAL stands for the interval.
+        /// Template of the alert message; INTERVAL is replaced by the interval.
         message "message": String = DEADMAN_MESSAGE;
-        /// Put the switch on every task.
+        /// Adds a deadman node to every task.
         global "global": bool = false;
     }
 }

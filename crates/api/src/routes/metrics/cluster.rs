@@ -39,21 +39,23 @@ fn own_groups(status: &ClusterStatus) -> Vec<(String, &GroupView)> {
 fn groups(text: &mut Text, status: &ClusterStatus) {
     type Figure = fn(&GroupView) -> f64;
     let figures: [(&str, Kind, &str, Figure); 7] = [
-        ("farad_raft_term", Kind::Counter, "Raft's term.", |group| group.term as f64),
-        ("farad_raft_leader", Kind::Gauge, "Whether this member leads the group.", |group| {
+        ("farad_raft_term", Kind::Counter, "Current Raft term.", |group| group.term as f64),
+        ("farad_raft_leader", Kind::Gauge, "1 if this member leads the Raft group.", |group| {
             f64::from(u8::from(group.role == Role::Leader))
         }),
-        ("farad_raft_last_index", Kind::Counter, "Last entry in the log.", |group| group.last_index as f64),
-        ("farad_raft_commit_index", Kind::Counter, "Last entry that is committed.", |group| {
+        ("farad_raft_last_index", Kind::Counter, "Index of the last log entry.", |group| {
+            group.last_index as f64
+        }),
+        ("farad_raft_commit_index", Kind::Counter, "Index of the last committed entry.", |group| {
             group.committed as f64
         }),
-        ("farad_raft_applied_index", Kind::Counter, "Last entry that is applied.", |group| {
+        ("farad_raft_applied_index", Kind::Counter, "Index of the last applied entry.", |group| {
             group.applied as f64
         }),
         ("farad_raft_elections_total", Kind::Counter, "Elections that this member has seen.", |group| {
             group.elections as f64
         }),
-        ("farad_raft_stopped", Kind::Gauge, "Whether the group has stopped on this member.", |group| {
+        ("farad_raft_stopped", Kind::Gauge, "1 if the Raft group has stopped on this member.", |group| {
             f64::from(u8::from(group.fatal.is_some()))
         }),
     ];
@@ -66,9 +68,9 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
     }
     let this = status.members.iter().find(|member| member.this);
     let alone = this.and_then(|member| member.alone.as_ref()).is_some_and(|alone| alone.until.is_none());
-    text.family("farad_alone", Kind::Gauge, "Whether this member goes on without a majority.");
+    text.family("farad_alone", Kind::Gauge, "1 if this member is isolated and continues without quorum.");
     text.sample(&[], f64::from(u8::from(alone)));
-    let help = "Entries that a follower misses, told by the leader.";
+    let help = "Entries that a follower is behind, reported by the leader.";
     text.family("farad_raft_lag_entries", Kind::Gauge, help);
     for (group, view) in &groups {
         for (member, lag) in &view.lag {
@@ -80,10 +82,14 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
 fn shards(text: &mut Text, shards: &[ShardView]) {
     type Figure = fn(&ShardView) -> f64;
     let figures: [(&str, &str, Figure); 5] = [
-        ("farad_shard_queue_bytes", "What waits for the shard's tasks.", |shard| shard.queue_bytes as f64),
-        ("farad_shard_log_bytes", "Bytes of the shard's log.", |shard| shard.log_bytes as f64),
-        ("farad_shard_behind_entries", "Entries committed and not yet run.", |shard| shard.behind as f64),
-        ("farad_shard_checkpoint_index", "How far the last checkpoint reaches.", |shard| {
+        ("farad_shard_queue_bytes", "Bytes queued for the shard's tasks.", |shard| shard.queue_bytes as f64),
+        ("farad_shard_log_bytes", "The shard's even share of the member's log.", |shard| {
+            shard.log_bytes as f64
+        }),
+        ("farad_shard_behind_entries", "Entries committed but not yet processed.", |shard| {
+            shard.behind as f64
+        }),
+        ("farad_shard_checkpoint_index", "Log index of the last checkpoint.", |shard| {
             shard.checkpoint_index as f64
         }),
         ("farad_shard_checkpoint_age_seconds", "Age of the last checkpoint.", |shard| {
@@ -100,16 +106,16 @@ fn shards(text: &mut Text, shards: &[ShardView]) {
 
 fn traffic(text: &mut Text, status: &ClusterStatus) {
     if let Some(gossip) = &status.gossip {
-        text.family("farad_gossip_packets_total", Kind::Counter, "Gossip packets.");
+        text.family("farad_gossip_packets_total", Kind::Counter, "Gossip packets received and sent.");
         text.sample(&[("direction", "in")], gossip.packets_in as f64);
         text.sample(&[("direction", "out")], gossip.packets_out as f64);
-        text.family("farad_gossip_bytes_total", Kind::Counter, "Bytes of gossip.");
+        text.family("farad_gossip_bytes_total", Kind::Counter, "Gossip bytes received and sent.");
         text.sample(&[("direction", "in")], gossip.bytes_in as f64);
         text.sample(&[("direction", "out")], gossip.bytes_out as f64);
-        reasons(text, "farad_gossip_rejected_total", "Gossip packets refused.", &gossip.rejected);
-        let help = "Probes that nobody answered.";
+        reasons(text, "farad_gossip_rejected_total", "Gossip packets rejected.", &gossip.rejected);
+        let help = "Gossip probes without a response.";
         text.single("farad_gossip_probes_failed_total", Kind::Counter, help, gossip.probes_failed as f64);
-        let help = "Names of members that could not be resolved.";
+        let help = "Failed DNS lookups of member names.";
         text.single(
             "farad_gossip_resolve_failures_total",
             Kind::Counter,
@@ -118,7 +124,12 @@ fn traffic(text: &mut Text, status: &ClusterStatus) {
         );
     }
     if let Some(rpc) = &status.rpc {
-        reasons(text, "farad_rpc_rejected_total", "Calls of members refused.", &rpc.rejected);
+        reasons(
+            text,
+            "farad_rpc_rejected_total",
+            "RPC calls from other members that were rejected.",
+            &rpc.rejected,
+        );
     }
 }
 

@@ -8,28 +8,28 @@ use engine::status::InfluxView;
 type Figure = fn(&InfluxView) -> f64;
 
 const FIGURES: [(&str, Kind, &str, Figure); 8] = [
-    ("farad_influxdb_up", Kind::Gauge, "Whether it answered the last request.", |view| {
+    ("farad_influxdb_up", Kind::Gauge, "1 if InfluxDB responded to the last request.", |view| {
         f64::from(u8::from(view.answers == Some(true)))
     }),
-    ("farad_influxdb_points_waiting", Kind::Gauge, "Points that it has not taken yet.", |view| {
+    ("farad_influxdb_points_waiting", Kind::Gauge, "Points queued on disk for InfluxDB.", |view| {
         float(view.points_waiting)
     }),
-    ("farad_influxdb_bytes_waiting", Kind::Gauge, "Bytes of these points, compressed.", |view| {
+    ("farad_influxdb_bytes_waiting", Kind::Gauge, "Compressed size of the queued points.", |view| {
         float(view.bytes_waiting)
     }),
-    ("farad_influxdb_waiting_seconds", Kind::Gauge, "Time for which the oldest write is tried.", |view| {
+    ("farad_influxdb_waiting_seconds", Kind::Gauge, "Age of the oldest pending write.", |view| {
         float(view.waiting_seconds)
     }),
-    ("farad_influxdb_points_written_total", Kind::Counter, "Points that tasks wrote to it.", |view| {
+    ("farad_influxdb_points_written_total", Kind::Counter, "Points that tasks wrote to InfluxDB.", |view| {
         float(view.points_written)
     }),
     (
         "farad_influxdb_points_dropped_total",
         Kind::Counter,
-        "Points that it refused or that found no room.",
+        "Points dropped because InfluxDB rejected them or the queue was full.",
         |view| float(view.points_dropped),
     ),
-    ("farad_influxdb_queries_failed_total", Kind::Counter, "Queries of tasks that failed.", |view| {
+    ("farad_influxdb_queries_failed_total", Kind::Counter, "Failed queries of tasks.", |view| {
         float(view.queries_failed)
     }),
     ("farad_influxdb_subscriptions", Kind::Gauge, "Subscriptions that this member keeps.", |view| {
@@ -46,7 +46,7 @@ pub fn write(text: &mut Text, engine: &Engine) {
         }
     }
     let ports = engine.udp_ports();
-    text.family("farad_udp_points_total", Kind::Counter, "Points of subscriptions over UDP.");
+    text.family("farad_udp_points_total", Kind::Counter, "Points received from UDP subscriptions.");
     for port in &ports {
         let labels = [
             ("influxdb", &*port.influxdb),
@@ -55,7 +55,11 @@ pub fn write(text: &mut Text, engine: &Engine) {
         ];
         text.sample(&labels, float(port.points));
     }
-    text.family("farad_udp_datagrams_lost_total", Kind::Counter, "Datagrams that were lost here, by reason.");
+    text.family(
+        "farad_udp_datagrams_lost_total",
+        Kind::Counter,
+        "Datagrams of UDP subscriptions that were dropped, by reason.",
+    );
     for port in &ports {
         for (reason, datagrams) in port.lost {
             let labels = [
