@@ -1,77 +1,94 @@
-# make run    start the demonstration: a server, a task, this machine's own CPU and memory, alerts
-# make test   all tests, of which those with real clusters take some ten minutes
-# make deb    a package for Debian and Ubuntu; make dist an archive for other systems
-# make soak   faults drawn by a seed on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak
-#             then many simulated clusters, each with faults of its own: FARAD_SEEDS=5000 make soak
-# make api-fuzz  ten minutes of requests of all kinds, made from the API's own description
-# make bench  all benchmarks (release build); BENCH=crate for one crate, make load for the server
-# make check  format, lints and tests
-# make deny   licences, sources and known faults of the crates that Farad uses
-# make fresh  the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
-# make proto  the code of the protocols, after a change in proto/proto
+# make run           start the demo: a server, a task, this machine's CPU and memory, alerts
+# make test          the test suite; TESTS="engine/ wipe" selects tests by name
+# make test-all      also all cluster scenarios and the Docker and Terraform tests
+# make upgrade-test  a rolling upgrade from the last release, under load
+# make soak          seeded faults on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak,
+#                    then many simulated clusters: FARAD_SEEDS=5000 make soak
+# make api-fuzz      ten minutes of requests generated from the API's description
+# make check         format, lints (Rust, Python, JavaScript) and tests
+# make deny          licences, sources and advisories of the dependencies
+# make fresh         the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
+# make deb           a package for Debian and Ubuntu; make dist: an archive for other systems
+# make load          benchmark large writes; also load-cluster, load-fleet, load-growth. ARGS=--help for options
+# make bench         microbenchmarks; BENCH=crate for one crate
+# make proto         regenerate the protocol code after a change in proto/proto
 
 CARGO ?= cargo
-# The load script for any Kapacitor-compatible server.
-LOADBENCH ?= ../shared/bench/loadbench.py
+PYTHON := python3 -B
 
-PYTHON_TESTS := cluster-tests/compare/test_compare.py deploy/run-kapacitor/test_run_kapacitor.py \
-	deploy/terraform/tests/test_terraform.py deploy/packages/test_packages.py deploy/kubernetes/test_kubernetes.py
-
-# Where cargo puts what it builds.
+# Cargo's target directory.
 TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')
 
-# RocksDB's build takes minutes and tells how far it is. Cargo hides that, unless it has a file to write to.
+# Cargo hides the output of build scripts, so RocksDB's build reports its progress to this file.
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
-.PHONY: run test deb dist soak api-fuzz bench load load-cluster check fmt lint deny fresh proto prerequisites prerequisites-test
+.PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all upgrade-test \
+	deb dist soak api-fuzz bench release-server load load-cluster load-fleet load-growth fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
 
-prerequisites-test:
-	@./tools/ci/prerequisites.sh test
+prerequisites-lint prerequisites-test prerequisites-test-all:
+	@./tools/ci/prerequisites.sh $(@:prerequisites-%=%)
 
 run: prerequisites
-	@echo "Building Farad. The first time takes some 16 minutes on two cores."
-	$(CARGO) build --release -p farad-node -p farad-cli -p farad-demo
-	@exec "$(TARGET)/release/farad-demo"
+	@echo "Building Farad. The first build also compiles RocksDB, which takes several minutes."
+	$(CARGO) build --profile quick -p farad-node -p farad-cli -p farad-demo
+	@exec "$(TARGET)/quick/farad-demo"
 
 test: prerequisites-test
-	$(CARGO) test --workspace --no-fail-fast
-	@command -v python3 >/dev/null || { echo "There is no python3: the tests written in it are skipped."; exit 0; }; \
-		for test in $(PYTHON_TESTS); do echo "$$test"; python3 -B "$$test" || exit 1; done
+	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py $(TESTS)
+
+test-all: prerequisites-test-all
+	@if terraform="$$($(PYTHON) tools/ci/tool.py --install terraform)"; then PATH="$$terraform:$$PATH"; fi; \
+		CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --all $(TESTS)
+
+# Builds the binaries with the same features as `make test`, so that the two share their dependencies.
+upgrade-test: prerequisites-test
+	$(CARGO) test --workspace --no-run --test node --test cli
+	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/upgrade_test.py $(ARGS)
 
 deb dist: prerequisites
 	FARAD_COMMIT="$$(git rev-parse --short HEAD)" FARAD_BRANCH="$$(git branch --show-current)" \
-		$(CARGO) build --profile dist --locked -p farad-node -p farad-cli
-	@./deploy/packages/build.sh $@ "$(TARGET)/dist" "$(TARGET)/packages"
+		$(CARGO) build --release --locked -p farad-node -p farad-cli
+	@./deploy/packages/build.sh $@ "$(TARGET)/release" "$(TARGET)/packages"
 
 soak: prerequisites-test
-	$(CARGO) build -p farad-node
-	$(CARGO) test -p farad-cluster-tests --test scenarios -- --ignored --exact soak
-	FARAD_SEED= FARAD_SEEDS=$(or $(FARAD_SEEDS),500) $(CARGO) test -p farad-engine --test simulation
+	$(CARGO) test --workspace --test scenarios -- --ignored --exact soak
+	FARAD_SEED= FARAD_SEEDS=$(or $(FARAD_SEEDS),500) $(CARGO) test --workspace --test engine simulation::
 
 api-fuzz: prerequisites-test
-	FARAD_FUZZ_SECONDS=$(or $(FARAD_FUZZ_SECONDS),600) $(CARGO) test -p farad-node --test api_fuzz
+	FARAD_FUZZ_SECONDS=$(or $(FARAD_FUZZ_SECONDS),600) $(CARGO) test --workspace --test node api_fuzz::
 
 bench: prerequisites
 	$(CARGO) bench $(foreach crate,$(if $(BENCH),$(BENCH),line lambda template pipeline store influx),-p farad-$(crate)) --bench '*'
 
-load: prerequisites
-	$(CARGO) build --profile dist -p farad-node
-	./tools/bench/load.sh "$(LOADBENCH)" "$(TARGET)/dist/kapacitord"
+# The server that the load generators start. Another one, such as Kapacitor: make load KAPACITORD=/usr/bin/kapacitord
+SERVER = $(or $(KAPACITORD),$(TARGET)/release/kapacitord)
 
-load-cluster: prerequisites
-	$(CARGO) build --profile dist -p farad-node
-	./tools/bench/load_cluster.sh "$(LOADBENCH)" "$(TARGET)/dist/kapacitord"
+release-server: prerequisites
+	$(if $(KAPACITORD),,$(CARGO) build --release -p farad-node -p farad-cli)
+
+load: release-server
+	$(PYTHON) tools/bench/writes.py "$(SERVER)" $(ARGS)
+
+load-cluster: release-server
+	$(PYTHON) tools/bench/writes.py "$(SERVER)" --members 3 $(or $(ARGS),--workloads window)
+
+load-fleet: release-server
+	$(PYTHON) tools/bench/fleet.py "$(SERVER)" $(ARGS)
+
+load-growth: release-server
+	$(PYTHON) tools/bench/growth.py "$(SERVER)" $(ARGS)
 
 fmt:
 	$(CARGO) fmt --all --check
 
-lint: prerequisites
+lint: prerequisites-lint
+	$(PYTHON) tools/ci/lint.py
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 
-deny:
+deny: prerequisites-lint
 	@./tools/ci/deny.sh
 
 fresh:

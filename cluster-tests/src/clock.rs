@@ -62,7 +62,7 @@ mod tests {
     fn a_process_sees_the_shift_and_we_do_not() {
         let folder = tempfile::tempdir().expect("a folder");
         let clock = match Clock::build(folder.path()) {
-            Err(Failure::Skipped(_)) => return,
+            Err(Failure::Skipped(why)) => return test_support::skip(&why),
             other => other.expect("a clock"),
         };
         let now =

@@ -26,7 +26,7 @@ const TAIL: usize = 12;
 pub struct Scenario {
     pub name: &'static str,
     pub deadline: fn() -> Duration,
-    /// Runs only when asked for with `--ignored`.
+    /// Runs only when asked for with `--ignored`, as the make target of the same name does.
     pub on_request: bool,
     pub play: fn(&Stage) -> Outcome,
 }
@@ -49,11 +49,16 @@ pub fn main(scenarios: &[Scenario]) -> ExitCode {
         return child::play(scenarios, name, Path::new(folder));
     }
     let options = Options::read(&arguments);
-    let selected: Vec<&Scenario> = scenarios.iter().filter(|scenario| options.wants(scenario)).collect();
+    let matching: Vec<&Scenario> = scenarios.iter().filter(|scenario| options.matches(scenario)).collect();
     if options.list {
-        selected.iter().for_each(|scenario| say(&format!("{}: test", scenario.name)));
-        say(&format!("\n{} tests, 0 benchmarks", selected.len()));
+        matching.iter().for_each(|scenario| say(&format!("{}: test", scenario.name)));
+        say(&format!("\n{} tests, 0 benchmarks", matching.len()));
         return ExitCode::SUCCESS;
+    }
+    let (selected, ignored): (Vec<&Scenario>, _) =
+        matching.into_iter().partition(|scenario| options.wants(scenario));
+    for scenario in ignored {
+        say(&format!("test {0} ... ignored, runs on request: `make {0}`", scenario.name));
     }
     match run_all(&selected) {
         Ok(true) => ExitCode::SUCCESS,
@@ -117,7 +122,7 @@ fn run_one(scenario: &Scenario, isolation: &Isolation, reports: &Reports) -> Out
     let ended = wait(&mut process, (scenario.deadline)())?;
     let seconds = begun.elapsed().as_secs_f64();
     let result = word(ended);
-    say(&format!("scenario {name} ... {result} ({seconds:.1} s)"));
+    say(&format!("test {name} ... {} ({seconds:.1} s)", verdict(ended)));
     if matches!(ended, Ended::Failed | Ended::Late) {
         show(folder.path(), &reports.folder.join(name))?;
     }
@@ -127,6 +132,14 @@ fn run_one(scenario: &Scenario, isolation: &Isolation, reports: &Reports) -> Out
         say(&format!("its folder is {}", folder.keep().display()));
     }
     Ok((ended, Row { name: name.to_owned(), result: result.to_owned(), seconds, figures }))
+}
+
+/// The result in the words of Rust's test harness, which `tools/ci/run_tests.py` reads.
+fn verdict(ended: Ended) -> &'static str {
+    match ended {
+        Ended::Skipped => "ignored",
+        other => word(other),
+    }
 }
 
 fn word(ended: Ended) -> &'static str {

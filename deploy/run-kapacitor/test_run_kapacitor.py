@@ -318,7 +318,7 @@ class Cluster(unittest.TestCase):
             members = {member["rpc-address"] for member in (state or {}).get("members", [])}
             if members != {f"{machine.address}:9091" for machine in machines} or not state["healthy"]:
                 return None
-            if "on their way" in str(state["problems"]):
+            if "are being moved" in str(state["problems"]):
                 return None
         self.assertEqual(len({state["cluster-id"] for state in states}), 1)
         return states[0]["cluster-id"]

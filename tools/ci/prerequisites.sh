@@ -6,7 +6,9 @@
 # these cannot be installed, the tests that need them are skipped.
 #
 # usage: prerequisites.sh                  for a build
-#        prerequisites.sh test             for the tests too
+#        prerequisites.sh lint             also for the linters (tool.py pins their versions)
+#        prerequisites.sh test             also for `make test`
+#        prerequisites.sh test-all         also for `make test-all`: Docker and Terraform
 #        prerequisites.sh missing [ROOT]   only prints the packages that a build misses; libraries are
 #                                          looked for below ROOT
 set -eu
@@ -69,11 +71,24 @@ if ! command -v cargo >/dev/null 2>&1; then
     echo "There is no cargo: install a Rust toolchain (1.93 or newer) from your distribution or with rustup, then try again." >&2
     exit 1
 fi
+mode="${1:-build}"
 wanted=""
-if [ "${1:-}" = test ]; then
-    PATH="$PATH:/usr/sbin:/sbin" command -v nft >/dev/null 2>&1 || wanted=" nftables"
+case "$mode" in
+    build) ;;
+    lint | test | test-all)
+        # The test runner and the linters' installer are written in Python.
+        command -v python3 >/dev/null 2>&1 || missing="$missing python3"
+        python3 -m pip --version >/dev/null 2>&1 || wanted=" python3-pip"
+        command -v git >/dev/null 2>&1 || wanted="$wanted git"
+        ;;
+    *)
+        echo "usage: $0 [lint | test | test-all | missing [ROOT]]" >&2
+        exit 2
+        ;;
+esac
+if [ "$mode" = test ] || [ "$mode" = test-all ]; then
+    PATH="$PATH:/usr/sbin:/sbin" command -v nft >/dev/null 2>&1 || wanted="$wanted nftables"
     command -v "${FARAD_INFLUXD:-influxd}" >/dev/null 2>&1 || wanted="$wanted influxdb"
-    command -v python3 >/dev/null 2>&1 || wanted="$wanted python3"
     # For amtool.
     command -v amtool >/dev/null 2>&1 || wanted="$wanted prometheus-alertmanager"
     /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || wanted="$wanted python3-aiosmtpd"
@@ -84,11 +99,19 @@ if [ "${1:-}" = test ]; then
     for program in curl debootstrap mosquitto openssl shellcheck snmptrapd; do
         PATH="$PATH:/usr/sbin:/sbin" command -v "$program" >/dev/null 2>&1 || wanted="$wanted $program"
     done
-    python3 -m pip --version >/dev/null 2>&1 || wanted="$wanted python3-pip"
     [ -x /usr/sbin/collectd ] || wanted="$wanted collectd-core"
     command -v chromium >/dev/null 2>&1 || wanted="$wanted chromium"
     command -v chromedriver >/dev/null 2>&1 || wanted="$wanted chromium-driver"
     command -v prometheus >/dev/null 2>&1 || wanted="$wanted prometheus"
+fi
+if [ "$mode" = test-all ]; then
+    # A client that reaches an engine needs no daemon here. Otherwise deploy/docker/engine.sh starts one.
+    if ! timeout 10 docker version >/dev/null 2>&1; then
+        PATH="$PATH:/usr/sbin:/sbin" command -v dockerd >/dev/null 2>&1 || wanted="$wanted docker.io"
+        PATH="$PATH:/usr/sbin:/sbin" command -v iptables >/dev/null 2>&1 || wanted="$wanted iptables"
+        PATH="$PATH:/usr/sbin:/sbin" command -v ip >/dev/null 2>&1 || wanted="$wanted iproute2"
+    fi
+    docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null 2>&1 || wanted="$wanted docker-compose"
 fi
 
 # Installs what the tests of deploy/terraform import: a parser, and gRPC to answer terraform in place of a provider. Also
@@ -104,10 +127,18 @@ install_python_packages() {
 
 # Ends the script when all packages of the system are there.
 finish() {
-    [ "$1" != test ] || install_python_packages
+    tool="$(dirname "$0")/tool.py"
+    case "$mode" in
+        lint) python3 -B "$tool" --install ruff mypy biome >/dev/null ;;
+        test) install_python_packages ;;
+        test-all)
+            install_python_packages
+            python3 -B "$tool" --install terraform >/dev/null || echo "Tests that need terraform are skipped." >&2
+            ;;
+    esac
     exit 0
 }
-[ -z "$missing$wanted" ] && finish "${1:-}"
+[ -z "$missing$wanted" ] && finish
 
 # Whether packages can be installed without asking anybody.
 can_install() {
@@ -116,11 +147,11 @@ can_install() {
 }
 if [ -n "$wanted" ] && [ -z "$missing" ] && ! can_install; then
     echo "Tests that need$wanted are skipped. To have them: apt-get install$wanted" >&2
-    finish "${1:-}"
+    finish
 fi
 
 if ! command -v apt-get >/dev/null 2>&1; then
-    echo "The build needs$missing (RocksDB is compiled from source). Install them with your package manager, then try again." >&2
+    echo "The build needs$missing. Install them with your package manager, then try again." >&2
     exit 1
 fi
 sudo=""
@@ -148,4 +179,4 @@ for package in $wanted; do
         snmptrapd) $sudo systemctl disable --now snmptrapd.socket snmptrapd 2>/dev/null || true ;;
     esac
 done
-finish "${1:-}"
+finish

@@ -5,6 +5,7 @@ use crate::failure::{Failure, Outcome};
 use crate::run::Stage;
 use crate::timeline::{Timeline, say};
 use crate::{binary, isolation};
+use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::process::ExitCode;
@@ -22,7 +23,7 @@ pub fn play(scenarios: &[Scenario], name: &str, folder: &Path) -> ExitCode {
     match played {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(Failure::Skipped(why))) => {
-            timeline.step(&format!("SKIPPED: {why}"));
+            let _ = writeln!(std::io::stderr(), "SKIPPED {name}: {why}");
             ExitCode::from(SKIPPED as u8)
         }
         Ok(Err(failure)) => {

@@ -35,17 +35,20 @@ impl Options {
         options
     }
 
-    pub fn wants(&self, scenario: &Scenario) -> bool {
+    /// Whether the scenario is listed and reported, either with its result or as ignored.
+    pub fn matches(&self, scenario: &Scenario) -> bool {
         let matches = |pattern: &String| match self.exact {
             true => scenario.name == pattern,
             false => scenario.name.contains(pattern.as_str()),
         };
-        let kind = match scenario.on_request {
-            true => self.only_ignored || self.include_ignored,
-            false => !self.only_ignored,
-        };
-        kind && (self.filters.is_empty() || self.filters.iter().any(matches))
+        (scenario.on_request || !self.only_ignored)
+            && (self.filters.is_empty() || self.filters.iter().any(matches))
             && !self.skipped.iter().any(matches)
+    }
+
+    /// Whether the scenario is run.
+    pub fn wants(&self, scenario: &Scenario) -> bool {
+        self.matches(scenario) && (!scenario.on_request || self.only_ignored || self.include_ignored)
     }
 }
 

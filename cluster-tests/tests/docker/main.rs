@@ -12,7 +12,6 @@ use cluster_tests::{Failure, Outcome, wait};
 use image::Image;
 use project::Project;
 use receiver::Receiver;
-use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -30,24 +29,21 @@ const JOINED: Duration = Duration::from_secs(60);
 
 #[test]
 fn a_cluster_in_containers_outlives_a_member() {
-    check("the compose file", outlive);
+    check(outlive);
 }
 
 #[test]
 fn commands_for_kapacitors_image_work() {
-    check("the image", document::works);
+    check(document::works);
 }
 
-fn check(what: &str, test: fn(&Engine) -> Outcome) {
+fn check(test: fn(&Engine) -> Outcome) {
     // The engine of one test would be a change of the network to the other.
     static TURN: Mutex<()> = Mutex::new(());
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     match attempt(test) {
         Ok(()) => {}
-        Err(Failure::Skipped(why)) if std::env::var_os(REQUIRED).is_none_or(|value| value.is_empty()) => {
-            // Not println: nobody would see it, as the test passes.
-            let _ = writeln!(std::io::stderr(), "skipped: {what} is not tried: {why}");
-        }
+        Err(Failure::Skipped(why)) => test_support::skip_unless_required(REQUIRED, &why),
         Err(failure) => panic!("{failure}"),
     }
 }

@@ -119,7 +119,7 @@ fn brought(run: &mut Run, who: usize) -> Outcome {
     let member = run.cluster.member(who)?;
     wait::until("the points to be with the others", BACK, || {
         let problems = member.json("/kapacitor/v1/cluster")?["problems"].to_string();
-        if problems.contains(" brought ") { Ok(()) } else { Err(problems) }
+        if problems.contains(" backfilled ") { Ok(()) } else { Err(problems) }
     })
 }
 

@@ -22,8 +22,7 @@ try:
     import grpc  # noqa: F401 For aws_provider.py.
     import hcl2
 except ImportError as error:
-    print(f"The tests of deploy/terraform are skipped: {error}")
-    sys.exit()
+    raise unittest.SkipTest(f"{error} (make prerequisites-test)")
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
