@@ -1,6 +1,6 @@
 # The image of docker-stats-exporter. `make docker` in this folder builds it; by hand, from the root:
 #
-#   docker build -f exporter/Dockerfile -t cdewitt/docker-stats-exporter .   from source; needs BuildKit
+#   docker build -f exporter/Dockerfile -t farad-docker-stats-exporter .     from source; needs BuildKit
 #   docker build -f exporter/Dockerfile --target runtime .                   all but the binary;
 #                                                                            deploy/docker/prebuilt.Dockerfile adds it
 #
@@ -25,8 +25,8 @@ WORKDIR /farad
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/farad/target \
-    cargo build --profile dist --locked -p farad-exporter \
-    && strip -o /docker-stats-exporter target/dist/docker-stats-exporter
+    cargo build --release --locked -p farad-exporter \
+    && strip -o /docker-stats-exporter target/release/docker-stats-exporter
 
 FROM runtime
 

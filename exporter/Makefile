@@ -11,4 +11,4 @@ requirements:
 	$(CARGO) fetch --locked
 
 docker:
-	DOCKER_BUILDKIT=1 docker build -f Dockerfile -t cdewitt/docker-stats-exporter ..
+	DOCKER_BUILDKIT=1 docker build -f Dockerfile -t farad-docker-stats-exporter -t cdewitt/docker-stats-exporter ..

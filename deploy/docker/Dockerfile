@@ -60,9 +60,9 @@ ARG FARAD_BRANCH=unknown
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/root/.cache/farad \
     --mount=type=cache,target=/farad/target \
-    FARAD_PROGRESS=/proc/$$/fd/2 cargo build --profile dist --locked -p farad-node -p farad-cli -p farad-demo \
+    FARAD_PROGRESS=/proc/$$/fd/2 cargo build --release --locked -p farad-node -p farad-cli -p farad-demo \
     && mkdir /binaries \
-    && find target/dist -maxdepth 1 -type f -executable -exec cp {} /binaries/ \; \
+    && find target/release -maxdepth 1 -type f -executable -exec cp {} /binaries/ \; \
     && strip /binaries/*
 
 FROM runtime
