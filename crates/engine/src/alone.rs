@@ -1,6 +1,6 @@
 //! A member that hears no majority goes on alone: with an engine inside its engine, whose logs it alone decides on. That one
 //! begins with what was agreed on ([`fork`]), and tells receivers of alerts. When a majority is back, the points that it took
-//! go to the shards of the cluster ([`heal`]), and what else it has is dropped (`docs/decisions/0164`). An operator may make it
+//! go to the shards of the cluster ([`heal`]), and what else it has is dropped (`docs/internals/consensus.md`). An operator may make it
 //! the beginning of a new cluster ([`recover`]).
 
 pub(crate) mod fork;

@@ -66,7 +66,7 @@ async fn remote_write(mut call: Call) -> Reply {
     };
     let reply = match written.rejected {
         0 => Reply::no_content(),
-        // Prometheus does not send the samples again (docs/decisions/0163).
+        // Prometheus does not send the samples again (docs/internals/interfaces.md).
         rejected => {
             let why = &written.rejection;
             Reply::bad_request(&format!("{rejected} of {samples} samples were rejected: {why}"))

@@ -1,6 +1,6 @@
 //! A shard's checkpoints on their way through its group: the changes as entries of the log, in parts,
 //! then an entry that ends the checkpoint. Whoever applies that one takes the checkpoint
-//! (`docs/decisions/0012`, `0021`).
+//! (`docs/internals/storage.md`).
 
 use cluster::raft::{Content, Group, Proposal, read_committed};
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub const WHOLE: u64 = u64::MAX;
 
 /// One part of a checkpoint.
 #[derive(Serialize, Deserialize)]
-struct Part {
+pub(super) struct Part {
     /// The checkpoint that it belongs to.
     nonce: u64,
     changes: Changes,

@@ -1,5 +1,5 @@
 //! Founding a cluster. Two foundings would be two clusters that both take points, so a member founds one only when all
-//! members that it sees have promised to wait for it (`docs/decisions/0014`).
+//! members that it sees have promised to wait for it (`docs/internals/consensus.md`).
 
 use super::Member;
 use crate::wire::{self, Founder, Join};
