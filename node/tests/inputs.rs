@@ -285,7 +285,7 @@ fn certificate(site: &Site) -> Option<std::path::PathBuf> {
         return None;
     }
     let text = std::fs::read_to_string(&both).expect("a certificate");
-    std::fs::write(&both, text + &std::fs::read_to_string(&key).expect("a key")).expect("written");
+    std::fs::write(&both, text + std::fs::read_to_string(&key).expect("a key").as_str()).expect("written");
     Some(both)
 }
 

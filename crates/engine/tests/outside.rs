@@ -5,7 +5,6 @@ use crate::support::{Member, until};
 use catalog::Status;
 use engine::{NewTask, TaskError};
 use std::path::Path;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use test_support::http::{Response, Server};
 use test_support::until_async;

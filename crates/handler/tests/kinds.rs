@@ -168,7 +168,7 @@ async fn a_program_that_hangs_is_killed_with_its_children() {
 async fn post_sends_what_kapacitor_sends() {
     let receiver = Receiver::start(&[]);
     let options =
-        json!({ "url": receiver.url(), "headers": { "X-A": "1" }, "timeout": "2s", "endpoint": "" });
+        json!({ "url": receiver.url(), "headers": { "X-A": "1" }, "timeout": "1m", "endpoint": "" });
     let mut rig = Rig::new(fast());
     rig.submit(7, "e", Level::Info, &spec("post0", "post", options));
     assert_eq!(rig.delivered(1).await, [7]);

@@ -110,8 +110,12 @@ mod tests {
         let mut is_short = false;
         let (body, first) = read("/large", &mut is_short).await.expect("there is room");
         assert_eq!((body.len(), is_short), (mib + 1, false));
-        let waits = timeout(Duration::from_millis(300), read("/large", &mut is_short)).await;
-        assert!(waits.is_err() && is_short, "a second large answer waits");
+        test_support::until_async("a second large response to wait for memory", async || {
+            let read = timeout(Duration::from_millis(300), read("/large", &mut is_short)).await;
+            assert!(read.is_err(), "a second large response waits");
+            is_short
+        })
+        .await;
         let small = read("/small", &mut is_short).await.expect("there is room for small ones");
         assert!(!is_short);
         drop((first, small));

@@ -1,7 +1,7 @@
 //! The division of RocksDB's sources in build.rs.
 
 #[path = "../build/units.rs"]
-mod units;
+mod build_units;
 
 #[test]
 fn each_source_is_in_one_unit_with_its_neighbours() {
@@ -12,7 +12,7 @@ fn each_source_is_in_one_unit_with_its_neighbours() {
         [names("cache", 13), names("db", 54), names("db/wide", 3), names("port", 2), names("util", 16)];
     let sources = sources.concat();
     let sources: Vec<&str> = sources.iter().map(String::as_str).collect();
-    let units = units::divide(&sources);
+    let units = build_units::divide(&sources);
 
     let sizes: Vec<usize> = units.iter().map(Vec::len).collect();
     assert_eq!(sizes, [13, 14, 14, 14, 12, 16, 5]);
@@ -22,5 +22,5 @@ fn each_source_is_in_one_unit_with_its_neighbours() {
     let mut all = sources.clone();
     all.sort_unstable();
     assert_eq!(divided, all);
-    assert!(units::divide(&[]).is_empty());
+    assert!(build_units::divide(&[]).is_empty());
 }
