@@ -1,0 +1,1 @@
+"""What the load generators share: servers, an HTTP client and a webhook receiver."""

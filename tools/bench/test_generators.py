@@ -1,0 +1,55 @@
+"""Runs each load generator with a tiny load, so that it keeps working. Nothing is timed."""
+
+import json
+import os
+import socket
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+import fleet
+import writes
+from harness.servers import HTTP_PORT
+
+HERE = Path(__file__).resolve().parent
+SUBNET = f"127.41.{os.getpid() % 256}"
+
+
+@unittest.skipUnless("FARAD_BIN" in os.environ, "FARAD_BIN must name the directory of kapacitord")
+class Generators(unittest.TestCase):
+    def start(self, script, arguments):
+        server = Path(os.environ["FARAD_BIN"], "kapacitord")
+        command = [sys.executable, "-B", HERE / script, server, "--subnet", SUBNET, "--time-limit", "180", *arguments.split()]
+        return subprocess.run(command, capture_output=True, text=True)
+
+    def results(self, script, arguments):
+        finished = self.start(script, arguments)
+        self.assertEqual(finished.returncode, 0, finished.stdout + finished.stderr)
+        return [json.loads(line) for line in finished.stdout.splitlines()]
+
+    def test_writes(self):
+        names = [name for name, workload in writes.WORKLOADS.items() if len(workload.scripts) <= 1]
+        results = self.results("writes.py", f"--runs 1 --points 1001 --batch 300 --workloads {' '.join(names)}")
+        self.assertEqual([result["workload"] for result in results], names)
+
+    def test_fleet_on_a_cluster(self):
+        self.assertEqual(fleet.report("host", 1, False).count(b"\n"), fleet.LINES_PER_WRITE)
+        [result] = self.results("fleet.py", "--members 3 --writes-per-second 20 --seconds 1")
+        self.assertEqual((result["writes_rejected"], result["alerts_missing"]), (0, 0))
+        self.assertGreater(result["alert_ms"]["p50"], 0)
+
+    def test_growth(self):
+        results = self.results("growth.py", "--sizes 5 --settle 1")
+        completed = [result["workload"] for result in results if "restart_s" in result]
+        self.assertEqual(completed, ["series", "churn", "tasks", "alerts"])
+
+    def test_an_address_in_use_gets_no_load(self):
+        with socket.create_server((f"{SUBNET}.1", HTTP_PORT)):
+            finished = self.start("fleet.py", "")
+        self.assertEqual(finished.returncode, 1)
+        self.assertIn("choose another --subnet", finished.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
