@@ -124,7 +124,7 @@ async fn errors_say_what_is_wrong_and_whether_to_try_again() {
             "influx v1 dbrp",
             false,
         ),
-        (refused("500 Internal Server Error", "", r#"{"error":"timeout"}"#), "answered 500: timeout", true),
+        (refused("500 Internal Server Error", "", r#"{"error":"timeout"}"#), "returned 500: timeout", true),
         (
             refused("500 Internal Server Error", "", r#"{"error":"retention policy not found: x"}"#),
             "retention policy not found: x",

@@ -20,7 +20,7 @@ pub fn functions() -> Functions {
         ("count".into(), function(batch, batch, &[])),
         ("halves".into(), function(stream, batch, &[("size", &[Kind::Float]), ("flag", &[])])),
         ("mirror".into(), function(stream, stream, &[("field", &[Kind::Str]), ("every", every)])),
-        ("sleeps".into(), Err("the agent did not answer within 10s".into())),
+        ("sleeps".into(), Err("the agent did not respond within 10s".into())),
     ])
 }
 
