@@ -11,6 +11,8 @@
 
 mod address;
 mod freshness;
+#[cfg(test)]
+mod golden;
 mod greeter;
 mod identity;
 mod names;

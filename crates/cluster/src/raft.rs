@@ -13,6 +13,8 @@ mod codec;
 mod entries;
 mod error;
 mod follow;
+#[cfg(test)]
+mod golden;
 mod group;
 mod groups;
 mod ids;

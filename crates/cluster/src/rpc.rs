@@ -14,6 +14,8 @@
 //! After the handshake the connection carries gRPC (`proto/peer.proto`).
 
 mod error;
+#[cfg(test)]
+mod golden;
 mod handshake;
 mod hello;
 mod identity;

@@ -1,1 +1,76 @@
-//! Golden bytes of stored and transmitted types.
+//! Golden bytes of everything that Farad stores or sends to other members. Only tests use this crate.
+//!
+//! The `golden` module of a crate declares its formats to [`check`], which compares them with the samples in
+//! `crates/golden/samples/`. Samples of serde types are generated, so a new variant needs no new test code.
+//! With `UPDATE=1` in the environment, missing samples are appended. Recorded samples are never rewritten.
+
+mod describe;
+mod file;
+mod generate;
+mod samples;
+mod source;
+#[cfg(test)]
+mod tests;
+
+pub use generate::Hint;
+pub use samples::Samples;
+
+use serde::Deserialize;
+use std::fs;
+use std::io::{self, Write};
+use std::path::Path;
+
+const HOW_TO_EVOLVE: &str = "\
+Released builds have stored and sent these bytes. To evolve a format (see docs/internals/formats.md):
+  - Never change existing bytes: do not add, remove, reorder or retype fields, or insert or reorder variants.
+  - Append a variant, or add a new version of the type and convert the old one on read.
+  - Gate new commands and messages on the cluster version.
+  - Keep old decoders in crates/migrate.
+  - Add the new samples with `UPDATE=1 cargo test --workspace --lib golden`, and run `make upgrade-test`.
+If you only renamed a field or variant, rename it in the sample file too, and leave the `bytes:` lines alone.";
+
+/// One inserted variant breaks all samples after it. The first few show the cause.
+const SHOWN_MAX: usize = 10;
+
+/// Checks the formats that `declare` declares against `crates/golden/samples/NAME.txt`.
+///
+/// # Panics
+/// If a format has changed or a sample is missing.
+#[track_caller]
+pub fn check(name: &str, declare: impl FnOnce(&mut Samples)) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("samples/{name}.txt"));
+    if let Err(problems) = check_file(&path, std::env::var_os("UPDATE").is_some(), declare) {
+        panic!("{problems}");
+    }
+}
+
+/// One value for each variant of each enum in `T`.
+pub fn values<T: Deserialize<'static>>() -> Vec<T> {
+    let values = generate::Generator::default().values().expect("the type needs no hints");
+    values.into_iter().map(|(_, value)| value).collect()
+}
+
+fn check_file(path: &Path, update: bool, declare: impl FnOnce(&mut Samples)) -> Result<(), String> {
+    let failed = |error: String| format!("{}: {error}", path.display());
+    let text = match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        read => read.map_err(|error| failed(error.to_string()))?,
+    };
+    let mut samples = Samples::new(file::parse(&text).map_err(failed)?);
+    declare(&mut samples);
+    let (mut problems, mut missing) = samples.finish();
+    // While there are problems, the new samples may be those of a broken format.
+    if update && problems.is_empty() && !missing.is_empty() {
+        let header = if text.is_empty() { file::HEADER } else { "" };
+        let added: String = missing.drain(..).map(|sample| sample.to_string()).collect();
+        let file = fs::OpenOptions::new().create(true).append(true).open(path);
+        file.and_then(|mut file| write!(file, "{header}{added}"))
+            .map_err(|error| failed(error.to_string()))?;
+    }
+    problems.extend(missing.iter().map(|sample| format!("`{}` has no golden sample yet", sample.name)));
+    if problems.is_empty() {
+        return Ok(());
+    }
+    let shown: String = problems.iter().take(SHOWN_MAX).flat_map(|problem| ["  ", problem, "\n"]).collect();
+    Err(failed(format!("{} problem(s)\n\n{shown}\n{HOW_TO_EVOLVE}", problems.len())))
+}

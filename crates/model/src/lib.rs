@@ -4,6 +4,8 @@
 pub mod codec;
 pub mod column;
 pub mod event;
+#[cfg(test)]
+mod golden;
 pub mod level;
 pub mod mask;
 pub mod row;

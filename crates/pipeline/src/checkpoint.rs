@@ -77,7 +77,7 @@ impl Saved {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Outline {
+pub(crate) struct Outline {
     /// Grouping of each space in use, by its slot, and the lifetime of its groups if a script sets one.
     spaces: Vec<Option<(GroupBy, Option<i64>)>>,
     /// Time of the next search for expired groups.
@@ -86,7 +86,7 @@ struct Outline {
 
 /// A chunk of series: the origins it needs, and for each series its origin and tags.
 #[derive(Serialize, Deserialize)]
-struct SeriesChunk {
+pub(crate) struct SeriesChunk {
     origins: Vec<(Name, Name, Name)>,
     series: Vec<(u32, TagSet)>,
 }

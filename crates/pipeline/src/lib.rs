@@ -15,6 +15,8 @@ pub mod edge;
 pub mod endpoint;
 #[cfg(test)]
 mod fixture;
+#[cfg(test)]
+mod golden;
 pub mod graph;
 pub mod group;
 pub mod idle;

@@ -193,7 +193,7 @@ pub struct Server {
 /// So whatever a node keeps about *other* groups, or for later, must name them by [`Group`], and
 /// get their number when it is sent on.
 pub trait Node: Send + Sync + 'static {
-    /// The state of one group.
+    /// The state of one group. Checkpoints store it, so it is a format (`docs/internals/formats.md`).
     type State: GroupState;
 
     /// The states are numbered by the groups of the first input. Otherwise the node manages them
@@ -283,6 +283,10 @@ pub trait AnyNode: Send + Sync {
     fn by_group(&self) -> bool;
 
     fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::Shown>;
+
+    /// Declares the type of the node's state as a format. Returns the name of the node's own type.
+    #[cfg(test)]
+    fn declare_state(&self, samples: &mut golden::Samples, format: &str) -> &'static str;
 }
 
 fn own<N: Node>(states: &mut dyn AnyStates) -> &mut States<N::State> {
@@ -332,6 +336,12 @@ impl<N: Node> AnyNode for N {
         let states: &dyn Any = states;
         let states = states.downcast_ref().expect("states that this node made");
         Node::show(self, states)
+    }
+
+    #[cfg(test)]
+    fn declare_state(&self, samples: &mut golden::Samples, format: &str) -> &'static str {
+        samples.postcard::<N::State>(format);
+        std::any::type_name::<N>()
     }
 }
 

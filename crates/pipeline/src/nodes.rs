@@ -1,5 +1,6 @@
 //! The list of nodes. To add one: write `nodes/NAME.rs` with its `KIND`, and put it here in
-//! alphabetical order. Script checking, statistics and the manual come from this list.
+//! alphabetical order. Script checking, statistics and the manual come from this list. Its state
+//! needs a script in `golden.rs`.
 
 use crate::node::Kind;
 

@@ -14,6 +14,8 @@ pub mod definition;
 pub mod directory;
 pub mod entry;
 pub mod feed;
+#[cfg(test)]
+mod golden;
 pub mod quarantine;
 pub mod queue;
 pub mod recovery;

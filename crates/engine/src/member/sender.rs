@@ -203,7 +203,7 @@ impl Sender {
     }
 
     /// A write as a frame: number, identity, and the entry with the series that the receiver lacks.
-    fn frame(&self, write: &mut Write, known: &mut u32) -> Bytes {
+    pub(super) fn frame(&self, write: &mut Write, known: &mut u32) -> Bytes {
         let entry = &mut write.entry;
         if write.series > *known {
             entry.new_series = self.directory.lock().series(*known, write.series);

@@ -1,0 +1,93 @@
+//! Golden bytes of the commands, and of the keys and values of the stored catalog.
+
+use crate::key::Key;
+use crate::load::{Meta, StoredTopic};
+use crate::outbox::Stored;
+use crate::sessions::EndedSessions;
+use crate::{Catalog, Command, codec};
+use alert::{DropReason, HandlerSpec};
+use golden::{Hint, Samples};
+use model::{Event, EventState, Identity, Inhibitor, TagSet, Time};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+
+/// The number of the event that the sample of a delivery refers to.
+const EVENT: u8 = 200;
+
+#[test]
+fn formats_are_unchanged() {
+    golden::check("catalog", |samples| {
+        samples.hint("Var.value", Hint::Text("1.5"));
+        samples.hint("HandlerSpec.options", Hint::Text(r#"{"path":"alerts.log"}"#));
+        // Newer cluster versions are refused.
+        samples.hint("RaiseVersion.version", Hint::Number(2));
+        samples.hint("Stored.event", Hint::Number(EVENT));
+        samples.generated("command", Command::encode, Command::decode);
+        samples.generated("key", Key::encode, Key::decode);
+        for key in golden::values::<Key>() {
+            value_type(&key)(samples, &key);
+        }
+        samples.require_types("catalog", &[]);
+        samples.require_types("alert", &[]);
+    });
+}
+
+/// The type of the value that is stored under each key.
+fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
+    match key {
+        Key::Meta => value::<Meta>,
+        Key::Task(_) => value::<crate::Task>,
+        Key::Topic(_) => value::<StoredTopic>,
+        Key::EventState(..) => value::<EventState>,
+        Key::Taken(_) => value::<Identity>,
+        Key::OutboxEvent(_) => value::<Event>,
+        Key::Delivery(_) => value::<Stored>,
+        Key::Lane(..) => value::<BTreeMap<DropReason, u64>>,
+        Key::Cluster => value::<crate::Cluster>,
+        Key::Member(_) => value::<crate::Member>,
+        Key::Removed(_) => value::<crate::Removed>,
+        Key::Place(_) => value::<crate::ShardPlace>,
+        Key::Run(_) => value::<crate::Run>,
+        Key::Ending(_) | Key::Collected(_) => value::<u64>,
+        Key::Handler(..) => value::<HandlerSpec>,
+        Key::Inhibitor(..) => value::<Vec<Inhibitor>>,
+        Key::Template(_) => value::<crate::Template>,
+        Key::Recording(_) => value::<crate::Recording>,
+        Key::Replay(_) => value::<crate::Replay>,
+        Key::LoadDir => value::<crate::LoadDir>,
+        Key::Silence(_) => value::<alert::SilenceSpec>,
+        Key::Suppressed(..) => value::<alert::Suppressed>,
+        Key::EventTags(..) => value::<TagSet>,
+        Key::Ack(..) => value::<alert::Ack>,
+        Key::Change(_) => value::<alert::Change>,
+        Key::WindowClosed(..) | Key::Deadline(_) => value::<Time>,
+        Key::Lost(_) => value::<Vec<alert::Lost>>,
+        Key::Cause(_) => value::<alert::Cause>,
+        Key::Heard(..) => value::<alert::Heard>,
+        Key::User(_) => value::<crate::User>,
+        Key::SubscriptionKey => value::<Vec<u8>>,
+        Key::ConfigOverrides => value::<crate::ConfigOverrides>,
+        Key::FluxTask(_) => value::<crate::FluxTask>,
+        Key::FluxRuns(_) => value::<crate::FluxRuns>,
+        Key::EndedSessions => value::<EndedSessions>,
+        Key::FormerHandlers(_) => value::<Vec<HandlerSpec>>,
+        Key::Version => version,
+    }
+}
+
+fn version(samples: &mut Samples, key: &Key) {
+    let decode = |bytes: &[u8]| Catalog::load([(key.encode(), bytes)]).map(|catalog| catalog.version());
+    samples.example("value of Version", &2, codec::encode::<u32>, decode);
+}
+
+/// The samples must also load into a catalog, which ties the type to the key.
+fn value<T: Serialize + DeserializeOwned>(samples: &mut Samples, key: &Key) {
+    let name = format!("{key:?}");
+    let format = format!("value of {}", name.split('(').next().unwrap());
+    let event = (Key::OutboxEvent(EVENT.into()).encode(), codec::encode(&golden::values::<Event>()[0]));
+    samples.generated(&format, codec::encode::<T>, |bytes| {
+        Catalog::load([event.clone(), (key.encode(), bytes.to_vec())])?;
+        codec::decode::<T>("a sample", bytes)
+    });
+}

@@ -1,0 +1,51 @@
+//! Golden bytes of the backup file.
+
+use super::{Chunks, restore, write_all};
+use crate::open::SHARDS;
+use catalog::key::Key;
+use cluster::raft::local_position;
+use shard::saved::{CLOCK, POSITION, prefix};
+use std::sync::Arc;
+use store::{Batch, DataDir, Family, State};
+use tokio::sync::{Mutex, mpsc};
+
+const SERVER_ID: &str = "01234567-89ab-4def-8123-456789abcdef";
+
+#[test]
+fn formats_are_unchanged() {
+    let member = crate::member::member_id(SERVER_ID).unwrap();
+    let of_shard = |key: &[u8]| [&prefix(1), key].concat();
+    let pairs = [
+        (Family::Checkpoints, SHARDS.to_vec(), vec![0, 0, 0, 2]),
+        (Family::Checkpoints, of_shard(CLOCK), vec![0, 0, 0, 0, 0, 0, 0, 9]),
+        (Family::Checkpoints, of_shard(POSITION), local_position(member, 7).encode()),
+        (Family::Control, Key::SubscriptionKey.encode(), b"\x01\x03key".to_vec()),
+    ];
+    let dir = tempfile::tempdir().unwrap();
+    let state = State::open(dir.path().join("source")).unwrap();
+    let mut batch = Batch::new();
+    pairs.iter().cloned().for_each(|(family, key, value)| batch.put(family, key, value));
+    state.write(&batch, false).unwrap();
+    let file = backup(&state);
+    golden::check("backup", |samples| {
+        samples.constants("backup constants", "engine/src/backup.rs");
+        samples.bytes("backup file", &file);
+    });
+
+    let data_dir = DataDir::open_to_restore(dir.path().join("restored")).unwrap();
+    restore(&data_dir, SERVER_ID, &file[..]).unwrap();
+    let restored = State::open(data_dir.state_dir()).unwrap();
+    for (family, key, value) in pairs {
+        assert_eq!(restored.get(family, &key).unwrap(), Some(value), "{}", key.escape_ascii());
+    }
+}
+
+/// The backup of a state with two shards, which must fit into one chunk.
+fn backup(state: &State) -> Vec<u8> {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let (sender, mut chunks) = mpsc::channel(1);
+    let only = Arc::new(Mutex::new(())).try_lock_owned().unwrap();
+    let mut out = Chunks { sender, runtime: runtime.handle().clone(), chunk: Vec::new(), _only: only };
+    write_all(state, 2, &mut out).unwrap();
+    chunks.try_recv().unwrap().unwrap().to_vec()
+}

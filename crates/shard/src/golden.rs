@@ -1,0 +1,72 @@
+//! Golden bytes of the entries of a shard's log, of task definitions, and of what a shard adds to a checkpoint.
+
+use crate::asked::Asked;
+use crate::changes::{Change, Changes};
+use crate::crashes::{self, Crash};
+use crate::definition::{Definition, Run};
+use crate::entry::{Answered, Chain, Header, Other, TaskEntry, Tick, group, kind};
+use crate::saved;
+use crate::taken::Taken;
+use golden::{Hint, Samples};
+use pipeline::node::{Call, Write};
+use std::sync::Arc;
+
+#[test]
+fn formats_are_unchanged() {
+    golden::check("shard", |samples| {
+        samples.hint("Var.value", Hint::Text("1.5"));
+        entries(samples);
+        checkpoint(samples);
+        samples.require_types("shard", &[]);
+    });
+}
+
+fn entries(samples: &mut Samples) {
+    samples.constants("kind of entry", "shard/src/entry.rs");
+    samples.bytes("log group of shard 5", &group(5).to_be_bytes());
+    let points = model::Entry { clock: 4, first_series: 5, new_series: Vec::new(), runs: Vec::new() };
+    samples.example(
+        "points entry",
+        &Header { sender: 7, number: 8, chain: Chain::begin(9).next() },
+        |header| header.encode(&points),
+        |bytes| Header::read(bytes).ok_or("it is too short"),
+    );
+    samples.generated("task entry", TaskEntry::encode, TaskEntry::decode);
+    samples.generated("task run", Run::encode, Run::decode);
+    samples.generated("task definition", Definition::encode, Definition::decode);
+    samples.generated(
+        "tick entry",
+        |tick: &Tick| Other::Tick(tick.clone()).encode(),
+        |bytes| match Other::decode(kind::TICK, bytes)? {
+            Other::Tick(tick) => Ok(tick),
+            other => Err(format!("it is {other:?}")),
+        },
+    );
+    samples.generated(
+        "response entry",
+        |answered: &Answered| Other::Answered(answered.clone()).encode(),
+        |bytes| match Other::decode(kind::ANSWER, bytes)? {
+            Other::Answered(answered) => Ok(answered),
+            other => Err(format!("it is {other:?}")),
+        },
+    );
+}
+
+fn checkpoint(samples: &mut Samples) {
+    samples.constants("checkpoint key", "shard/src/saved.rs");
+    samples.bytes("key prefix of shard 5", &saved::prefix(5));
+    samples.postcard::<Changes>("checkpoint changes");
+    samples.postcard::<(Taken, Chain)>("last writes");
+    samples.postcard::<Vec<Write>>("loopback writes");
+
+    let (mut asked, mut changes) = (Asked::default(), Changes::default());
+    asked.add(Arc::new(golden::values::<Call>().remove(0)));
+    asked.save(&mut changes);
+    let [Change::Put(key, value)] = &changes.0[..] else { panic!("one call makes {changes:?}") };
+    samples.bytes("key of a pending call", key);
+    samples.bytes("pending call", value);
+
+    samples.constants("crash key", "shard/src/crashes.rs");
+    samples.postcard::<Vec<Crash>>("crashes");
+    samples.bytes("task number in a crash mark", &crashes::key(&"task".into()).to_be_bytes());
+}
