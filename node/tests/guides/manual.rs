@@ -191,7 +191,7 @@ impl Reader {
         } else {
             String::new()
         };
-        std::fs::write(path, before + &self.put_here(&block.text)).expect("written");
+        std::fs::write(path, before + self.put_here(&block.text).as_str()).expect("written");
     }
 
     fn type_all(&mut self, block: &Block) {
