@@ -1,5 +1,5 @@
 //! Compiles RocksDB once for all profiles and checkouts, and keeps the library in the user's cache
-//! (docs/decisions/0029).
+//! (docs/internals/dependencies.md).
 //!
 //! The crate librocksdb-sys would compile it for each profile, and each of its 343 sources by itself. Here
 //! its sources are compiled in some thirty units, which saves more than half of the time: most of it goes
