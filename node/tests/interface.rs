@@ -1,0 +1,103 @@
+//! Programs written against a release keep working: every line under `interface/COMMIT/` must still hold. Additions
+//! pass; removals, renames and changed types fail.
+//!
+//! At a release, pin what it added:
+//!
+//! ```text
+//! cargo build --workspace --bins
+//! FARAD_PIN_INTERFACE=$(git rev-parse --short=8 HEAD) cargo test --workspace --test node interface::
+//! ```
+//!
+//! This creates a new directory with the lines that no earlier release has. Existing directories never change.
+
+use crate::surface::{ANY, Facts, commands, deploy, keys, metrics, routes, scenario, source};
+use std::fs;
+
+const SNAPSHOTS: &str = "node/tests/interface";
+
+/// The facts of this build, by the name of their snapshot file.
+fn current() -> [(&'static str, Facts); 10] {
+    let variables = [keys::variables(), source::environment_variables(), commands::exporter_variables()];
+    [
+        ("routes", routes::facts()),
+        ("declared-fields", routes::declared_fields()),
+        ("responses", scenario::observed().responses.clone()),
+        ("commands", commands::facts()),
+        ("command-results", scenario::observed().results.clone()),
+        ("configuration", keys::facts()),
+        ("environment", variables.into_iter().flatten().collect()),
+        ("metrics", metrics::facts()),
+        ("chart", deploy::chart_values()),
+        ("terraform", deploy::terraform()),
+    ]
+}
+
+/// The pinned facts that no longer hold.
+fn broken<'a>(pinned: &'a str, current: &Facts) -> Vec<&'a str> {
+    let holds = |fact: &str| match fact.strip_suffix(ANY) {
+        Some(subject) => {
+            current.iter().any(|fact| fact.strip_prefix(subject).is_some_and(|rest| rest.starts_with(' ')))
+        }
+        None => current.contains(fact),
+    };
+    pinned.lines().filter(|fact| !holds(fact)).collect()
+}
+
+#[test]
+fn nothing_that_a_release_offered_is_removed() {
+    let current = current();
+    let mut added = current.clone();
+    let mut report = String::new();
+    let snapshots = source::files(SNAPSHOTS, ".txt");
+    for file in &snapshots {
+        let area = current.iter().position(|(area, _)| file.ends_with(&format!("/{area}.txt")));
+        let area = area.unwrap_or_else(|| panic!("nothing extracts the facts of {file}"));
+        let pinned = source::read(file);
+        let broken = broken(&pinned, &current[area].1);
+        if !broken.is_empty() {
+            report.push_str(&format!("\n{file}:\n    {}\n", broken.join("\n    ")));
+        }
+        for fact in pinned.lines() {
+            added[area].1.remove(fact);
+        }
+    }
+    assert!(
+        report.is_empty(),
+        "This build breaks programs written against a release. These lines no longer hold:\n{report}\n\
+         Restore them; a new name may be added beside the old one. Do not edit the snapshots."
+    );
+    if let Ok(release) = std::env::var("FARAD_PIN_INTERFACE") {
+        return pin(&release, &added);
+    }
+    for (area, _) in &current {
+        let is_pinned = snapshots.iter().any(|file| file.ends_with(&format!("/{area}.txt")));
+        assert!(is_pinned, "{SNAPSHOTS} has no snapshot of {area}");
+    }
+}
+
+fn pin(release: &str, added: &[(&str, Facts)]) {
+    let directory = source::path(SNAPSHOTS).join(release);
+    fs::create_dir(&directory).unwrap_or_else(|error| panic!("cannot pin {release}: {error}"));
+    for (area, facts) in added.iter().filter(|(_, facts)| !facts.is_empty()) {
+        let lines: String = facts.iter().flat_map(|fact| [fact.as_str(), "\n"]).collect();
+        fs::write(directory.join(format!("{area}.txt")), lines).expect("written");
+    }
+}
+
+#[test]
+fn removals_and_changed_types_break_a_snapshot_and_additions_do_not() {
+    let facts = |json| {
+        let mut facts = Facts::new();
+        crate::surface::add_fields(&mut facts, "GET /a 200", &json);
+        facts
+    };
+    let released = facts(serde_json::json!({"id": "a", "link": null, "items": [{"size": 1}]}));
+    let pinned = released.into_iter().collect::<Vec<_>>().join("\n");
+    let extended = facts(serde_json::json!({"id": "b", "link": {}, "items": [{"size": 2.5, "new": true}]}));
+    assert_eq!(broken(&pinned, &extended), [""; 0]);
+    let changed = facts(serde_json::json!({"id": 1, "links": {}, "items": [{}]}));
+    assert_eq!(
+        broken(&pinned, &changed),
+        ["GET /a 200 .id string", "GET /a 200 .items[].size number", "GET /a 200 .link any"]
+    );
+}

@@ -1,0 +1,115 @@
+//! The commands and flags of the programs, from their help texts and shell completion.
+
+use super::source::captures;
+use super::{ANY, Facts};
+use crate::support::client;
+use std::process::{Command, Stdio};
+use std::sync::{Once, OnceLock};
+
+pub const EXPORTER: &str = "docker-stats-exporter";
+
+pub struct Help {
+    pub program: &'static str,
+    /// Empty for the program itself.
+    pub command: String,
+    /// From the program's list of commands.
+    pub summary: String,
+    pub text: String,
+}
+
+impl Help {
+    /// Such as `kapacitorctl member add`.
+    pub fn title(&self) -> String {
+        format!("{} {}", self.program, self.command).trim_end().to_owned()
+    }
+
+    /// What the shell would offer for a line that begins with the title.
+    pub fn completions(&self, rest: &str) -> Vec<String> {
+        if !["kapacitor", "kapacitorctl"].contains(&self.program) {
+            return Vec::new();
+        }
+        let mut command = program(self.program);
+        // With an invalid URL, completion asks no server for IDs.
+        command.env("KAPACITOR_URL", "://").arg("complete").arg(format!("{} {rest}", self.title()));
+        output(&mut command).lines().map(str::to_owned).collect()
+    }
+}
+
+/// One of the built programs, with an empty environment.
+pub fn program(name: &str) -> Command {
+    static BUILD_EXPORTER: Once = Once::new();
+    let path = client().with_file_name(name);
+    if name == EXPORTER {
+        // Like the client, it belongs to another package.
+        BUILD_EXPORTER.call_once(|| {
+            if !path.exists() {
+                let built = Command::new(env!("CARGO")).args(["build", "-p", "farad-exporter"]).status();
+                assert!(built.is_ok_and(|status| status.success()), "cargo build -p farad-exporter failed");
+            }
+        });
+    }
+    let mut command = Command::new(path);
+    command.env_clear().stdin(Stdio::null());
+    command
+}
+
+/// Standard output and standard error of a command that must succeed.
+fn output(command: &mut Command) -> String {
+    let output = command.output().expect("the program starts");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{command:?} failed: {text}");
+    text
+}
+
+/// The help of each program, followed by that of its commands.
+pub fn helps() -> &'static [Help] {
+    static HELPS: OnceLock<Vec<Help>> = OnceLock::new();
+    HELPS.get_or_init(|| {
+        let mut helps = Vec::new();
+        for name in ["kapacitor", "kapacitorctl", "kapacitord", "tickfmt", EXPORTER] {
+            let text = output(program(name).arg("-h"));
+            let list = text.split_once("ommands").map_or("", |(_, list)| list);
+            let commands = captures(r"(?m)^(?:\t| {4})([a-z][a-z-]*(?: [a-z-]+)?)(?: {2,}(.*))?$", list);
+            helps.push(Help { program: name, command: String::new(), summary: String::new(), text });
+            for [command, summary] in commands {
+                let text = output(program(name).arg("help").args(command.split(' ')));
+                helps.push(Help { program: name, command, summary, text });
+            }
+        }
+        helps
+    })
+}
+
+/// Commands, subcommands, and flags with their kind.
+pub fn facts() -> Facts {
+    let mut facts = Facts::new();
+    for help in helps() {
+        let title = help.title();
+        let listed = captures(r"(?m)^  (-[A-Za-z][\w-]*)( \w+)?(?:\t|$)", &help.text);
+        for [flag, value] in &listed {
+            facts.insert(format!("{title} {flag} {}", if value.is_empty() { "switch" } else { "value" }));
+        }
+        // Short forms of flags are not listed.
+        let unlisted =
+            help.completions("-").into_iter().filter(|flag| listed.iter().all(|[name, _]| name != flag));
+        facts.extend(unlisted.map(|flag| format!("{title} {flag}{ANY}")));
+        if !["", "help"].contains(&help.command.as_str()) {
+            add_subcommands(&mut facts, help, "");
+        }
+        facts.insert(title);
+    }
+    facts
+}
+
+fn add_subcommands(facts: &mut Facts, help: &Help, words: &str) {
+    for word in help.completions(words) {
+        facts.insert(format!("{} {words}{word}", help.title()));
+        add_subcommands(facts, help, &format!("{words}{word} "));
+    }
+}
+
+/// The environment variables in the exporter's help.
+pub fn exporter_variables() -> Facts {
+    let help = helps().iter().find(|help| help.program == EXPORTER).expect("the exporter's help");
+    captures(r"(?m)^  ([A-Z][A-Z_]+)\b", &help.text).iter().map(|[name]| format!("exporter {name}")).collect()
+}
