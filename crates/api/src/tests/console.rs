@@ -84,7 +84,7 @@ async fn from_data_to_an_alert() {
     let silence = [("match", "id=disk_used:host=db1\r\nhost=db1\r\n"), ("duration", "2h")];
     let made = send_form(&server, "/console/silence", &[], &silence).await;
     let made = server.get(made.header("Location").expect("it is made")).await;
-    assert!(made.text().contains("fits 1 alert now"), "{}", made.text());
+    assert!(made.text().contains("matches 1 alert now"), "{}", made.text());
     let silence = [("match", "host=nobody"), ("duration", "2h")];
     let made = send_form(&server, "/console/silence", &[], &silence).await;
     let made = server.get(made.header("Location").expect("it is made")).await;
