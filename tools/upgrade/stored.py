@@ -1,0 +1,260 @@
+"""Checks that a build opens a stored directory whole.
+
+    stored.py [--bin DIR] [--timeout SECONDS] [--keep DIR] ARCHIVE...
+
+An archive holds data directories or a backup file, and `manifest.json`. The manifest lists stages: each sets the
+clock, writes points, and has the responses that the released build gave then. A build may add fields to a response.
+"""
+
+import argparse
+import contextlib
+import json
+import re
+import shutil
+import sys
+import tarfile
+import tempfile
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from servers import (
+    API,
+    POLL_SECONDS,
+    TIMEOUT_SECONDS,
+    Clock,
+    Failure,
+    Server,
+    current_binaries,
+    deployment,
+    wait_until_healthy,
+)
+from services import Services, running_services, url_of
+
+ARCHIVES = Path(__file__).resolve().parent / "stored"
+BACKUP = "farad.backup"
+ADMIN = "admin:stored-admin-password"
+
+# Response fields that describe the running process or the moment of the request, by the start of the path.
+VOLATILE_FIELDS = {"/tasks?": {"stats", "dot", "node-errors"}, "/alerts?": {"duration"}}
+
+# Results of a release that later builds change on purpose: (release, pattern for the start of "STAGE DIFFERENCE", reason).
+EXCLUSIONS = [
+    (
+        "dcc9e947",
+        r"restart /tasks/(union|join_fill)/",
+        "A union, and a join with fill, no longer wait forever for a silent parent, so the waiting points may be "
+        "emitted before new ones arrive. The later stages compare them.",
+    ),
+    ("dcc9e947", r"\w+ /tasks/lambdas/rand\.series.*values\[\d+\]\[2\]:", "rand() now has a seed for each task."),
+    (
+        "dcc9e947",
+        r"\w+ /alerts/topics/hosts/handlers\..*headers\.X-Team: '\(hidden\)'",
+        "The API now hides header values. The notifications show that the header is still sent.",
+    ),
+    (
+        "dcc9e947",
+        r"\w+ /alerts/topics(/no_recoveries/events|\.topics\[no_recoveries\])",
+        "With noRecoveries, the topic wrongly kept the last level after the alert had recovered.",
+    ),
+]
+
+
+def settings(manifest: dict[str, Any]) -> dict[str, str]:
+    """The configuration for an archive. Every external service is one of the mocks."""
+    url = url_of(manifest["subnet"])
+    values = {"CLUSTER_SHARDS": str(manifest["shards"])}
+    if manifest["format"] >= 2:
+        values |= {
+            "HTTP_AUTH_ENABLED": "true",
+            "AUTH_BCRYPT_COST": "4",
+            "FLUXTASK_ENABLED": "true",
+            "INFLUXDB_0_ENABLED": "true",
+            "INFLUXDB_0_URLS_0": url,
+            "INFLUXDB_0_DISABLE_SUBSCRIPTIONS": "true",
+            "INFLUXDB_0_COMPRESSION": "none",
+            "KUBERNETES_0_ENABLED": "true",
+            "KUBERNETES_0_ID": "mock",
+            "KUBERNETES_0_API_SERVERS_0": url,
+            "SWARM_0_ENABLED": "true",
+            "SWARM_0_ID": "mock",
+            "SWARM_0_SERVERS_0": url,
+            "EC2_0_ENABLED": "true",
+            "EC2_0_ID": "mock",
+            "EC2_0_REGION": "mock",
+            "EC2_0_ACCESS_KEY": "mock",
+            "EC2_0_SECRET_KEY": "mock",
+        }
+    return {f"KAPACITOR_{key}": value for key, value in values.items()} | {"AWS_ENDPOINT_URL": f"{url}/autoscaling"}
+
+
+@dataclass
+class Installation:
+    """The servers of an archive with their clock and the services that they call."""
+
+    root: Path
+    manifest: dict[str, Any]
+    servers: list[Server]
+    services: Services
+    clock: Clock
+
+    def start(self, binaries: Path, **environment: str) -> None:
+        for server in self.servers:
+            server.start(binaries, **environment)
+        wait_until_healthy(self.servers)
+
+    def restore_backup(self, binaries: Path) -> None:
+        status, output = self.servers[0].run(binaries, "restore", BACKUP)
+        if status != 0:
+            raise Failure(f"restore exited with status {status}: {output}")
+
+    def kill(self) -> None:
+        for server in self.servers:
+            server.kill()
+
+    def enter(self, stage: dict[str, Any]) -> None:
+        if stage["name"] != "restart":
+            self.clock.set(stage["clock"])
+        if stage["points"]:
+            self.servers[-1].write(stage["points"])
+
+    def observe(self, probe: str) -> Any:
+        """A probe is an API path, `login USER:PASSWORD`, `notifications` or `influxdb`."""
+        server = self.servers[0]
+        if probe == "notifications":
+            return [{"id": key, "received": value} for key, value in sorted(self.services.notifications().items())]
+        if probe == "influxdb":
+            return self.services.written_lines()
+        if probe.startswith("login "):
+            login = probe.removeprefix("login ")
+            return {path: server.request("GET", API + path, credentials=login).status for path in ("/tasks", "/users")}
+        response = server.request("GET", API + probe)
+        volatile = next((fields for start, fields in VOLATILE_FIELDS.items() if probe.startswith(start)), set())
+        return normalized(response.json(), volatile) if response.status == 200 else {"http-status": response.status}
+
+    def verify(self, timeout: float = TIMEOUT_SECONDS) -> None:
+        """Runs the stages against the started servers. Raises Failure with the differences that persist."""
+        for stage in self.manifest["stages"]:
+            self.enter(stage)
+            pending = list(stage["expected"])
+            deadline = time.monotonic() + timeout
+            while found := {probe: lines for probe in pending if (lines := self.compare(stage, probe))}:
+                pending = list(found)
+                if time.monotonic() > deadline:
+                    report = "\n".join(line for lines in found.values() for line in lines[:3])
+                    raise Failure(f"stage {stage['name']}: {len(found)} probes differ\n{report}")
+                time.sleep(POLL_SECONDS)
+
+    def compare(self, stage: dict[str, Any], probe: str) -> list[str]:
+        excluded = [pattern for release, pattern, _ in EXCLUSIONS if release == self.manifest["release"]]
+        found = differences(stage["expected"][probe], self.observe(probe), probe)
+        return [line for line in found if not any(re.match(pattern, f"{stage['name']} {line}") for pattern in excluded)]
+
+
+def label(item: Any) -> str:
+    """What identifies an element of a list whose order is not part of the stored data; empty for other elements."""
+    if not isinstance(item, dict) or not ("id" in item or "name" in item):
+        return ""
+    return " ".join(str(item[key]) for key in ("topic", "id", "name", "tags", "time", "task", "topics") if key in item)
+
+
+def normalized(value: Any, volatile: set[str]) -> Any:
+    if isinstance(value, dict):
+        return {key: normalized(item, volatile) for key, item in sorted(value.items()) if key not in volatile}
+    if isinstance(value, list):
+        return sorted((normalized(item, volatile) for item in value), key=label)
+    return value
+
+
+def differences(expected: Any, actual: Any, where: str) -> Iterator[str]:
+    """Objects may have additional fields; lists must match element by element."""
+    if isinstance(expected, dict) and isinstance(actual, dict):
+        for key, item in expected.items():
+            if key in actual:
+                yield from differences(item, actual[key], f"{where}.{key}")
+            else:
+                yield f"{where}: no field {key!r} in {actual!r:.200}"
+    elif isinstance(expected, list) and isinstance(actual, list):
+        if len(expected) != len(actual):
+            missing = [label(item) or item for item in expected if item not in actual]
+            extra = [label(item) or item for item in actual if item not in expected]
+            yield f"{where}: {len(actual)} items, expected {len(expected)}; missing {missing!r:.200}, extra {extra!r:.200}"
+            return
+        for index, (item, other) in enumerate(zip(expected, actual, strict=True)):
+            yield from differences(item, other, f"{where}[{label(item) or index}]")
+    elif expected != actual:
+        yield f"{where}: {actual!r:.200}, expected {expected!r:.200}"
+
+
+@contextlib.contextmanager
+def installed(root: Path, manifest: dict[str, Any], now: int) -> Iterator[Installation]:
+    """Prepares servers on the data directories in `root`, with the clock at `now`."""
+    if manifest["format"] >= 2:
+        shutil.copy(Path(__file__).with_name("udf_agent.py"), root)
+        agent = f'prog = {json.dumps(sys.executable)}\nargs = ["-I", "-S", "udf_agent.py"]\ntimeout = "60s"\n'
+        (root / "kapacitor.conf").write_text(f"[udf.functions.counter]\n{agent}")
+    subnet = manifest["subnet"]
+    with running_services(subnet) as services:
+        clock = Clock(root, now)
+        with deployment(root, subnet, manifest["members"], settings(manifest) | clock.environment) as servers:
+            for server in servers:
+                server.credentials = ADMIN if manifest["format"] >= 2 else ""
+            yield Installation(root, manifest, servers, services, clock)
+
+
+def extract(archive: Path, root: Path) -> dict[str, Any]:
+    """Unpacks an archive and returns its manifest."""
+    with tarfile.open(archive) as tar:
+        # Python before 3.11.4 has no extraction filters.
+        tar.extraction_filter = getattr(tarfile, "tar_filter", None)
+        tar.extractall(root)
+    manifest: dict[str, Any] = json.loads((root / "manifest.json").read_text())
+    return manifest
+
+
+@contextlib.contextmanager
+def unpacked(archive: Path, keep: Path | None = None) -> Iterator[Installation]:
+    """An archive in a temporary directory, ready to start. Its logs are copied to `keep` at the end."""
+    with tempfile.TemporaryDirectory(prefix="farad-stored-") as directory:
+        root = Path(directory)
+        manifest = extract(archive, root)
+        try:
+            with installed(root, manifest, manifest["stages"][0]["clock"]) as installation:
+                yield installation
+        finally:
+            if keep is not None:
+                keep.mkdir(parents=True, exist_ok=True)
+                for log in root.glob("*.log"):
+                    shutil.copy(log, keep / f"{archive.name.removesuffix('.tar.xz')}-{log.name}")
+
+
+def check(binaries: Path, archive: Path, timeout: float = TIMEOUT_SECONDS, keep: Path | None = None) -> None:
+    with unpacked(archive, keep) as installation:
+        if (installation.root / BACKUP).exists():
+            installation.restore_backup(binaries)
+        installation.start(binaries)
+        installation.verify(timeout)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("archives", nargs="+", type=Path, metavar="ARCHIVE")
+    parser.add_argument("--bin", type=Path, default=current_binaries(), help="directory with kapacitord")
+    parser.add_argument("--timeout", type=float, default=TIMEOUT_SECONDS, help="how long a stage may differ")
+    parser.add_argument("--keep", type=Path, help="directory that receives the server logs")
+    options = parser.parse_args()
+    failed = False
+    for archive in options.archives:
+        try:
+            check(options.bin.resolve(), archive, options.timeout, options.keep)
+            print(f"{archive.name}: ok")
+        except Failure as failure:
+            print(f"{archive.name}: FAILED: {failure}")
+            failed = True
+    return int(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

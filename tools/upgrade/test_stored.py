@@ -1,0 +1,115 @@
+"""The stored directories of every release open whole, and directories that cannot be opened are left untouched.
+
+Takes the binaries from the directory in FARAD_BIN; the default is the debug directory of Cargo.
+"""
+
+import signal
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import stored
+from record import kinds_of
+from releases import releases
+from servers import Failure, compile_library, contents, current_binaries, wait_until
+
+BINARIES = current_binaries()
+ADVICE = r"(?i)\b(install|upgrade|restore|run|start|use|copy|create|make|take|write)\b"
+
+
+def archive(name):
+    return stored.ARCHIVES / f"{name}.tar.xz"
+
+
+class StoredDirectories(unittest.TestCase):
+    def test_every_release_opens_whole(self):
+        names = [f"{release.commit}-{kind}" for release in releases() for kind in kinds_of(release)]
+        self.assertCountEqual(map(archive, names), stored.ARCHIVES.iterdir())
+        with ThreadPoolExecutor(3) as pool:
+            checks = {name: pool.submit(stored.check, BINARIES, archive(name)) for name in names}
+        for name, check in checks.items():
+            with self.subTest(name):
+                check.result()
+
+    def test_the_check_notices_lost_state(self):
+        with stored.unpacked(archive("08c927d9-single")) as installation:
+            installation.start(BINARIES)
+            for status in ("disabled", "enabled"):
+                installation.servers[0].call("PATCH", "/tasks/transforms", {"status": status})
+            with self.assertRaisesRegex(Failure, "/tasks/transforms/cumulativeSum"):
+                installation.verify(timeout=0)
+
+
+class InterruptedMigration(unittest.TestCase):
+    ARCHIVE = archive("dcc9e947-single")
+    EVENLY_SPACED = 3
+
+    def start_with(self, installation, **environment):
+        server = installation.servers[0]
+        library = compile_library(stored.ARCHIVES.with_name("crash.c"), installation.root)
+        server.start(BINARIES, LD_PRELOAD=f"{server.environment['LD_PRELOAD']} {library}", **environment)
+        return server
+
+    def crash_steps(self):
+        """Each rename of the server's own, the step after the last one, and some of the steps that lead there."""
+        with stored.unpacked(self.ARCHIVE) as installation:
+            server = self.start_with(installation, FARAD_CRASH_TRACE="trace")
+            wait_until("the migrated server is ready", server.is_ready)
+            self.assertGreater(server.storage_format(), 1)
+            trace = [line.split(" ", 2) for line in (installation.root / "trace").read_text().splitlines()]
+        renames = [
+            int(number)
+            for number, call, path in trace
+            if call == "rename" and not path.endswith((".dbtmp", "/LOG"))  # These are RocksDB's.
+        ]
+        self.assertTrue(renames, f"the migration renamed nothing: {trace}")
+        last = max(renames)
+        spaced = {max(1, last * part // (self.EVENLY_SPACED + 1)) for part in range(1, self.EVENLY_SPACED + 1)}
+        return sorted({*spaced, *renames, last + 1})
+
+    def test_a_start_after_kill_9_completes_it(self):
+        for step in self.crash_steps():
+            with self.subTest(step=step), stored.unpacked(self.ARCHIVE) as installation:
+                server = self.start_with(installation, FARAD_CRASH_STEP=str(step))
+                self.assertEqual(wait_until("the server is killed", server.process.poll), -signal.SIGKILL)
+                installation.start(BINARIES)
+                installation.verify()
+
+
+class Refusals(unittest.TestCase):
+    def refusal(self, installation, *arguments):
+        """The output of a kapacitord that must fail without changing the data directory."""
+        server = installation.servers[0]
+        before = contents(server.data)
+        status, output = server.run(BINARIES, *arguments, KAPACITOR_LOGGING_LEVEL="ERROR")
+        self.assertGreater(status, 0, output)
+        self.assertNotIn("panicked", output)
+        self.assertEqual(contents(server.data), before, output)
+        self.assertRegex(output, ADVICE)
+        return output
+
+    def test_an_unreadable_format_is_refused(self):
+        supported = releases()[-1].storage_format
+        for text in ("farad 99\n", "", "far", "farad "):
+            with self.subTest(text), stored.unpacked(archive("08c927d9-single")) as installation:
+                (installation.servers[0].data / "FORMAT").write_text(text)
+                output = self.refusal(installation)
+                self.assertRegex(output, r"\b99\b" if "99" in text else "FORMAT")
+                # The newest format that the build reads is that of the last release or the next.
+                self.assertRegex(output, rf"(?i)(format|version)s? [^.;]*\b({supported}|{supported + 1})\b")
+
+    def test_an_unreadable_backup_is_refused(self):
+        with stored.unpacked(archive("08c927d9-backup")) as installation:
+            file = installation.root / stored.BACKUP
+            whole = file.read_bytes()
+            installation.servers[0].data.mkdir()
+            cases = [(whole[:size], "(?i)truncated|incomplete") for size in (len(whole) // 2, len(whole) - 1)]
+            cases.append((whole.replace(b"farad backup 1\n", b"farad backup 99\n", 1), r"\b99\b.*\b\d\b"))
+            for content, message in cases:
+                with self.subTest(size=len(content)):
+                    file.write_bytes(content)
+                    self.assertRegex(self.refusal(installation, "restore", stored.BACKUP), message)
+                    self.assertEqual(file.read_bytes(), content)
+
+
+if __name__ == "__main__":
+    unittest.main()
