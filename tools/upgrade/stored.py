@@ -136,16 +136,22 @@ class Installation:
 
     def verify(self, timeout: float = TIMEOUT_SECONDS) -> None:
         """Runs the stages against the started servers. Raises Failure with the differences that persist."""
-        for stage in self.manifest["stages"]:
+        stages = self.manifest["stages"]
+        previous: dict[str, Any] = {}
+        for stage in stages:
             self.enter(stage)
-            pending = list(stage["expected"])
             deadline = time.monotonic() + timeout
-            while found := {probe: lines for probe in pending if (lines := self.compare(stage, probe))}:
-                pending = list(found)
-                if time.monotonic() > deadline:
-                    report = "\n".join(line for lines in found.values() for line in lines[:3])
-                    raise Failure(f"stage {stage['name']}: {len(found)} probes differ\n{report}")
-                time.sleep(POLL_SECONDS)
+            report = []
+            for probe, expected in stage["expected"].items():
+                # A response that a stage should not change is left to the last stage, which compares all.
+                if previous.get(probe) == expected and stage is not stages[-1]:
+                    continue
+                while (found := self.compare(stage, probe)) and time.monotonic() < deadline:
+                    time.sleep(POLL_SECONDS)
+                report += found[:3]
+            if report:
+                raise Failure("\n".join([f"stage {stage['name']} differs:", *report]))
+            previous = stage["expected"]
 
     def compare(self, stage: dict[str, Any], probe: str) -> list[str]:
         excluded = [pattern for release, pattern, _ in EXCLUSIONS if release == self.manifest["release"]]

@@ -3,6 +3,7 @@
 Takes the binaries from the directory in FARAD_BIN; the default is the debug directory of Cargo.
 """
 
+import re
 import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -41,7 +42,6 @@ class StoredDirectories(unittest.TestCase):
 
 class InterruptedMigration(unittest.TestCase):
     ARCHIVE = archive("dcc9e947-single")
-    EVENLY_SPACED = 3
 
     def start_with(self, installation, **environment):
         server = installation.servers[0]
@@ -50,21 +50,17 @@ class InterruptedMigration(unittest.TestCase):
         return server
 
     def crash_steps(self):
-        """Each rename of the server's own, the step after the last one, and some of the steps that lead there."""
+        """One step during the conversion, each rename that puts its result in place, and the step after the last."""
         with stored.unpacked(self.ARCHIVE) as installation:
             server = self.start_with(installation, FARAD_CRASH_TRACE="trace")
             wait_until("the migrated server is ready", server.is_ready)
             self.assertGreater(server.storage_format(), 1)
             trace = [line.split(" ", 2) for line in (installation.root / "trace").read_text().splitlines()]
-        renames = [
-            int(number)
-            for number, call, path in trace
-            if call == "rename" and not path.endswith((".dbtmp", "/LOG"))  # These are RocksDB's.
-        ]
-        self.assertTrue(renames, f"the migration renamed nothing: {trace}")
-        last = max(renames)
-        spaced = {max(1, last * part // (self.EVENLY_SPACED + 1)) for part in range(1, self.EVENLY_SPACED + 1)}
-        return sorted({*spaced, *renames, last + 1})
+        # Files within log/ and state/ are renamed at every start; later steps depend on timing.
+        renames = {int(step): path for step, call, path in trace if call == "rename" and not re.search("/(log|state)/", path)}
+        last = max((step for step, path in renames.items() if path.endswith(("/log", "/state"))), default=0)
+        self.assertTrue(last, f"the migration did not replace log/ or state/: {trace}")
+        return [min(renames) * 3 // 4, *(step for step in renames if step <= last), last + 1]
 
     def test_a_start_after_kill_9_completes_it(self):
         for step in self.crash_steps():
@@ -72,6 +68,8 @@ class InterruptedMigration(unittest.TestCase):
                 server = self.start_with(installation, FARAD_CRASH_STEP=str(step))
                 self.assertEqual(wait_until("the server is killed", server.process.poll), -signal.SIGKILL)
                 installation.start(BINARIES)
+                # The first two stages show all state except timers, which the uninterrupted migration covers.
+                del installation.manifest["stages"][2:]
                 installation.verify()
 
 

@@ -93,7 +93,7 @@ def stream_tasks(url: str) -> dict[str, str]:
         "tumbling": over_windows("window().period(30s).every(30s)"),
         "sliding": over_windows("window().period(25s).every(5s).align()"),
         "unwindowed": "".join(show(f"{FEW_NET}|{call}", name) for name, call in REDUCERS.items())
-        + "".join(show(f"{FEW_NET}|{call}|trickle()", name) for name, call in SELECTORS.items()),
+        + "".join(show(f"{FEW_NET}|{call}|trickle()|cumulativeSum('{name}')", name) for name, call in SELECTORS.items()),
         "transforms": "".join(show(f"{CPU}|{call}", name) for name, call in TRANSFORMS.items()),
         "forecasts": "".join(show_batch(f"{one_host}|sample(5){window}|{call}", name) for name, call in FORECASTS.items()),
         "windows": show_batch(CPU + window, "raw")
