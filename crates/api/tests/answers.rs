@@ -57,9 +57,9 @@ async fn request(address: std::net::SocketAddr, method: &str, path: &str, body: 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_large_answers_take_little_memory() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let data_dir = DataDir::open(dir.path()).expect("a data directory");
-    let options = Options { shards: 4, workers: 2, ..Options::new(dir.path()) };
+    let dir = test_support::data_dir();
+    let data_dir = DataDir::open(&dir).expect("a data directory");
+    let options = Options { shards: 4, workers: 2, ..Options::new(&dir) };
     let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
     let listener = bind("127.0.0.1:0", "http").await.expect("a port");
     let address = listener.address().expect("an address");

@@ -27,19 +27,18 @@ struct Member {
     engine: Arc<Engine>,
     files: TempDir,
     load_dir: LoadDir,
-    _data: TempDir,
 }
 
 impl Member {
     async fn open(change: impl FnOnce(&mut Options)) -> Member {
-        let (data, files) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
-        let mut options = Options { shards: 2, workers: 1, ..Options::new(data.path()) };
+        let (data, files) = (test_support::data_dir(), tempfile::tempdir().expect("a folder"));
+        let mut options = Options { shards: 2, workers: 1, ..Options::new(&data) };
         change(&mut options);
-        let data_dir = DataDir::open(data.path()).expect("a data directory");
+        let data_dir = DataDir::open(&data).expect("a data directory");
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
         engine.reconcile().await;
         let load_dir = LoadDir::new(files.path().to_owned());
-        Member { engine, files, load_dir, _data: data }
+        Member { engine, files, load_dir }
     }
 
     fn put(&self, path: &str, text: &str) {

@@ -196,7 +196,7 @@ async fn changes_overtake_events() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
-    const STORM: usize = 40_000;
+    let storm: usize = if test_support::is_full_run() { 40_000 } else { 10_000 };
     let dir = tempfile::tempdir().expect("a folder");
     let member = Arc::new(Member::open_with(dir.path(), |options| options.queue_bytes_max = 1 << 30).await);
     // Its own handlers have a topic that ends with the task.
@@ -204,7 +204,7 @@ async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
     member.define("t", &script).await;
     member.define("u", &script).await;
     let held = hold(&member);
-    for from in (0..STORM).step_by(1000) {
+    for from in (0..storm).step_by(1000) {
         let body: String = (from..from + 1000).map(|at| format!("m v=1 {at}\n")).collect();
         member.write(&body).await;
     }
@@ -223,7 +223,7 @@ async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
         let catalog = member.engine.catalog();
         catalog.topic(name).map(|topic| (topic.is_open(), topic.collected()))
     };
-    assert_eq!(topic("t"), Some((true, 2 * STORM as u64)));
+    assert_eq!(topic("t"), Some((true, 2 * storm as u64)));
     assert_eq!(topic("main:t:alert4"), Some((false, 0)));
     assert_eq!(topic("main:u:alert4"), Some((true, 0)), "the new one begins anew");
     Arc::into_inner(member).expect("the last one").stop().await;

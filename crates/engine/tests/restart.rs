@@ -161,7 +161,7 @@ fn ops(steps: &[Step]) -> Vec<Op> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, max_shrink_iters: 40, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: if test_support::is_full_run() { 24 } else { 6 }, max_shrink_iters: 40, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn killing_changes_nothing(steps in arb_steps(), cuts in prop::collection::vec(0usize..40, 1..5)) {

@@ -3,6 +3,7 @@
 
 pub mod allocator;
 pub mod chance;
+mod data_dir;
 pub mod http;
 pub mod influxd;
 pub mod kapacitor_db;
@@ -10,6 +11,7 @@ mod port;
 mod skip;
 mod wait;
 
+pub use data_dir::data_dir;
 pub use port::free_port;
 pub use skip::{has_program, has_python, is_full_run, skip, skip_unless_required};
 pub use wait::{Condition, LIMIT, blocking, until, until_async};

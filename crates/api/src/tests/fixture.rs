@@ -9,7 +9,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use store::DataDir;
-use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::watch;
@@ -23,7 +22,6 @@ pub struct Fixture {
     pub log: Arc<Log>,
     pub stop: watch::Sender<bool>,
     pub serving: JoinHandle<()>,
-    _dir: TempDir,
 }
 
 #[derive(Default)]
@@ -104,8 +102,7 @@ impl Fixture {
         tls: Option<Arc<Tls>>,
         config: Config,
     ) -> Fixture {
-        let dir = tempfile::tempdir().expect("a folder");
-        let path = dir.path().join("data");
+        let path = test_support::data_dir().join("data");
         let data_dir = DataDir::open(&path).expect("a data directory");
         let incoming_memory = MemoryBudget::new(body_bytes_max);
         let mut options = Options { shards: 4, workers: 2, incoming_memory, ..Options::new(&path) };
@@ -148,7 +145,7 @@ impl Fixture {
         let (stop, stopped) = watch::channel(false);
         let serving =
             tokio::spawn(serve(listener.with_tls(tls), engine.clone(), settings, log.clone(), stopped));
-        Fixture { address, grpc, engine, log, stop, serving, _dir: dir }
+        Fixture { address, grpc, engine, log, stop, serving }
     }
 
     pub async fn connect(&self) -> TcpStream {

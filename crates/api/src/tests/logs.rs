@@ -65,7 +65,8 @@ async fn lines_are_followed_until_the_server_stops() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_too_many_takes_the_place_of_another() {
-    let server = Fixture::start(0).await;
+    // `rest` reads until the connection of the replaced stream is closed as idle.
+    let server = Fixture::start_timed(|timeouts| timeouts.idle = Duration::from_millis(200)).await;
     let (mut other, _) = follow_on(server.connect_elsewhere().await, "", "*/*").await;
     let mut streams = Vec::new();
     for _ in 0..STREAMS_MAX {

@@ -101,6 +101,11 @@ impl Member {
         Member { id, life: None, clock_offset: 0, dir, cluster: cluster.clone() }
     }
 
+    /// Takes effect at the next start.
+    pub fn set_alone_after(&mut self, after: Duration) {
+        self.cluster.alone_after = Some(after);
+    }
+
     pub async fn start(&mut self) -> Result<(), String> {
         if self.life.is_some() {
             return Ok(());

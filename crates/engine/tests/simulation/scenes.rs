@@ -256,7 +256,9 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
 /// All lose their power. One member kept points that the others have lost, and is alone when they are written again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
-    let mut story = open_with(3, Sync::Interval(LIMIT), Some(Duration::from_millis(300))).await;
+    // The first writes must all go through Raft, so no member may become isolated before the power fails, however busy
+    // the machine is. Points that it took in isolation would be backfilled ahead of the earlier, lost ones.
+    let mut story = open_with(3, Sync::Interval(LIMIT), Some(LIMIT)).await;
     story.define_tasks().await.unwrap();
     assert!(story.catch_up().await);
     let clients = story.clients.lock().clone();
@@ -271,6 +273,7 @@ async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost()
         member.close(engine.expect("it ran")).await;
     }
 
+    story.members.iter_mut().for_each(|member| member.set_alone_after(Duration::from_millis(300)));
     story.members[0].start().await.unwrap();
     let member = story.members[0].client().expect("it runs");
     for number in 0..21 {

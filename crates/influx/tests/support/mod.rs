@@ -21,7 +21,8 @@ pub fn gzip(lines: &str) -> Bytes {
 /// Sends `answer` to every request and closes the connection. If the answer is endless, empty lines follow
 /// until the client goes away. Returns the URL and the server.
 pub fn serve(answer: &str, endless: bool) -> (String, &'static Server) {
-    let response = Response::raw(answer);
+    // Without the header, the client may reuse the connection just as it is being closed.
+    let response = Response::raw(answer.replacen("\r\n", "\r\nConnection: close\r\n", 1));
     let response =
         if endless { response.then_repeat("\n", Duration::from_millis(5)) } else { response.then_close() };
     let server = Server::start(move |_| response.clone()).leak();
