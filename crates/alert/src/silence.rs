@@ -387,7 +387,7 @@ pub(crate) mod tests {
         let long = SilenceSpec { comment: "x".repeat(2001), ..spec("s", &["a=b"], 1, 2) };
         let dense = SilenceSpec { every: 5, ..spec("s", &["a=b"], 0, 10) };
         for (spec, part) in [
-            (spec("", &["a=b"], 1, 2), "id"),
+            (spec("", &["a=b"], 1, 2), "silence ID"),
             (spec("s", &[], 1, 2), "every alert"),
             (spec("s", &["a!=b", "id=~.*"], 1, 2), "id=~.+"),
             (spec("s", &["a"], 1, 2), "matcher"),

@@ -78,10 +78,11 @@ async fn no_point_is_missing_after_influxdb_was_killed() {
     write(&member, 1, 300).await;
     influxd.stop();
     write(&member, 301, 600).await;
-    let waits = || member.engine.influx_views()[0].points_waiting > 0;
-    until("points to wait", waits).await;
-    let view = member.engine.influx_views().remove(0);
-    assert_eq!(view.answers, Some(false), "{view:?}");
+    until("points to wait for an InfluxDB that does not respond", || {
+        let view = member.engine.influx_views().remove(0);
+        view.points_waiting > 0 && view.answers == Some(false)
+    })
+    .await;
     influxd.start_again();
     has_all(&influxd, 600).await;
     until("none to wait", || member.engine.influx_views()[0].points_waiting == 0).await;

@@ -70,15 +70,16 @@ fn a_second_opening_names_the_process_that_holds_the_lock() {
 }
 
 #[test]
-fn another_layout_version_is_refused() {
+fn an_unknown_format_is_refused_and_nothing_is_written() {
     let dir = tempfile::tempdir().unwrap();
-    drop(DataDir::open(dir.path()).unwrap());
-    for (content, version) in [("farad 1\n", "1"), ("farad 0", "0"), ("other 1", "other 1")] {
+    for (content, version) in [("farad 99\n", Some(99)), ("farad 0", Some(0)), ("other 1", None), ("", None)]
+    {
         fs::write(dir.path().join("FORMAT"), content).unwrap();
         match DataDir::open(dir.path()) {
-            Err(Error::Version { found, wanted: 2, .. }) => assert_eq!(found, version),
+            Err(Error::UnknownFormat { found, .. }) => assert_eq!(found, version),
             other => panic!("{content:?}: {other:?}"),
         }
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 }
 
