@@ -64,8 +64,12 @@ pub(crate) fn convert(
     server: &Server,
 ) -> Result<(), Cause> {
     let old = Stores::open(data_dir.path())?;
-    let shards = old.state.get(Family::Checkpoints, SHARDS)?;
-    let shards = shards.and_then(|bytes| bytes.try_into().ok()).map_or(0, u32::from_be_bytes);
+    let shards = match old.state.get(Family::Checkpoints, SHARDS)?.map(<[u8; 4]>::try_from) {
+        Some(Ok(bytes)) => u32::from_be_bytes(bytes),
+        Some(Err(_)) => return Err(Cause::unreadable("the number of shards", "it is damaged")),
+        // The first start ended before it stored anything.
+        None => 0,
+    };
     let clustered =
         old.state.get(Family::Raft, CONTROL_POSITION)?.is_some() || old.log.last_index(0).is_some();
     let new = Stores::open(staging)?;

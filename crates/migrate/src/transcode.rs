@@ -36,7 +36,7 @@ impl Transcoder<'_> {
     }
 
     /// Copies a value unchanged, and returns it.
-    pub fn peek_copy<T: DeserializeOwned>(&mut self) -> Result<T> {
+    pub fn copy_value<T: DeserializeOwned>(&mut self) -> Result<T> {
         let before = self.input;
         let value = self.take()?;
         self.output.extend_from_slice(&before[..before.len() - self.input.len()]);
@@ -44,7 +44,7 @@ impl Transcoder<'_> {
     }
 
     pub fn copy<T: DeserializeOwned>(&mut self) -> Result {
-        self.peek_copy::<T>().map(drop)
+        self.copy_value::<T>().map(drop)
     }
 
     pub fn copy_rest(&mut self) -> Result {
@@ -54,17 +54,17 @@ impl Transcoder<'_> {
 
     /// Copies the tag of an enum, and returns the index of the variant.
     pub fn variant(&mut self) -> Result<u32> {
-        self.peek_copy()
+        self.copy_value()
     }
 
     /// Converts each element of a sequence, or each entry of a map.
     pub fn each(&mut self, mut convert: impl FnMut(&mut Self) -> Result) -> Result {
-        (0..self.peek_copy::<usize>()?).try_for_each(|_| convert(self))
+        (0..self.copy_value::<usize>()?).try_for_each(|_| convert(self))
     }
 
     /// Converts the content of an `Option`.
     pub fn optional(&mut self, convert: impl FnOnce(&mut Self) -> Result) -> Result {
-        if self.peek_copy()? { convert(self) } else { Ok(()) }
+        if self.copy_value()? { convert(self) } else { Ok(()) }
     }
 }
 

@@ -128,7 +128,7 @@ impl Migration<'_> {
         transcode(old, |t| match t.take::<u32>()? {
             STOP => {
                 t.put(STOP)?;
-                running.remove(&t.peek_copy::<Name>()?);
+                running.remove(&t.copy_value::<Name>()?);
                 Ok(())
             }
             variant @ (START | START_WITH) => {

@@ -26,7 +26,7 @@ pub fn chunk(task: &Task, node: usize, old: &[u8], clock: Time) -> std::result::
     let operator = task.operators.get(node).and_then(Option::as_ref).ok_or("the task has no such node")?;
     let new = transcode(old, |t| {
         // The groups in use, and the number of states.
-        let (_, states): (u64, usize) = t.peek_copy()?;
+        let (_, states): (u64, usize) = t.copy_value()?;
         // Stateless variants of a node save no bytes, and fused windows are the same in both formats.
         if t.is_done() || operator.half.is_some() {
             return t.copy_rest();
@@ -127,7 +127,7 @@ fn aggregate(t: &mut Transcoder<'_>) -> Result {
 fn alert(t: &mut Transcoder<'_>) -> Result {
     type History = (Vec<Level>, usize, usize, bool);
     type Departed = (BTreeMap<Name, Option<(Level, Time)>>, Vec<Name>);
-    let level: Level = t.peek_copy()?;
+    let level: Level = t.copy_value()?;
     t.copy::<(bool, Option<Time>, Option<Time>, Option<History>, Vec<lambda::State>)>()?;
     t.optional(|t| {
         t.copy::<(Name, bool, bool)>()?;

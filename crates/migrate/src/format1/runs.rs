@@ -26,7 +26,7 @@ pub struct Runs {
 pub fn definition(old: &[u8]) -> Result<(Name, Vec<u8>)> {
     let mut id = Name::from("");
     let new = transcode(old, |t| {
-        id = t.peek_copy()?;
+        id = t.copy_value()?;
         t.copy::<(Vec<(Name, Name)>, String, BTreeMap<String, catalog::Var>, deadman::Settings)>()?;
         // The time zone and memory limit of whoever runs the task, and no user-defined functions.
         t.put(("", None::<u64>, BTreeMap::<String, ()>::new()))
