@@ -60,7 +60,7 @@ struct Group<'a> {
 }
 
 /// Adds the alerts that last, and that the handler was told of before. Without them a group would be OK as soon as one of
-/// its alerts is. Those that began during a silence are left out.
+/// its alerts is. Those that are held back since they began are left out.
 fn add_lasting<'a>(
     topics: &'a Topics,
     role: &Aggregate,
@@ -71,8 +71,11 @@ fn add_lasting<'a>(
     let Some(topic) = topics.get(&first.topic) else { return };
     let Some(handler) = topic.handler(&first.handler.id) else { return };
     let is_unknown = |id: &str| {
-        let suppressed = topics.suppressed.get(&first.topic, &id.into());
-        suppressed.is_some_and(|one| one.event.is_some() && one.known_level == Level::Ok)
+        let (topic, id) = (&first.topic, &id.into());
+        let unsettled = topics.unsettled.get(topic, id).filter(|one| one.event.is_some());
+        let suppressed = topics.v2.suppressed.get(topic, id).filter(|one| one.event.is_some());
+        unsettled.is_some_and(|one| one.known.candidates(&handler.spec.id) == [Level::Ok; 2])
+            || suppressed.is_some_and(|one| one.known_level == Level::Ok)
     };
     let none = TagSet::empty();
     for state in topic.events(Level::Info) {

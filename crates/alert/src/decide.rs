@@ -1,13 +1,18 @@
-//! The decision about each event: which topics take it, and which handlers get it.
+//! Applies an event to its topics, and to those that their handlers pass it on to.
 
-use crate::aggregate::via;
-use crate::role::Role;
-use crate::silencing::Silencing;
+use crate::reconcile::{Occasion, offer};
 use crate::topic::Matching;
-use crate::{Handler, HandlerSpec, Source, Topics};
+use crate::{Handler, NO_SHARD, Offer, Source, Topics, Wake};
 use model::{Event, Identity, Level, Name, Purpose, Time};
 use std::collections::VecDeque;
 use std::sync::Arc;
+
+/// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover together with it are
+/// never sent.
+const INHIBITOR_GRACE: Time = 2_000_000_000;
+
+/// An event whose time is further ahead of the clock has a wrong timestamp, and supersedes nothing.
+const CLOCK_TOLERANCE: Time = 60_000_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
@@ -17,7 +22,7 @@ pub enum Reason {
     AlreadyTaken,
     /// It names no topic. Only its identity and its inhibitors were noted.
     NoTopic,
-    /// Another alert inhibits it, so no topic sees it.
+    /// Another alert inhibits it. Its topics have its state, but do not count it.
     Inhibited,
     /// It is no alert. It only updates inhibitors or the states in topics.
     NoAlert,
@@ -27,8 +32,10 @@ pub enum Reason {
 pub enum Verdict {
     /// It gets the event.
     Notify,
-    /// It would get the event, but a silence matches, or it was not told of the failure either.
+    /// It would get the event, but something holds it back, or its receiver already has the level.
     Suppressed,
+    /// An isolated member has already sent its receiver this event or a later one.
+    Superseded,
     /// It would get the event, but somebody has acknowledged the alert at this level.
     Acknowledged,
     /// Its match expression is false.
@@ -52,8 +59,6 @@ pub struct TopicDecision {
     pub topic: Name,
     /// The topic was new or closed before.
     pub opened: bool,
-    /// The event's previous level in this topic. After a silence, the level that the handlers know.
-    pub previous_level: Level,
     /// The event's level in this topic before, whatever handlers know.
     pub level_before: Level,
     /// The level of the topic after the event.
@@ -62,31 +67,7 @@ pub struct TopicDecision {
     pub forgotten: Option<Name>,
     /// The event has other tags than before.
     pub new_tags: bool,
-    /// The suppressed deliveries of the event have changed.
-    pub suppression_changed: bool,
-    /// It is newer than what receivers heard from a member that was alone.
-    pub heard_replaced: bool,
-    /// Only what a member that was alone has told keeps it from the handlers.
-    pub is_heard: bool,
-    /// Each handler of the topic in order, and what it does.
-    pub handlers: Vec<(Arc<HandlerSpec>, Verdict)>,
-}
-
-impl TopicDecision {
-    /// The handlers that get the event.
-    pub fn notified(&self) -> impl Iterator<Item = &Arc<HandlerSpec>> {
-        self.handlers.iter().filter(|(_, verdict)| *verdict == Verdict::Notify).map(|(spec, _)| spec)
-    }
-
-    /// The handlers whose receivers know the event: these, or those that a member that was alone has told.
-    pub fn told(&self) -> impl Iterator<Item = &Arc<HandlerSpec>> {
-        let knows = |verdict: &Verdict| match verdict {
-            Verdict::Notify => true,
-            Verdict::Suppressed => self.is_heard,
-            _ => false,
-        };
-        self.handlers.iter().filter(move |(_, verdict)| knows(verdict)).map(|(spec, _)| spec)
-    }
+    pub offer: Offer,
 }
 
 /// A topic that took the state of an event without telling its handlers.
@@ -103,15 +84,15 @@ pub struct Corrected {
 pub struct Decision {
     pub identity: Identity,
     pub reason: Reason,
-    /// One for each topic of the event, and for each that it was published to. Empty unless the event was taken.
+    /// One for each topic of the event, and for each that it was published to.
     pub topics: Vec<TopicDecision>,
     pub corrected: Vec<Corrected>,
 }
 
 /// Takes an event, once. The events of a shard arrive in the order of their identities, so an event that is not
-/// above the highest one taken is a replay. Sets the inhibitors of its alert. Then, unless the event is inhibited
-/// itself, updates its topics and decides which handlers get it. `now` is the current time for match expressions.
-pub fn decide(topics: &mut Topics, event: &Event, now: Time) -> Decision {
+/// above the highest one taken is a replay. Sets the inhibitors of its alert, updates its topics and decides which
+/// handlers get it.
+pub fn decide(topics: &mut Topics, event: &Arc<Event>, now: Time) -> Decision {
     let identity = event.identity;
     let mut decision =
         Decision { identity, reason: Reason::AlreadyTaken, topics: Vec::new(), corrected: Vec::new() };
@@ -121,125 +102,95 @@ pub fn decide(topics: &mut Topics, event: &Event, now: Time) -> Decision {
     // Comes before the event itself is checked: as in Kapacitor, an alert that inhibits its own category is
     // silent until it recovers.
     if let Some(holds) = &event.inhibits {
-        topics.inhibitors.set(Source::of(event), holds.clone());
+        for released in topics.inhibitors.set(Source::of(event), holds.clone()) {
+            topics.unsettled.wake(&Wake::Inhibitor(released), now.saturating_add(INHIBITOR_GRACE));
+        }
     }
     decision.reason = match event.purpose {
-        Purpose::Inhibit => Reason::NoAlert,
-        Purpose::Restore => {
-            decision.corrected = repair(topics, event).into_iter().collect();
-            Reason::NoAlert
-        }
-        Purpose::Recover => {
-            decision.corrected = recover(topics, event);
-            Reason::NoAlert
-        }
-        Purpose::Alert if topics.inhibitors.hold(&event.category, &event.tags) => {
-            if event.state.level == Level::Ok {
-                decision.corrected = recover(topics, event);
-            }
+        Purpose::Alert if topics.inhibitors.holding(&event.category, &event.tags).is_some() => {
             Reason::Inhibited
         }
         Purpose::Alert if event.topics.is_empty() => Reason::NoTopic,
-        Purpose::Alert => {
-            decision.topics = decide_topics(topics, event, now);
-            Reason::Taken
-        }
+        Purpose::Alert => Reason::Taken,
+        Purpose::Inhibit | Purpose::Restore | Purpose::Recover => Reason::NoAlert,
     };
+    match event.purpose {
+        Purpose::Alert | Purpose::Recover => {
+            decision.topics = decide_topics(topics, event, decision.reason, now);
+        }
+        Purpose::Restore => decision.corrected.extend(repair(topics, event)),
+        Purpose::Inhibit => {}
+    }
     decision
 }
 
 /// Gives the event to its topics, and to those that their handlers publish to. Each topic gets it once,
 /// whatever paths lead there, so it cannot circulate.
-fn decide_topics(topics: &mut Topics, event: &Event, now: Time) -> Vec<TopicDecision> {
+fn decide_topics(topics: &mut Topics, event: &Arc<Event>, reason: Reason, now: Time) -> Vec<TopicDecision> {
     let mut reached: Vec<Name> = Vec::with_capacity(event.topics.len());
-    for name in &event.topics {
-        // An alert node may name its anonymous topic explicitly.
-        if !reached.contains(name) {
-            reached.push(name.clone());
-        }
-    }
+    // An alert node may name its anonymous topic explicitly.
+    published(&event.topics, &mut reached);
     let mut waiting: VecDeque<Name> = reached.iter().cloned().collect();
     let mut decisions = Vec::with_capacity(reached.len());
     let id: Name = event.state.id.as_str().into();
     // The topics share it.
     let state = Arc::new(event.state.clone());
     while let Some(name) = waiting.pop_front() {
-        let silencing = Silencing::of(topics, &name, event, now);
-        let escalated =
-            if event.state.level == Level::Ok { topics.escalated(&name, &id) } else { Vec::new() };
+        let is_unknown = || topics.get(&name).is_none_or(|topic| topic.event(&id).is_none());
+        if event.purpose == Purpose::Recover && is_unknown() {
+            continue;
+        }
+        if is_outdated(topics, &name, event, now) {
+            topics.unsettle(&name, event, |unsettled| {
+                unsettled.wakes.insert(Wake::Rejoined);
+                // An alert node follows its first topic.
+                if event.topics.first() == Some(&name) {
+                    unsettled.ignored = Some((state.level, state.time));
+                }
+            });
+            continue;
+        }
         let topic = topics.entry(&name);
         let opened = !topic.is_open();
-        let remembered = topic.collect(state.clone());
+        let remembered = topic.update(&id, state.clone(), reason == Reason::Taken);
         let new_tags = topic.set_tags(&id, &event.tags);
-        let level = silencing.previous_level(remembered.previous_level);
-        let acknowledged = topic.is_acknowledged(&id, event.state.level);
-        let mut held_back = Vec::new();
-        let handlers = topic.handlers().iter().map(|handler| {
-            let verdict = match verdict(handler, &name, event, level, now, &mut reached, &escalated) {
-                Verdict::Notify if acknowledged || silencing.holds_back(event) => {
-                    held_back.push(handler.spec.id.clone());
-                    if acknowledged { Verdict::Acknowledged } else { Verdict::Suppressed }
-                }
-                other => other,
-            };
-            if let Verdict::Published { to, .. } = &verdict {
-                waiting.extend(to.iter().cloned());
-            }
-            (handler.spec.clone(), verdict)
-        });
-        let handlers = handlers.collect();
         let topic_level = topic.level();
-        if acknowledged {
-            topic.count_acknowledged(&id, &std::mem::take(&mut held_back));
+        let mut offer = offer(topics, (&name, &id), event, Occasion::Event(remembered.previous_level), now);
+        for (handler, verdict) in &mut offer.handlers {
+            if let Verdict::Published { to, .. } = verdict {
+                let known = reached.len();
+                *verdict = published(to, &mut reached);
+                waiting.extend(reached[known..].iter().cloned());
+            } else if *verdict == Verdict::Acknowledged {
+                topics.entry(&name).count_acknowledged(&id, std::slice::from_ref(&handler.id));
+            }
         }
-        let is_heard = silencing.is_heard();
-        let suppression_changed =
-            silencing.note(topics, &name, event, remembered.previous_level, &held_back, now);
-        let heard_replaced = topics.heard.replace(&name, event);
+        let (level_before, forgotten) = (remembered.previous_level, remembered.forgotten);
         decisions.push(TopicDecision {
-            opened,
-            previous_level: level,
-            level_before: remembered.previous_level,
-            topic_level,
-            forgotten: remembered.forgotten,
-            new_tags,
-            suppression_changed,
-            heard_replaced,
-            is_heard,
-            handlers,
             topic: name,
+            opened,
+            level_before,
+            topic_level,
+            forgotten,
+            new_tags,
+            offer,
         });
     }
     decisions
 }
 
-fn verdict(
-    handler: &Handler,
-    topic: &Name,
-    event: &Event,
-    previous_level: Level,
-    now: Time,
-    reached: &mut Vec<Name>,
-    escalated: &[Name],
-) -> Verdict {
-    if let (Role::Escalate(escalate), Level::Ok) = (&handler.role, event.state.level) {
-        // Who was told of the failure is told of its end, whatever the match expression says.
-        let knows = escalated.contains(&escalate.topic);
-        return if knows { published(handler.role.topics(), reached) } else { Verdict::NoMatch };
-    }
-    if let Some(refusal) = refusal(handler, event, previous_level, now) {
-        return refusal;
-    }
-    match &handler.role {
-        Role::Deliver => Verdict::Notify,
-        Role::Aggregate(_) if event.via.contains(&via(topic, &handler.spec.id)) => Verdict::Circle,
-        Role::Aggregate(_) | Role::Escalate(_) => Verdict::Notify,
-        Role::Publish(targets) => published(targets, reached),
-    }
+/// True for an event that backfilled points produce behind a later one. At all other times the order of commits decides,
+/// so that a wrong timestamp never blocks later events.
+fn is_outdated(topics: &Topics, topic: &str, event: &Event, now: Time) -> bool {
+    let later = event.state.time.saturating_add(1)..=now.saturating_add(CLOCK_TOLERANCE);
+    let state = || topics.get(topic)?.event(&event.state.id);
+    !topics.rejoining.is_empty()
+        && event.identity.shard != NO_SHARD
+        && state().is_some_and(|state| later.contains(&state.time))
 }
 
 /// Gives an event to the topics that it has not reached yet.
-fn published(targets: &[Name], reached: &mut Vec<Name>) -> Verdict {
+pub(crate) fn published(targets: &[Name], reached: &mut Vec<Name>) -> Verdict {
     let (mut to, mut again) = (Vec::new(), Vec::new());
     for target in targets {
         if reached.contains(target) {
@@ -254,7 +205,7 @@ fn published(targets: &[Name], reached: &mut Vec<Name>) -> Verdict {
 
 /// Gives an event id one level in the two topics of an alert, after the alert has continued from a level that they
 /// remembered. The anonymous topic decides. If it does not know the id, it takes the state from the named one.
-fn repair(topics: &mut Topics, event: &Event) -> Option<Corrected> {
+pub(crate) fn repair(topics: &mut Topics, event: &Event) -> Option<Corrected> {
     let [anonymous, named] = &event.topics[..] else { return None };
     let id = &event.state.id;
     let state = |name: &Name| topics.get(name).and_then(|topic| topic.event(id)).cloned();
@@ -268,29 +219,6 @@ fn repair(topics: &mut Topics, event: &Event) -> Option<Corrected> {
     topic.open();
     let forgotten = topic.remember(&state).forgotten;
     Some(Corrected { topic: to.clone(), opened, forgotten })
-}
-
-/// Notes a recovery that is not reported in the topics where the event is not OK, also in those that their
-/// handlers publish to. Otherwise a task that starts again would restore the old level, and take the next
-/// failure for one that was reported already.
-fn recover(topics: &mut Topics, event: &Event) -> Vec<Corrected> {
-    let mut reached = event.topics.clone();
-    let mut corrected = Vec::new();
-    let mut at = 0;
-    while let Some(name) = reached.get(at).cloned() {
-        at += 1;
-        let Some(topic) = topics.get_mut(&name) else { continue };
-        for handler in topic.handlers() {
-            let new = handler.role.topics().iter().filter(|target| !reached.contains(target)).cloned();
-            let new: Vec<Name> = new.collect();
-            reached.extend(new);
-        }
-        if topic.event(&event.state.id).is_some_and(|state| state.level != Level::Ok) {
-            let forgotten = topic.remember(&event.state).forgotten;
-            corrected.push(Corrected { topic: name, opened: false, forgotten });
-        }
-    }
-    corrected
 }
 
 /// The verdict of a handler's match expression, unless the handler takes the event.
@@ -309,7 +237,12 @@ pub(crate) fn refusal(handler: &Handler, event: &Event, previous_level: Level, n
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::HandlerSpec;
     use model::{EventState, TagSet};
+
+    fn decide(topics: &mut Topics, event: &Event, now: Time) -> Decision {
+        super::decide(topics, &Arc::new(event.clone()), now)
+    }
 
     pub(crate) fn event(shard: u32, index: u64, id: &str, level: Level) -> Event {
         Event {
@@ -346,7 +279,7 @@ pub(crate) mod tests {
     }
 
     fn notified(decision: &Decision, topic: usize) -> Vec<&str> {
-        decision.topics[topic].notified().map(|spec| &*spec.id).collect()
+        decision.topics[topic].offer.notified(Level::Ok).map(|(spec, _)| &*spec.id).collect()
     }
 
     #[test]
@@ -356,7 +289,7 @@ pub(crate) mod tests {
         let decision = decide(&mut topics, &event(0, 1, "e", Level::Critical), 0);
         assert_eq!(decision.reason, Reason::Taken);
         let seen: Vec<_> =
-            decision.topics.iter().map(|t| (&*t.topic, t.opened, t.previous_level, t.topic_level)).collect();
+            decision.topics.iter().map(|t| (&*t.topic, t.opened, t.level_before, t.topic_level)).collect();
         assert_eq!(
             seen,
             [
@@ -390,20 +323,27 @@ pub(crate) mod tests {
         decide(&mut topics, &event(0, 1, "e", Level::Critical), 0);
         let recovery = |index| Event { purpose: Purpose::Recover, ..event(0, index, "e", Level::Ok) };
         let decision = decide(&mut topics, &recovery(2), 0);
-        assert_eq!((decision.reason, decision.topics.len()), (Reason::NoAlert, 0));
-        let corrected: Vec<&str> = decision.corrected.iter().map(|one| &*one.topic).collect();
-        assert_eq!(corrected, ["main:task:alert2", "named", "further"]);
+        assert_eq!(decision.reason, Reason::NoAlert);
+        let updated: Vec<&str> = decision.topics.iter().map(|one| &*one.topic).collect();
+        assert_eq!(updated, ["main:task:alert2", "named", "further"]);
+        assert_eq!(notified(&decision, 1), [""; 0]);
         assert!(topics.iter().all(|(_, topic)| topic.level() == Level::Ok && topic.collected() == 1));
-        assert!(decide(&mut topics, &recovery(3), 0).corrected.is_empty(), "they know");
+    }
 
+    #[test]
+    fn an_inhibited_alert_updates_its_topics_and_only_its_recovery_is_sent() {
+        let mut topics = Topics::default();
+        topics.entry(&"named".into()).set_handlers(vec![spec("h", "")]);
+        decide(&mut topics, &event(0, 1, "e", Level::Critical), 0);
         let all = model::Inhibitor { category: "".into(), tags: vec![] };
         let other = Source { task: "other".into(), node: "alert2".into(), group: "".into() };
-        decide(&mut topics, &event(0, 4, "e", Level::Critical), 0);
         topics.inhibitors.set(other, vec![all]);
-        let decision = decide(&mut topics, &event(0, 5, "e", Level::Ok), 0);
-        assert_eq!((decision.reason, decision.corrected.len()), (Reason::Inhibited, 3));
-        assert!(decide(&mut topics, &event(0, 6, "e", Level::Critical), 0).corrected.is_empty());
-        assert!(topics.iter().all(|(_, topic)| topic.level() == Level::Ok));
+        for (index, level, expected) in [(2, Level::Ok, 1), (3, Level::Critical, 0), (4, Level::Ok, 0)] {
+            let decision = decide(&mut topics, &event(0, index, "e", level), 0);
+            assert_eq!((decision.reason, notified(&decision, 1).len()), (Reason::Inhibited, expected));
+            assert!(topics.iter().all(|(_, topic)| topic.level() == level && topic.collected() == 1));
+        }
+        assert_eq!(topics.unsettled.keys().count(), 0);
     }
 
     #[test]
@@ -414,9 +354,9 @@ pub(crate) mod tests {
         topics.entry(&"named".into()).set_handlers(handlers);
         let decision = decide(&mut topics, &event(0, 1, "e", Level::Warning), 0);
         assert_eq!(notified(&decision, 1), ["all"]);
-        assert_eq!(decision.topics[1].handlers[1].1, Verdict::NoMatch);
+        assert_eq!(decision.topics[1].offer.handlers[1].1, Verdict::NoMatch);
         assert!(
-            matches!(&decision.topics[1].handlers[2].1, Verdict::MatchFailed(error) if error.contains("rack"))
+            matches!(&decision.topics[1].offer.handlers[2].1, Verdict::MatchFailed(error) if error.contains("rack"))
         );
         assert_eq!(
             notified(&decide(&mut topics, &event(0, 2, "e", Level::Critical), 0), 1),
@@ -426,7 +366,7 @@ pub(crate) mod tests {
         let broken = HandlerSpec { matching: "(".into(), ..HandlerSpec::new("b", "log", Default::default()) };
         topics.entry(&"named".into()).set_handlers(vec![Handler::load(broken)]);
         let decision = decide(&mut topics, &event(0, 3, "e", Level::Critical), 0);
-        assert!(matches!(decision.topics[1].handlers[0].1, Verdict::MatchFailed(_)));
+        assert!(matches!(decision.topics[1].offer.handlers[0].1, Verdict::MatchFailed(_)));
     }
 
     #[test]
@@ -443,7 +383,7 @@ pub(crate) mod tests {
         };
         topics.entry(&"named".into()).acknowledge(&"e".into(), ack);
         let repeated = decide(&mut topics, &event(0, 2, "e", Level::Critical), 0);
-        assert_eq!(repeated.topics[1].handlers[0].1, Verdict::Acknowledged);
+        assert_eq!(repeated.topics[1].offer.handlers[0].1, Verdict::Acknowledged);
         let ack = topics.get("named").and_then(|topic| topic.ack("e")).expect("it lasts");
         assert_eq!(ack.deliveries, [("h".into(), 1)].into());
         assert!(!topics.entry(&"named".into()).end_stale_ack("e"));

@@ -1,7 +1,7 @@
 //! A delivery: one event on its way to one handler.
 
 use crate::HandlerSpec;
-use model::{Event, Level, Name, Time, Value};
+use model::{Event, EventState, Level, Name, Time, Value};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -136,6 +136,31 @@ pub fn event_bytes(event: &Event) -> u64 {
     let data: usize = event.data.iter().map(row_bytes).sum();
     let via: usize = event.via.iter().map(|name| name.len() + 16).sum();
     (FIXED + via + texts + names + topics + event.tags.as_bytes().len() + fields + data) as u64
+}
+
+/// A copy of an event without its large parts: data, fields and details.
+pub fn without_data(event: &Event) -> Event {
+    let state = EventState {
+        id: event.state.id.clone(),
+        message: event.state.message.clone(),
+        details: String::new(),
+        ..event.state
+    };
+    Event {
+        state,
+        topics: event.topics.clone(),
+        name: event.name.clone(),
+        task: event.task.clone(),
+        group: event.group.clone(),
+        category: event.category.clone(),
+        tags: event.tags.clone(),
+        fields: Vec::new(),
+        data: Vec::new(),
+        node: event.node.clone(),
+        inhibits: None,
+        via: event.via.clone(),
+        ..*event
+    }
 }
 
 fn row_bytes(row: &model::Row) -> usize {

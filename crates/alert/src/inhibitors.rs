@@ -28,26 +28,17 @@ pub struct Inhibitors {
 }
 
 impl Inhibitors {
-    /// Replaces the inhibitors of a group.
-    pub fn set(&mut self, source: Source, holds: Vec<Inhibitor>) {
-        for inhibitor in self.by_source.remove(&source).unwrap_or_default() {
-            self.count(&inhibitor, false);
-        }
+    /// Replaces the inhibitors of a group. Returns those that no group holds any more.
+    pub fn set(&mut self, source: Source, holds: Vec<Inhibitor>) -> Vec<Inhibitor> {
         for inhibitor in &holds {
             self.count(inhibitor, true);
         }
+        let mut released = self.by_source.remove(&source).unwrap_or_default();
+        released.retain(|inhibitor| !self.count(inhibitor, false));
         if !holds.is_empty() {
             self.by_source.insert(source, holds);
         }
-    }
-
-    /// Removes the inhibitors of a task. Returns the groups that had some.
-    pub fn release(&mut self, task: &str) -> Vec<Source> {
-        let of_task: Vec<Source> = self.of_task(task).cloned().collect();
-        for source in &of_task {
-            self.set(source.clone(), Vec::new());
-        }
-        of_task
+        released
     }
 
     /// The groups of a task that have inhibitors.
@@ -66,23 +57,29 @@ impl Inhibitors {
         self.by_source.get(source).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// True if an alert with this category and these tags is inhibited.
-    pub fn hold(&self, category: &str, tags: &TagSet) -> bool {
-        let Some(by_tags) = self.by_category.get(category) else { return false };
-        by_tags.iter().any(|(names, by_values)| {
-            let values = names.iter().map(|name| tags.get(name).unwrap_or_default().into());
-            by_values.contains_key(&values.collect::<Vec<Name>>())
+    /// An inhibitor that holds back an alert with this category and these tags.
+    pub fn holding(&self, category: &str, tags: &TagSet) -> Option<Inhibitor> {
+        let (category, by_tags) = self.by_category.get_key_value(category)?;
+        by_tags.iter().find_map(|(names, by_values)| {
+            let values: Vec<Name> =
+                names.iter().map(|name| tags.get(name).unwrap_or_default().into()).collect();
+            let is_held = by_values.contains_key(&values);
+            is_held.then(|| Inhibitor {
+                category: category.clone(),
+                tags: names.iter().cloned().zip(values).collect(),
+            })
         })
     }
 
-    fn count(&mut self, inhibitor: &Inhibitor, up: bool) {
+    /// Returns true if any group holds the inhibitor afterwards.
+    fn count(&mut self, inhibitor: &Inhibitor, up: bool) -> bool {
         let (names, values): (Vec<Name>, Vec<Name>) = inhibitor.tags.iter().cloned().unzip();
         let by_tags = self.by_category.entry(inhibitor.category.clone()).or_default();
         let by_values = by_tags.entry(names.clone()).or_default();
         let count = by_values.entry(values.clone()).or_default();
         *count = if up { *count + 1 } else { count.saturating_sub(1) };
         if *count > 0 {
-            return;
+            return true;
         }
         by_values.remove(&values);
         if by_values.is_empty() {
@@ -91,6 +88,7 @@ impl Inhibitors {
         if by_tags.is_empty() {
             self.by_category.remove(&inhibitor.category);
         }
+        false
     }
 }
 
@@ -120,10 +118,17 @@ mod tests {
             ("svc", vec![], false),
             ("host", vec![("h", "x")], false),
         ] {
-            assert_eq!(inhibitors.hold(category, &TagSet::new(tags.clone())), held, "{category} {tags:?}");
+            assert_eq!(
+                inhibitors.holding(category, &TagSet::new(tags.clone())).is_some(),
+                held,
+                "{category} {tags:?}"
+            );
         }
         inhibitors.set(source("a", ""), vec![inhibitor("host", &[])]);
-        assert!(inhibitors.hold("host", &TagSet::empty()), "without tags all of a category are held back");
+        assert!(
+            inhibitors.holding("host", &TagSet::empty()).is_some(),
+            "without tags all of a category are held back"
+        );
     }
 
     #[test]
@@ -135,10 +140,10 @@ mod tests {
         }
         inhibitors.set(source("b", "h=x"), Vec::new());
         assert_eq!(inhibitors.of_task("a").count(), 2);
-        inhibitors.set(source("a", "h=x,s=1"), Vec::new());
-        assert!(inhibitors.hold("svc", &tags));
-        assert_eq!(inhibitors.release("a"), [source("a", "h=x,s=2")]);
-        assert!(!inhibitors.hold("svc", &tags) && inhibitors.by_category.is_empty());
+        assert_eq!(inhibitors.set(source("a", "h=x,s=1"), Vec::new()), []);
+        assert_eq!(inhibitors.holding("svc", &tags), Some(inhibitor("svc", &[("h", "x")])));
+        assert_eq!(inhibitors.set(source("a", "h=x,s=2"), Vec::new()), [inhibitor("svc", &[("h", "x")])]);
+        assert!(inhibitors.holding("svc", &tags).is_none() && inhibitors.by_category.is_empty());
     }
 
     proptest! {
@@ -162,7 +167,7 @@ mod tests {
                             *i.category == *category
                                 && i.tags.iter().all(|(name, v)| tags.get(name).unwrap_or_default() == &**v)
                         });
-                        prop_assert_eq!(inhibitors.hold(category, &tags), held);
+                        prop_assert_eq!(inhibitors.holding(category, &tags).is_some(), held);
                     }
                 }
             }

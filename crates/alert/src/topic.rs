@@ -1,7 +1,7 @@
 //! One topic: the last state of each event, and the handlers.
 
 use crate::role::Role;
-use crate::{Ack, Error, HandlerSpec, Matcher};
+use crate::{Ack, Error, HandlerSpec, Matcher, NotificationLog};
 use model::{EventState, Level, Name, TagSet, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -84,6 +84,8 @@ pub struct Topic {
     /// The tags of each event that has some.
     tags: BTreeMap<Name, TagSet>,
     acks: BTreeMap<Name, Ack>,
+    /// Outlives an event while a delivery of it is pending, so the owner of the outbox removes its entries.
+    pub log: NotificationLog,
     /// Bytes of their messages, details and tags.
     text_bytes: usize,
     id_bytes: usize,
@@ -128,6 +130,11 @@ impl Topic {
         self.events.get(id).map(|state| &**state)
     }
 
+    /// The id of an event as the topic stores it, so that other maps can share its memory.
+    pub fn shared_id(&self, id: &str) -> Name {
+        self.events.get_key_value(id).map_or_else(|| id.into(), |(id, _)| id.clone())
+    }
+
     /// Memory of the events, about.
     pub fn bytes(&self) -> usize {
         // An id is a key of up to three maps, and a part of the state.
@@ -158,7 +165,7 @@ impl Topic {
         let gets_some = !tags.is_empty() && self.text_bytes + bytes <= text_bytes_max;
         if gets_some {
             self.text_bytes += bytes;
-            self.tags.insert(id.clone(), tags.clone());
+            self.tags.insert(self.shared_id(id), tags.clone());
         }
         had_some || gets_some
     }
@@ -257,10 +264,15 @@ impl Topic {
         self.open = false;
     }
 
-    /// Removes the handlers of the script, the count and the recovered events. Keeps the events that are not
-    /// OK, so that the task finds their levels when it starts again. Returns the events that were forgotten.
+    /// True if it is closed and has the handlers of a script.
+    pub fn is_stopped(&self) -> bool {
+        !self.open && self.handlers.iter().any(|handler| !handler.defined)
+    }
+
+    /// Removes the count and the recovered events. Keeps the events that are not OK, so that the task finds their levels
+    /// when it starts again, and the handlers, whose receivers still need the recoveries. Returns the events that were
+    /// forgotten.
     pub fn close(&mut self) -> Vec<Name> {
-        self.set_handlers(Vec::new());
         self.collected = 0;
         self.open = false;
         let forgotten: Vec<Name> =
@@ -284,23 +296,29 @@ impl Topic {
 
     /// Counts an event and remembers its state.
     pub fn collect(&mut self, state: impl Into<Arc<EventState>>) -> Remembered {
+        let state = state.into();
+        self.update(&state.id.as_str().into(), state, true)
+    }
+
+    /// Opens the topic and remembers the state of the event `id`.
+    pub fn update(&mut self, id: &Name, state: Arc<EventState>, is_counted: bool) -> Remembered {
         self.open = true;
-        self.collected = self.collected.saturating_add(1);
-        self.keep(state.into(), TEXT_BYTES_MAX)
+        self.collected = self.collected.saturating_add(is_counted.into());
+        self.keep(id, state, TEXT_BYTES_MAX)
     }
 
     /// Remembers a state without counting it as an event.
     pub fn remember(&mut self, state: &EventState) -> Remembered {
-        self.keep(Arc::new(state.clone()), TEXT_BYTES_MAX)
+        self.keep(&state.id.as_str().into(), Arc::new(state.clone()), TEXT_BYTES_MAX)
     }
 
     /// Remembers a state that was saved. Its texts were bounded then, and all members must show the same.
     pub fn load(&mut self, state: EventState) {
-        self.keep(Arc::new(state), usize::MAX);
+        self.keep(&state.id.as_str().into(), Arc::new(state), usize::MAX);
     }
 
-    fn keep(&mut self, state: Arc<EventState>, text_bytes_max: usize) -> Remembered {
-        let id: Name = state.id.as_str().into();
+    fn keep(&mut self, id: &Name, state: Arc<EventState>, text_bytes_max: usize) -> Remembered {
+        let id = self.events.get_key_value(id).map_or(id, |(stored, _)| stored).clone();
         let before = self.take(&id);
         self.put(id.clone(), state.clone(), text_bytes_max);
         if let Some(before) = &before {

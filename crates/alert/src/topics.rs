@@ -1,8 +1,7 @@
 //! All topics, and what concerns several of them.
 
-use crate::role::Role;
-use crate::{HeardEvents, Inhibitors, Silences, SuppressedEvents, Topic};
-use model::{Identity, Level, Name};
+use crate::{Inhibitors, Silences, Topic, UnsettledAlerts, v2};
+use model::{Identity, Level, Name, Time};
 use std::collections::BTreeMap;
 
 /// All topics, the inhibitors, and the last event that was taken from each shard.
@@ -12,8 +11,10 @@ pub struct Topics {
     taken: BTreeMap<u32, Identity>,
     pub inhibitors: Inhibitors,
     pub silences: Silences,
-    pub suppressed: SuppressedEvents,
-    pub heard: HeardEvents,
+    pub unsettled: UnsettledAlerts,
+    /// The members that are backfilling points after their isolation, and until when that is assumed without news of them.
+    pub rejoining: BTreeMap<u64, Time>,
+    pub v2: v2::State,
 }
 
 impl Topics {
@@ -28,7 +29,7 @@ impl Topics {
 
     /// Memory of all events, about.
     pub fn bytes(&self) -> usize {
-        self.topics.values().map(Topic::bytes).sum()
+        self.topics.values().map(Topic::bytes).sum::<usize>() + self.unsettled.bytes() as usize
     }
 
     /// Forgets the oldest events of the largest topic. Returns its name, and their ids.
@@ -54,15 +55,9 @@ impl Topics {
         self.topics.insert(name, topic);
     }
 
-    /// The topics that handlers of this one have escalated an event to, and that do not know of its recovery.
-    pub(crate) fn escalated(&self, topic: &str, id: &str) -> Vec<Name> {
-        let handlers = self.get(topic).map(Topic::handlers).unwrap_or_default();
-        let escalating = handlers.iter().filter(|handler| matches!(handler.role, Role::Escalate(_)));
-        let is_failing = |name: &&Name| {
-            let state = self.get(name).and_then(|topic| topic.event(id));
-            state.is_some_and(|state| state.level != Level::Ok)
-        };
-        escalating.flat_map(|handler| handler.role.topics()).filter(is_failing).cloned().collect()
+    /// The level of an alert in a topic. An unknown alert is OK.
+    pub fn level(&self, topic: &str, id: &str) -> Level {
+        self.get(topic).and_then(|topic| topic.event(id)).map_or(Level::Ok, |state| state.level)
     }
 
     /// The last event taken of each shard.

@@ -5,9 +5,8 @@ use crate::handlers::Terms;
 use crate::key::Key;
 use crate::{Catalog, Outcome};
 use alert::{Delivery, Role, aggregate};
-use model::{Event, Identity, Name, Time};
+use model::{Name, Time};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// Bytes of the events that become one. A window with more is closed at once, so that no message is too large for
 /// the memory, and the outbox does not drop what waits.
@@ -103,15 +102,9 @@ impl Catalog {
                     self.dirty.insert(Key::WindowClosed(topic.clone(), handler.clone()));
                 }
             }
-            for delivery in batch {
-                self.outbox.remove(delivery.id, &mut self.dirty);
-            }
+            self.delivered(&batch.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), 0, terms.0);
         }
-        let made = made.into_iter().zip(0..).map(|(event, sequence)| {
-            let identity = Identity { sequence, ..event.identity };
-            Arc::new(Event { identity, ..event })
-        });
-        let made: Vec<Arc<Event>> = made.collect();
+        let made = self.identified(made.into_iter());
         if made.is_empty() { Outcome::Done } else { self.publish(&made, terms.0, terms.1) }
     }
 

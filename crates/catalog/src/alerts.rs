@@ -5,54 +5,93 @@ use crate::key::Key;
 use crate::load::of_topic;
 use crate::outbox::{New, OutboxLimits};
 use crate::{Catalog, Outcome, Published, Rejection};
-use alert::{Decision, DeliveryId, Handler, HandlerSpec, Reason, Source, Verdict, check_topic_name, decide};
+use alert::{
+    Decision, DeliveryId, Handler, HandlerSpec, Reason, Source, TopicDecision, Verdict, Wake,
+    check_topic_name, decide,
+};
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// The deliveries that a command has added, and their topics and handlers.
+#[derive(Default)]
+struct Queued {
+    ids: Vec<DeliveryId>,
+    lanes: BTreeSet<(Name, Name)>,
+}
+
 impl Catalog {
     pub(crate) fn publish(&mut self, events: &[Arc<Event>], now: Time, limits: &OutboxLimits) -> Outcome {
-        let mut published = Published::default();
-        let mut made = Vec::new();
+        if !self.has_reconciler() {
+            return self.publish_v2(events, now, limits);
+        }
+        let (mut published, mut lanes) = (Published::default(), Queued::default());
         for event in events {
             let decision = decide(&mut self.topics, event, now);
             if decision.reason != Reason::AlreadyTaken {
                 self.mark_decision(event, &decision);
+                self.follow_decision(event, &decision);
                 self.note_change(event, &decision);
-                made.push((event.clone(), new_deliveries(&decision)));
+                let new = decision.topics.iter().flat_map(|one| New::of(&one.topic, &one.offer, event));
+                self.queue(event, new.collect(), now, &mut lanes);
             }
             published.decisions.push(decision);
         }
-        self.push_deliveries(made, (now, limits), &mut published);
+        self.enforce_limits(lanes, (now, limits), &mut published);
         Outcome::Published(published)
+    }
+
+    /// Updates what depends on the latest event of an alert.
+    fn follow_decision(&mut self, event: &Arc<Event>, decision: &Decision) {
+        let id: Name = event.state.id.as_str().into();
+        for TopicDecision { topic, level_before, offer, .. } in &decision.topics {
+            self.write_journal(topic, event);
+            self.take_reset(topic, &id);
+            for (handler, verdict) in offer.handlers.iter().filter(|_| *level_before != event.state.level) {
+                // An alert is escalated only if it matches for the whole time.
+                if *handler.kind == *alert::ESCALATE
+                    && matches!(verdict, Verdict::NoMatch | Verdict::MatchFailed(_))
+                {
+                    self.outbox.end_escalation(topic, &handler.id, &id, &mut self.dirty);
+                }
+            }
+        }
     }
 
     /// Puts events with their deliveries into the outbox, and drops what is too much there.
     pub(crate) fn push_deliveries(
         &mut self,
         made: Vec<(Arc<Event>, Vec<New>)>,
-        (now, limits): Terms<'_>,
+        terms: Terms<'_>,
         published: &mut Published,
     ) {
-        let mut ids: Vec<DeliveryId> = Vec::new();
-        let mut lanes = BTreeSet::new();
-        for (event, mut new) in made {
-            let id: Name = event.state.id.as_str().into();
-            new.retain(|new| !self.outbox.is_escalating(&new.topic, &id, &new.handler.id));
-            lanes.extend(new.iter().map(|new| (new.topic.clone(), new.handler.id.clone())));
-            ids.extend(self.outbox.push(event, new, now, &mut self.dirty));
+        let mut queued = Queued::default();
+        for (event, new) in made {
+            self.queue(&event, new, terms.0, &mut queued);
         }
-        for lane in &lanes {
-            published.dropped.extend(self.outbox.enforce(lane, limits, now, &mut self.dirty));
-        }
-        self.note_lost(&published.dropped);
-        // Deliveries that were dropped at once are gone from the outbox. Those that wait for an aggregate are
-        // not handed out either.
-        let deliveries = ids.iter().filter_map(|id| self.outbox.delivery(id.0));
-        published.deliveries = deliveries.filter(|made| !alert::waits(&made.handler.kind)).collect();
+        self.enforce_limits(queued, terms, published);
     }
 
-    fn mark_decision(&mut self, event: &Event, decision: &Decision) {
+    fn queue(&mut self, event: &Arc<Event>, mut new: Vec<New>, now: Time, queued: &mut Queued) {
+        new.retain(|new| !self.outbox.is_escalating(&new.topic, &new.handler.id, &event.state.id));
+        queued.lanes.extend(new.iter().map(|new| (new.topic.clone(), new.handler.id.clone())));
+        queued.ids.extend(self.outbox.push(event.clone(), new, now, &mut self.dirty));
+    }
+
+    fn enforce_limits(&mut self, queued: Queued, (now, limits): Terms<'_>, published: &mut Published) {
+        for lane in &queued.lanes {
+            let dropped = self.outbox.enforce(lane, limits, now, &mut self.dirty);
+            self.note_lost(&dropped);
+            published.dropped.extend(dropped);
+        }
+        // Deliveries that were dropped at once are gone from the outbox. Those that wait for an aggregate are
+        // not handed out either.
+        let deliveries = queued.ids.iter().filter_map(|id| self.outbox.delivery(id.0));
+        published.deliveries.extend(deliveries.filter(|made| !alert::waits(&made.handler.kind)));
+    }
+
+    /// Marks what an event has changed, for the store.
+    pub(crate) fn mark_decision(&mut self, event: &Event, decision: &Decision) {
         self.dirty.insert(Key::Taken(decision.identity.shard));
         if event.inhibits.is_some() {
             self.dirty.insert(Key::of_source(&Source::of(event)));
@@ -60,17 +99,11 @@ impl Catalog {
         let id: Name = event.state.id.as_str().into();
         for topic in &decision.topics {
             self.dirty.insert(Key::Collected(topic.topic.clone()));
-            if topic.handlers.iter().any(|(_, verdict)| *verdict == Verdict::Acknowledged) {
+            if topic.offer.handlers.iter().any(|(_, verdict)| *verdict == Verdict::Acknowledged) {
                 self.dirty.insert(Key::Ack(topic.topic.clone(), id.clone()));
             }
             if topic.new_tags {
                 self.dirty.insert(Key::EventTags(topic.topic.clone(), id.clone()));
-            }
-            if topic.heard_replaced {
-                self.dirty.insert(Key::Heard(topic.topic.clone(), id.clone()));
-            }
-            if topic.suppression_changed {
-                self.dirty.insert(Key::Suppressed(topic.topic.clone(), id.clone()));
             }
             self.mark_state(&topic.topic, event, topic.opened, topic.forgotten.as_ref());
         }
@@ -93,6 +126,15 @@ impl Catalog {
     fn mark_forgotten<'a>(&mut self, topic: &Name, events: impl IntoIterator<Item = &'a Name>) {
         for id in events {
             self.forget_suppressed(topic, id);
+            // A recovery is still owed after the topic has forgotten it.
+            let event = self.unsettled().get(topic, id).and_then(|unsettled| unsettled.event.as_ref());
+            if event.is_none_or(|event| event.state.level != Level::Ok) {
+                self.topics.unsettled.remove(topic, id);
+            }
+            self.prune_log(topic, id);
+            if self.journal.alerts.remove(&(topic.clone(), id.clone())).is_some() {
+                self.dirty.insert(Key::Journal(topic.clone(), id.clone()));
+            }
             let (name, id) = (topic.clone(), id.clone());
             self.dirty.extend([
                 Key::EventTags(name.clone(), id.clone()),
@@ -107,6 +149,9 @@ impl Catalog {
     pub(crate) fn forget_alerts(&mut self, bytes_max: u64) -> Outcome {
         while self.alert_bytes() > bytes_max {
             let Some((topic, forgotten)) = self.topics.forget_oldest() else { break };
+            if forgotten.is_empty() {
+                break;
+            }
             self.mark_forgotten(&topic, &forgotten);
         }
         Outcome::Done
@@ -118,7 +163,7 @@ impl Catalog {
         specs: &[HandlerSpec],
     ) -> Result<Outcome, Rejection> {
         let handlers = self.checked_handlers(topic, specs)?;
-        self.open_topic(topic, handlers);
+        self.open_topic(topic, topic, handlers);
         Ok(Outcome::Done)
     }
 
@@ -143,15 +188,21 @@ impl Catalog {
         Ok(handlers)
     }
 
-    /// Replaces the script's handlers of a topic and opens it.
-    pub(crate) fn open_topic(&mut self, topic: &Name, handlers: Vec<Handler>) {
+    /// Replaces the script's handlers of a topic and opens it. `before` is the name that it had in the task's last run.
+    pub(crate) fn open_topic(&mut self, before: &Name, topic: &Name, mut handlers: Vec<Handler>) {
+        if self.has_reconciler() {
+            self.keep_handler_ids(before, topic, &mut handlers);
+        }
         self.topics.entry(topic).set_handlers(handlers);
+        self.topics.unsettled.wake(&Wake::Opened(topic.clone()), Time::MIN);
         self.forget_former_handlers(topic);
         self.dirty.insert(Key::Topic(topic.clone()));
     }
 
     pub(crate) fn close_topic(&mut self, name: &Name) -> Outcome {
-        self.keep_former_handlers(name);
+        if !self.has_reconciler() {
+            self.retire_handlers_v2(name);
+        }
         if let Some(topic) = self.topics.get_mut(name) {
             let forgotten = topic.close();
             self.dirty.insert(Key::Topic(name.clone()));
@@ -169,6 +220,7 @@ impl Catalog {
 
     /// Gives a topic the states of another one's events, unless it has newer ones.
     pub(crate) fn copy_events(&mut self, from: &Name, to: &Name) {
+        self.move_deliveries(from, to);
         let events = self.topics.get(from).map(|topic| topic.events(Level::Ok).cloned().collect::<Vec<_>>());
         for state in events.unwrap_or_default() {
             let known = self.topics.get(to).and_then(|topic| topic.event(&state.id));
@@ -209,7 +261,12 @@ impl Catalog {
 
     pub(crate) fn restore_event(&mut self, name: &Name, state: &EventState, now: Time) -> Outcome {
         self.set_event_state(name, state);
-        if state.level != Level::Ok && alert::note_restored(&mut self.topics, name, state, now) {
+        if state.level == Level::Ok {
+            return Outcome::Done;
+        }
+        if self.has_reconciler() {
+            self.topics.note_imported(name, state, now);
+        } else if alert::v2::note_restored(&mut self.topics, name, state, now) {
             self.dirty.insert(Key::Suppressed(name.clone(), state.id.as_str().into()));
         }
         Outcome::Done
@@ -217,22 +274,25 @@ impl Catalog {
 
     /// Removes the inhibitors that a task has set.
     pub(crate) fn release_inhibitors(&mut self, task: &Name) {
-        let released = self.topics.inhibitors.release(task);
-        self.dirty.extend(released.iter().map(Key::of_source));
-    }
-
-    pub(crate) fn delivered(&mut self, ids: &[DeliveryId]) -> Outcome {
-        for id in ids {
-            self.outbox.remove(*id, &mut self.dirty);
+        for source in self.topics.inhibitors.of_task(task).cloned().collect::<Vec<_>>() {
+            self.dirty.insert(Key::of_source(&source));
+            for released in self.topics.inhibitors.set(source, Vec::new()) {
+                self.topics.unsettled.wake(&Wake::Inhibitor(released), Time::MIN);
+            }
         }
-        Outcome::Done
     }
 
     /// Removes a topic and all that is stored of it. Its pending deliveries stay, and so do the handlers that
     /// users defined on it: they see the next event.
     pub(crate) fn remove_topic(&mut self, name: &Name) {
         self.mark_topic(name);
-        for id in self.topics.suppressed.of_topic(name) {
+        for id in self.unsettled().of_topic(name) {
+            self.topics.unsettled.remove(name, &id);
+        }
+        for id in self.resets_of(name) {
+            self.take_reset(name, &id);
+        }
+        for id in self.topics.v2.suppressed.of_topic(name) {
             self.forget_suppressed(name, &id);
         }
         self.forget_former_handlers(name);
@@ -249,16 +309,4 @@ impl Catalog {
             self.dirty.extend(of_topic(name, topic));
         }
     }
-}
-
-fn new_deliveries(decision: &Decision) -> Vec<New> {
-    let topics = decision.topics.iter();
-    let new = topics.flat_map(|topic| {
-        topic.notified().map(|handler| New {
-            topic: topic.topic.clone(),
-            handler: handler.clone(),
-            previous_level: topic.previous_level,
-        })
-    });
-    new.collect()
 }

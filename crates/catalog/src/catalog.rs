@@ -3,12 +3,14 @@
 use crate::key::Key;
 use crate::outbox::Outbox;
 use crate::received::Deadlines;
+use crate::rejoin::Journal;
+use crate::resets::Resets;
 use crate::sessions::EndedSessions;
 use crate::{
     Cluster, Command, ConfigOverrides, Dropped, FluxRuns, FluxTask, LaneState, LoadDir, Member, MemberId,
     OutboxLimits, Recording, Rejection, Removed, Replay, Run, ShardPlace, Task, Template, User,
 };
-use alert::{Decision, Delivery, HandlerSpec, History, Role, Topic, Topics};
+use alert::{Decision, Delivery, DeliveryId, HandlerSpec, History, Role, Topic, Topics};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,10 +25,14 @@ pub struct Catalog {
     pub(crate) recordings: BTreeMap<Name, Arc<Recording>>,
     pub(crate) replays: BTreeMap<Name, Arc<Replay>>,
     pub(crate) topics: Topics,
-    /// By anonymous topic, which is closed.
+    /// Cluster version 2 only: by anonymous topic, which is closed.
     pub(crate) former_handlers: BTreeMap<Name, Vec<Arc<HandlerSpec>>>,
     pub(crate) history: History,
     pub(crate) outbox: Outbox,
+    /// Not stored: see [`Catalog::take_withdrawn`].
+    pub(crate) withdrawn: Vec<(Name, Name, DeliveryId)>,
+    pub(crate) resets: Arc<Resets>,
+    pub(crate) journal: Journal,
     pub(crate) deadlines: Deadlines,
     pub(crate) cluster: Option<Cluster>,
     pub(crate) members: BTreeMap<MemberId, Member>,
@@ -70,14 +76,24 @@ pub struct Published {
     pub dropped: Vec<Dropped>,
 }
 
+impl Published {
+    pub(crate) fn append(&mut self, outcome: Outcome) {
+        if let Outcome::Published(more) = outcome {
+            self.decisions.extend(more.decisions);
+            self.deliveries.extend(more.deliveries);
+            self.dropped.extend(more.dropped);
+        }
+    }
+}
+
 impl Catalog {
     pub fn new() -> Catalog {
         Catalog::default()
     }
 
-    /// Begins with topics and nothing else.
+    /// A catalog of the newest version with topics and nothing else.
     pub fn of_topics(topics: Topics) -> Catalog {
-        Catalog { topics, ..Catalog::default() }
+        Catalog { topics, version: Some(crate::version::SUPPORTED), ..Catalog::default() }
     }
 
     /// Applies the command at an index of the log. Indexes start at 1 and grow; one that was
@@ -89,7 +105,18 @@ impl Catalog {
         }
         self.applied = index;
         self.dirty.insert(Key::Meta);
+        let outcome = self.execute(index, command);
+        let unsettled = self.topics.unsettled.take_changed();
+        self.dirty.extend(unsettled.into_iter().map(|(topic, id)| Key::Unsettled(topic, id)));
+        outcome
+    }
+
+    fn execute(&mut self, index: u64, command: &Command) -> Result<Outcome, Rejection> {
+        let is_v2 = !self.has_reconciler();
         match command {
+            Command::Reconcile { now, limits } if is_v2 => Ok(self.tell_suppressed((*now, limits))),
+            Command::Hear { heard } if is_v2 => Ok(self.hear(heard)),
+            Command::EndRejoin { member, now, limits } if is_v2 => Ok(self.heal(*member, (*now, limits))),
             Command::CreateTask { task, now } => self.create_task(task, *now),
             Command::UpdateTask { id, patch, now } => self.update_task(id, patch, *now),
             Command::DeleteTask { id } => Ok(self.delete_task(id)),
@@ -100,7 +127,8 @@ impl Catalog {
             Command::MoveTopic { topic, to } => Ok(self.move_topic(topic, to)),
             Command::DeleteTopic { topic } => Ok(self.delete_topic(topic)),
             Command::SetEventState { topic, state } => Ok(self.set_event_state(topic, state)),
-            Command::Delivered { ids } => Ok(self.delivered(ids)),
+            Command::Delivered { ids } => Ok(self.delivered(ids, 0, 0)),
+            Command::DeliveredAt { ids, member, now } => Ok(self.delivered(ids, *member, *now)),
             Command::DeliveryFailed { id, attempts, next_at, error } => {
                 self.outbox.failed(*id, *attempts, *next_at, error, &mut self.dirty);
                 Ok(Outcome::Done)
@@ -146,7 +174,7 @@ impl Catalog {
             Command::EndLoad { member, files } => Ok(self.end_load(*member, files)),
             Command::PutSilence { silence, now } => self.put_silence(silence, *now),
             Command::EndSilence { id, now } => Ok(self.end_silence(id, *now)),
-            Command::TellSuppressed { now, limits } => Ok(self.tell_suppressed((*now, limits))),
+            Command::Reconcile { now, limits } => Ok(self.reconcile_due((*now, limits))),
             Command::Acknowledge { alerts, author, comment, now } => {
                 self.acknowledge(alerts, author, comment, *now)
             }
@@ -157,8 +185,10 @@ impl Catalog {
             Command::Resolve { alerts, author, comment, now, limits } => {
                 self.resolve(alerts, (author, comment), (*now, limits))
             }
-            Command::Hear { heard } => Ok(self.hear(heard)),
-            Command::Heal { member, now, limits } => Ok(self.heal(*member, (*now, limits))),
+            Command::Hear { heard } => Ok(self.merge_heard(heard)),
+            Command::Isolate { member, now, limits } => Ok(self.isolate(member, (*now, limits))),
+            Command::Merge { member, fork, alerts, until } => Ok(self.merge(*member, *fork, alerts, *until)),
+            Command::EndRejoin { member, now, limits } => Ok(self.end_rejoin(*member, (*now, limits))),
             Command::Recover { member, cluster, now } => self.recover(*member, cluster, *now),
             Command::CreateUser { user } => self.create_user(user),
             Command::UpdateUser { name, patch } => self.update_user(name, patch),

@@ -1,12 +1,14 @@
 //! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end.
 
+use crate::rejoin::{Fork, Merged};
 use crate::version::SUPPORTED;
 use crate::{
     Dbrp, Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId,
     MemberStatus, OutboxLimits, Recording, Replay, Status, Task, TaskKind, Template, TemplateUpdate, User,
     UserPatch, Var, codec,
 };
-use alert::{DeliveryId, DropReason, HandlerSpec, Heard, SilenceSpec};
+use alert::v2::Heard;
+use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,6 +64,7 @@ pub enum Command {
         topic: Name,
         state: EventState,
     },
+    /// What [`Command::DeliveredAt`] replaces from cluster version 3 on.
     Delivered {
         /// Unknown ones are ignored.
         ids: Vec<DeliveryId>,
@@ -247,8 +250,8 @@ pub enum Command {
         id: Name,
         now: Time,
     },
-    /// Tells handlers of the events that silences kept from them, where the silence is over.
-    TellSuppressed {
+    /// Queues the current level of the unsettled alerts that are due, for the receivers that lack it.
+    Reconcile {
         now: Time,
         limits: OutboxLimits,
     },
@@ -282,7 +285,7 @@ pub enum Command {
         reason: DropReason,
         error: String,
     },
-    /// Ends alerts that no task will end.
+    /// Ends alerts, and resets their alert nodes.
     Resolve {
         /// Topic, event id, and the level that the user saw. An alert that has another one by now is left out.
         alerts: Vec<(Name, Name, Level)>,
@@ -291,15 +294,13 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Notes what receivers heard from a member that was alone. The points that it took come next; the events that they
-    /// lead to are no news.
+    /// What [`Command::Merge`] replaces, for a member that became isolated in cluster version 2.
     Hear {
         /// Topic, event id, and the last that was told of it.
         heard: Vec<(Name, Name, Heard)>,
     },
-    /// The points of a member that was alone have come in. Where receivers heard something else from it than is agreed on now,
-    /// they are told.
-    Heal {
+    /// The points of a rejoining member are processed. Receivers that got another level from it are corrected.
+    EndRejoin {
         member: MemberId,
         now: Time,
         limits: OutboxLimits,
@@ -368,6 +369,29 @@ pub enum Command {
     /// Raises the cluster version. Refused if a member does not support it; a lower version changes nothing.
     RaiseVersion {
         version: u32,
+    },
+    /// Enters deliveries in the notification log. Needs cluster version 3, like the commands below.
+    DeliveredAt {
+        /// Unknown ones are ignored.
+        ids: Vec<DeliveryId>,
+        /// The member that has made them.
+        member: MemberId,
+        now: Time,
+    },
+    /// The first command in the copy of the catalog that an isolated member continues with.
+    Isolate {
+        /// The name of the member.
+        member: Name,
+        now: Time,
+        limits: OutboxLimits,
+    },
+    /// Merges what an isolated member has seen and delivered. Its points come next, and then [`Command::EndRejoin`].
+    Merge {
+        member: MemberId,
+        fork: Fork,
+        alerts: Vec<Merged>,
+        /// The rejoin ends at this time unless the member merges again.
+        until: Time,
     },
 }
 

@@ -3,9 +3,8 @@
 use crate::handlers::Terms;
 use crate::outbox::New;
 use crate::{Catalog, Outcome};
-use alert::{Delivery, Escalate, Labels, NO_SHARD};
-use model::{Event, Identity, Level, Name, Purpose, Time};
-use std::sync::Arc;
+use alert::{Delivery, Escalate, Labels};
+use model::{Event, Level, Name, Purpose, Time};
 
 /// Alerts that are escalated at a time.
 const ESCALATED_MAX: usize = 1000;
@@ -36,7 +35,10 @@ impl Catalog {
         for delivery in due {
             self.outbox.remove(delivery.id, &mut self.dirty);
             match self.fate(topic, &delivery.event, to, terms.0) {
-                Fate::Escalated(event) => events.push(*event),
+                Fate::Escalated(event) => {
+                    self.touch_journal(topic, &delivery.event);
+                    events.push(*event);
+                }
                 Fate::Waits(since) => {
                     let Delivery { topic, handler, previous_level, event, .. } = delivery;
                     let new = vec![New { topic, handler, previous_level }];
@@ -45,12 +47,19 @@ impl Catalog {
                 Fate::Nothing => {}
             }
         }
-        let events = events.into_iter().zip(0..).map(|(event, sequence)| {
-            let identity = Identity { shard: NO_SHARD, index: self.applied, sequence };
-            Arc::new(Event { identity, ..event })
-        });
-        let events: Vec<Arc<Event>> = events.collect();
-        self.publish(&events, terms.0, terms.1)
+        self.publish_received(events.into_iter(), terms)
+    }
+
+    /// Stops the timers that would escalate an alert, and returns them.
+    pub(crate) fn end_escalations(&mut self, topic: &Name, id: &Name) -> Vec<Delivery> {
+        let windows = self.outbox.windows.range((topic.clone(), Name::from(""))..);
+        let handlers =
+            windows.take_while(|((of, _), _)| of == topic).map(|((_, handler), _)| handler.clone());
+        let handlers: Vec<Name> = handlers.collect();
+        handlers
+            .iter()
+            .filter_map(|handler| self.outbox.end_escalation(topic, handler, id, &mut self.dirty))
+            .collect()
     }
 
     fn fate(&self, name: &Name, event: &Event, to: &Escalate, now: Time) -> Fate {

@@ -3,8 +3,25 @@
 use crate::Catalog;
 use crate::key::Key;
 use alert::history::MESSAGE_BYTES_MAX;
-use alert::{Cause, Change, Decision, HEALING, History, Reason, clip};
-use model::{Event, Name, Purpose};
+use alert::{Cause, Change, Decision, History, Hold, Offer, Reason, Verdict, clip};
+use model::{Event, Level, Name};
+
+/// What the history records about a change beyond its event.
+pub(crate) struct Noted {
+    pub topics: Vec<Name>,
+    pub previous_level: Level,
+    pub silence: Option<Name>,
+    pub inhibited: bool,
+    /// Topic and handler id.
+    pub notified: Vec<(Name, Name)>,
+}
+
+/// The ids of the handlers whose receivers get the event, or got it from an isolated member.
+fn notified(offer: &Offer) -> impl Iterator<Item = Name> {
+    let notified =
+        offer.handlers.iter().filter(|(_, verdict)| matches!(verdict, Verdict::Notify | Verdict::Superseded));
+    notified.map(|(handler, _)| handler.id.clone())
+}
 
 impl Catalog {
     pub fn history(&self) -> &History {
@@ -13,52 +30,58 @@ impl Catalog {
 
     /// Notes that the level of an event has changed, in whatever topics.
     pub(crate) fn note_change(&mut self, event: &Event, decision: &Decision) {
-        let (state, id) = (&event.state, Name::from(event.state.id.as_str()));
-        let inhibited = decision.reason == Reason::Inhibited;
-        let changed: Vec<_> =
-            decision.topics.iter().filter(|topic| topic.level_before != state.level).collect();
-        let topics: Vec<Name> = match event.purpose {
-            Purpose::Alert if inhibited && event.previous_level != state.level => event.topics.clone(),
-            // A recovery that handlers are not told of is a change, too.
-            Purpose::Recover => decision.corrected.iter().map(|one| one.topic.clone()).collect(),
-            _ => changed.iter().map(|topic| topic.topic.clone()).collect(),
+        let changed = || decision.topics.iter().filter(|topic| topic.level_before != event.state.level);
+        let Some(first) = changed().next() else {
+            return decision
+                .topics
+                .iter()
+                .for_each(|one| self.note_notified(&one.topic, &event.state.id, &one.offer));
         };
-        if topics.is_empty() {
-            for topic in &decision.topics {
-                let told: Vec<Name> = topic.told().map(|handler| handler.id.clone()).collect();
-                self.note_told(&topic.topic, &id, &told);
-            }
-            return;
-        }
-        let suppressed = changed.iter().find_map(|topic| self.topics.suppressed.get(&topic.topic, &id));
-        let suppressed = suppressed.filter(|one| *one.silence != *HEALING);
+        let silence = changed().find_map(|topic| match &topic.offer.hold {
+            Some(Hold::Silence(id, _)) if notified(&topic.offer).next().is_none() => Some(id.clone()),
+            _ => None,
+        });
+        let handlers =
+            decision.topics.iter().flat_map(|one| notified(&one.offer).map(|id| (one.topic.clone(), id)));
+        let noted = Noted {
+            topics: changed().map(|topic| topic.topic.clone()).collect(),
+            previous_level: first.level_before,
+            silence,
+            inhibited: decision.reason == Reason::Inhibited,
+            notified: handlers.collect(),
+        };
+        self.push_change(event, noted);
+    }
+
+    pub(crate) fn push_change(&mut self, event: &Event, noted: Noted) {
+        let (state, Noted { topics, previous_level, silence, inhibited, notified }) = (&event.state, noted);
         let change = Change {
             topics,
             task: event.task.clone(),
             tags: event.tags.clone(),
             level: state.level,
-            previous_level: changed.first().map_or(event.previous_level, |topic| topic.level_before),
+            previous_level,
             time: state.time,
             duration: state.duration,
             message: clip(&state.message, MESSAGE_BYTES_MAX).to_owned(),
             inhibited,
-            silence: suppressed.map_or("".into(), |one| one.silence.clone()),
-            id,
+            silence: silence.unwrap_or_else(|| "".into()),
+            id: state.id.as_str().into(),
         };
         let touched = self.history.push(change);
-        let told = decision
-            .topics
-            .iter()
-            .flat_map(|decision| decision.told().map(|handler| (decision.topic.clone(), handler.id.clone())));
         let latest = self.history.iter().next().map(|(number, _)| number);
         if let Some(number) = latest {
-            self.history.put_cause(number, Cause::of(event, told.collect()));
+            self.history.put_cause(number, Cause::of(event, notified));
         }
         let keys = |number| [Key::Change(number), Key::Lost(number), Key::Cause(number)];
         self.dirty.extend(touched.into_iter().flat_map(keys));
     }
 
-    /// Notes handlers that are told of a level after it has changed.
+    /// Notes the handlers that get a level some time after it has changed.
+    pub(crate) fn note_notified(&mut self, topic: &Name, id: &str, offer: &Offer) {
+        self.note_told(topic, id, &notified(offer).collect::<Vec<_>>());
+    }
+
     pub(crate) fn note_told(&mut self, topic: &Name, id: &str, handlers: &[Name]) {
         if !handlers.is_empty() {
             self.dirty.extend(self.history.add_notified(id, topic, handlers).map(Key::Cause));

@@ -71,6 +71,20 @@ pub enum Key {
     FormerHandlers(Name),
     /// The cluster version.
     Version,
+    /// The notification log of an alert: topic, event id.
+    Sent(Name, Name),
+    /// An alert whose receivers may lack its level: topic, event id.
+    Unsettled(Name, Name),
+    /// A level that an alert node is to take: topic, event id.
+    Reset(Name, Name),
+    /// The members that are rejoining.
+    Rejoining,
+    /// Where an isolated member left the cluster's history.
+    Fork,
+    /// An alert that has changed in an isolated member: topic, event id.
+    Journal(Name, Name),
+    /// How recent the entries are that the notification log of a topic has dropped.
+    Pruned(Name),
 }
 
 impl Key {
@@ -116,6 +130,13 @@ impl Key {
             Key::EndedSessions => out.push(b'E'),
             Key::FormerHandlers(topic) => put(&mut out, b'T', &[topic]),
             Key::Version => out.push(b'V'),
+            Key::Sent(topic, id) => put(&mut out, b'N', &[topic, id]),
+            Key::Unsettled(topic, id) => put(&mut out, b'P', &[topic, id]),
+            Key::Reset(topic, id) => put(&mut out, b'Z', &[topic, id]),
+            Key::Journal(topic, id) => put(&mut out, b'J', &[topic, id]),
+            Key::Rejoining => out.push(b'G'),
+            Key::Fork => out.push(b'K'),
+            Key::Pruned(topic) => put(&mut out, b'Q', &[topic]),
         }
         out
     }
@@ -137,6 +158,9 @@ impl Key {
                 | Key::Ending(_)
                 | Key::LoadDir
                 | Key::Heard(..)
+                | Key::Rejoining
+                | Key::Fork
+                | Key::Journal(..)
         )
     }
 
@@ -207,6 +231,13 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'E' => Key::EndedSessions,
         b'T' => Key::FormerHandlers(text(&mut rest)?),
         b'V' => Key::Version,
+        b'N' => Key::Sent(text(&mut rest)?, text(&mut rest)?),
+        b'P' => Key::Unsettled(text(&mut rest)?, text(&mut rest)?),
+        b'Z' => Key::Reset(text(&mut rest)?, text(&mut rest)?),
+        b'J' => Key::Journal(text(&mut rest)?, text(&mut rest)?),
+        b'G' => Key::Rejoining,
+        b'K' => Key::Fork,
+        b'Q' => Key::Pruned(text(&mut rest)?),
         _ => return None,
     };
     rest.is_empty().then_some(key)
@@ -272,6 +303,13 @@ mod tests {
             Key::EndedSessions,
             Key::FormerHandlers("main:a:alert2".into()),
             Key::Version,
+            Key::Sent("t".into(), "e".into()),
+            Key::Unsettled("t".into(), "e".into()),
+            Key::Reset("t".into(), "e".into()),
+            Key::Journal("t".into(), "e".into()),
+            Key::Rejoining,
+            Key::Fork,
+            Key::Pruned("t".into()),
         ] {
             let bytes = key.encode();
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));

@@ -7,7 +7,8 @@ use crate::{
     Catalog, Change, Cluster, Error, FluxRuns, FluxTask, Member, Recording, Removed, Replay, Run, ShardPlace,
     Task, Template, User, codec,
 };
-use alert::{Ack, DropReason, Handler, HandlerSpec, Heard, SilenceSpec, Source, Suppressed, Topic};
+use alert::v2::{Heard, Suppressed};
+use alert::{Ack, DropReason, Handler, HandlerSpec, SilenceSpec, Source, Topic};
 use model::{Event, EventState, Identity, Inhibitor, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -33,8 +34,9 @@ pub(crate) fn of_topic(name: &Name, topic: &Topic) -> impl Iterator<Item = Key> 
     let defined = defined.map(|handler| Key::Handler(name.clone(), handler.spec.id.clone()));
     let tags = topic.tagged().map(|id| Key::EventTags(name.clone(), id.clone()));
     let acks = topic.acks().map(|id| Key::Ack(name.clone(), id.clone()));
-    let whole = [Key::Topic(name.clone()), Key::Collected(name.clone())];
-    whole.into_iter().chain(events).chain(defined).chain(tags).chain(acks)
+    let sent = topic.log.ids().map(|id| Key::Sent(name.clone(), id.clone()));
+    let whole = [Key::Topic(name.clone()), Key::Collected(name.clone()), Key::Pruned(name.clone())];
+    whole.into_iter().chain(events).chain(defined).chain(tags).chain(acks).chain(sent)
 }
 
 impl Key {
@@ -54,6 +56,7 @@ impl Catalog {
     /// For a catalog that is not stored: otherwise its changes would pile up.
     pub fn forget_changes(&mut self) {
         self.dirty.clear();
+        self.withdrawn.clear();
     }
 
     /// All that is stored, sorted by key.
@@ -66,7 +69,10 @@ impl Catalog {
 
     /// The keys of all that is held; some have no value.
     fn keys(&self) -> Vec<Key> {
-        let mut keys = vec![Key::Meta, Key::Version];
+        let mut keys = vec![Key::Meta, Key::Version, Key::Rejoining, Key::Fork];
+        keys.extend(self.unsettled().keys().map(|(topic, id)| Key::Unsettled(topic.clone(), id.clone())));
+        keys.extend(self.resets.keys().map(|(topic, id)| Key::Reset(topic.clone(), id.clone())));
+        keys.extend(self.journal.alerts.keys().map(|(topic, id)| Key::Journal(topic.clone(), id.clone())));
         keys.extend(self.tasks.keys().cloned().map(Key::Task));
         keys.extend(self.templates.keys().cloned().map(Key::Template));
         keys.extend(self.recordings.keys().cloned().map(Key::Recording));
@@ -97,9 +103,9 @@ impl Catalog {
         keys.extend(self.ending.keys().cloned().map(Key::Ending));
         keys.extend(self.topics.inhibitors.iter().map(|(source, _)| Key::of_source(source)));
         keys.extend(self.topics.silences.iter().map(|silence| Key::Silence(silence.spec.id.clone())));
-        let suppressed = self.topics.suppressed.iter();
+        let suppressed = self.topics.v2.suppressed.iter();
         keys.extend(suppressed.map(|(topic, id, _)| Key::Suppressed(topic.clone(), id.clone())));
-        let heard = self.topics.heard.iter();
+        let heard = self.topics.v2.heard.iter();
         keys.extend(heard.map(|(topic, id, _)| Key::Heard(topic.clone(), id.clone())));
         keys.extend(self.history.iter().flat_map(|(number, _)| [Key::Change(number), Key::Cause(number)]));
         keys.extend(self.history.with_losses().map(|(number, ..)| Key::Lost(number)));
@@ -145,6 +151,22 @@ impl Catalog {
                 (!lane.dropped.is_empty()).then(|| codec::encode(&lane.dropped))
             }
             Key::Version => self.version.as_ref().map(codec::encode),
+            Key::Sent(topic, id) => {
+                let sent = self.topics.get(topic)?.log.of(id);
+                (!sent.is_empty()).then(|| codec::encode(&sent))
+            }
+            Key::Unsettled(topic, id) => self.unsettled().get(topic, id).map(codec::encode),
+            Key::Reset(topic, id) => self.resets.get(&(topic.clone(), id.clone())).map(codec::encode),
+            Key::Rejoining => {
+                (!self.topics.rejoining.is_empty()).then(|| codec::encode(&self.topics.rejoining))
+            }
+            Key::Pruned(topic) => Some(self.topics.get(topic)?.log.pruned)
+                .filter(|index| *index > 0)
+                .map(|index| codec::encode(&index)),
+            Key::Fork => self.journal.fork.as_ref().map(codec::encode),
+            Key::Journal(topic, id) => {
+                self.journal.alerts.get(&(topic.clone(), id.clone())).map(codec::encode)
+            }
             Key::Cluster => self.cluster.as_ref().map(codec::encode),
             Key::Member(id) => self.members.get(id).map(codec::encode),
             Key::Removed(id) => self.removed.get(id).map(codec::encode),
@@ -169,8 +191,8 @@ impl Catalog {
             Key::Replay(id) => self.replays.get(id).map(|replay| codec::encode(&**replay)),
             Key::LoadDir => (!self.load_dir.is_empty()).then(|| codec::encode(&self.load_dir)),
             Key::Silence(id) => self.topics.silences.get(id).map(|silence| codec::encode(&silence.spec)),
-            Key::Suppressed(topic, id) => self.topics.suppressed.get(topic, id).map(codec::encode),
-            Key::Heard(topic, id) => self.topics.heard.get(topic, id).map(codec::encode),
+            Key::Suppressed(topic, id) => self.topics.v2.suppressed.get(topic, id).map(codec::encode),
+            Key::Heard(topic, id) => self.topics.v2.heard.get(topic, id).map(codec::encode),
             Key::EventTags(topic, id) => self.topics.get(topic)?.tags(id).map(codec::encode),
             Key::Ack(topic, id) => self.topics.get(topic)?.ack(id).map(codec::encode),
             Key::Change(number) => self.history.get(*number).map(codec::encode),
@@ -280,6 +302,24 @@ impl Catalog {
                 self.outbox.lanes.entry((topic, handler)).or_default().dropped = dropped;
             }
             Key::Version => self.version = Some(codec::decode("the cluster version", value)?),
+            Key::Sent(topic, id) => {
+                self.topics.entry(&topic).log.set(id, codec::decode("a notification log", value)?)
+            }
+            Key::Unsettled(topic, id) => {
+                self.topics.unsettled.load(&topic, &id, codec::decode("an unsettled alert", value)?);
+            }
+            Key::Reset(topic, id) => {
+                Arc::make_mut(&mut self.resets)
+                    .insert((topic, id), codec::decode("a reset of an alert", value)?);
+            }
+            Key::Rejoining => self.topics.rejoining = codec::decode("the rejoining members", value)?,
+            Key::Pruned(topic) => {
+                self.topics.entry(&topic).log.pruned = codec::decode("an index of the log", value)?
+            }
+            Key::Fork => self.journal.fork = Some(codec::decode("the start of an isolation", value)?),
+            Key::Journal(topic, id) => {
+                self.journal.alerts.insert((topic, id), codec::decode("an entry of the journal", value)?);
+            }
             Key::Cluster => self.cluster = Some(codec::decode::<Cluster>("the cluster", value)?),
             Key::Member(id) => {
                 self.members.insert(id, codec::decode::<Member>("a member", value)?);
@@ -326,11 +366,11 @@ impl Catalog {
             }
             Key::Suppressed(topic, id) => {
                 let suppressed: Suppressed = codec::decode("suppressed deliveries", value)?;
-                self.topics.suppressed.load(&topic, &id, suppressed);
+                self.topics.v2.suppressed.load(&topic, &id, suppressed);
             }
             Key::Heard(topic, id) => {
                 let heard: Heard = codec::decode("what receivers heard", value)?;
-                self.topics.heard.put(&topic, &id, heard);
+                self.topics.v2.heard.put(&topic, &id, heard);
             }
             Key::EventTags(topic, id) => {
                 let tags: TagSet = codec::decode("the tags of an event", value)?;

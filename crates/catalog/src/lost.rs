@@ -28,10 +28,11 @@ impl Catalog {
 
     /// Notes deliveries that were given up with the changes of their alerts.
     pub(crate) fn note_lost(&mut self, dropped: &[Dropped]) {
-        for Dropped { topic, handler, reason, alert, time, error, .. } in dropped {
+        for one @ Dropped { topic, handler, reason, event, error, .. } in dropped {
+            self.note_undelivered(one);
             let (topic, handler, error) = (topic.clone(), handler.clone(), error.clone());
             let lost = Lost { topic, handler, count: 1, reason: *reason, error };
-            self.dirty.extend(self.history.lose(alert, *time, lost).map(Key::Lost));
+            self.dirty.extend(self.history.lose(&event.state.id, event.state.time, lost).map(Key::Lost));
         }
     }
 

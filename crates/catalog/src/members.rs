@@ -218,6 +218,7 @@ impl Catalog {
         for other in self.members.keys().copied().filter(|other| *other != id).collect::<Vec<_>>() {
             self.bury(other, now);
         }
+        self.end_isolation();
         for shard in std::mem::take(&mut self.places).into_keys() {
             self.dirty.insert(Key::Place(shard));
         }
@@ -228,6 +229,10 @@ impl Catalog {
         if let Some(Member { id, uuid, name, .. }) = self.members.remove(&id) {
             self.lose_recordings(id, &name, now);
             self.lose_load_dir(id);
+            if let Some(until) = self.topics.rejoining.get_mut(&id) {
+                *until = Time::MIN;
+                self.dirty.insert(Key::Rejoining);
+            }
             self.removed.insert(id, Removed { id, uuid, name, when: now });
             self.dirty.extend([Key::Member(id), Key::Removed(id)]);
         }

@@ -1,7 +1,7 @@
 //! Pending deliveries, which must not be lost until a handler has seen them.
 
 use crate::key::Key;
-use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
+use alert::{Delivery, DeliveryId, DropReason, HandlerSpec, Offer};
 use model::{Event, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,15 +27,13 @@ impl Default for OutboxLimits {
 }
 
 /// A delivery that was given up.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Dropped {
     pub id: DeliveryId,
     pub topic: Name,
     pub handler: Name,
     pub reason: DropReason,
-    /// The id and the time of its event.
-    pub alert: Name,
-    pub time: Time,
+    pub event: Arc<Event>,
     /// The failure of the last attempt; empty without one.
     pub error: String,
     /// It was never handed out: it waited for an aggregate or an escalation.
@@ -87,8 +85,8 @@ pub(crate) struct Outbox {
     pub lanes: BTreeMap<(Name, Name), LaneState>,
     /// Deliveries that wait for an aggregate or an escalation, by topic and handler: since when, and their numbers.
     pub windows: BTreeMap<(Name, Name), BTreeSet<(Time, u64)>>,
-    /// Deliveries that wait for an escalation, by topic, event id and handler. An alert waits once for each.
-    pub escalations: BTreeMap<(Name, Name, Name), u64>,
+    /// The number of each delivery behind the [`pair_hash`] of its receiver and alert.
+    by_pair: BTreeSet<(u64, u64)>,
     /// When the last window of an aggregate was closed, if it has a `wait`: topic, handler.
     pub closed: BTreeMap<(Name, Name), Time>,
 }
@@ -98,6 +96,18 @@ pub(crate) struct New {
     pub topic: Name,
     pub handler: Arc<HandlerSpec>,
     pub previous_level: Level,
+}
+
+impl New {
+    /// The deliveries that the handlers of a topic make of an event.
+    pub fn of<'a>(topic: &'a Name, offer: &'a Offer, event: &Event) -> impl Iterator<Item = New> + use<'a> {
+        let notified = offer.notified(event.state.level);
+        notified.map(|(handler, previous_level)| New {
+            topic: topic.clone(),
+            handler: handler.clone(),
+            previous_level,
+        })
+    }
 }
 
 impl Outbox {
@@ -165,9 +175,7 @@ impl Outbox {
             let window = (stored.topic.clone(), stored.handler.id.clone());
             self.windows.entry(window).or_default().insert((stored.created, id));
         }
-        if *stored.handler.kind == *alert::ESCALATE {
-            self.escalations.insert(escalation(&stored, &held.event), id);
-        }
+        self.by_pair.insert((pair_hash(&stored.topic, &stored.handler.id, &held.event.state.id), id));
         self.deliveries.insert(id, stored);
         true
     }
@@ -179,9 +187,7 @@ impl Outbox {
         let mut bytes = 0;
         if let Some(held) = self.events.get_mut(&stored.event) {
             bytes = held.bytes;
-            if *stored.handler.kind == *alert::ESCALATE {
-                self.escalations.remove(&escalation(&stored, &held.event));
-            }
+            self.by_pair.remove(&(pair_hash(&stored.topic, &stored.handler.id, &held.event.state.id), id.0));
             held.pending -= 1;
             if held.pending == 0 {
                 self.events.remove(&stored.event);
@@ -206,18 +212,62 @@ impl Outbox {
         Some(stored)
     }
 
-    pub fn is_escalating(&self, topic: &Name, id: &Name, handler: &Name) -> bool {
-        !self.escalations.is_empty()
-            && self.escalations.contains_key(&(topic.clone(), id.clone(), handler.clone()))
+    /// The pending deliveries of an alert to one handler, the oldest first.
+    pub fn pending(&self, topic: &str, handler: &str, id: &str) -> impl Iterator<Item = Delivery> {
+        let hash = pair_hash(topic, handler, id);
+        let found = self.by_pair.range((hash, 0)..=(hash, u64::MAX)).filter_map(|(_, id)| self.delivery(*id));
+        found.filter(move |one| (&*one.topic, &*one.handler.id, &*one.event.state.id) == (topic, handler, id))
     }
 
-    /// Removes what waits for the escalation of an event.
-    pub fn end_escalations(&mut self, topic: &Name, id: &Name, dirty: &mut BTreeSet<Key>) {
-        let first = (topic.clone(), id.clone(), Name::from(""));
-        let waiting = self.escalations.range(first..).take_while(|((t, i, _), _)| (t, i) == (topic, id));
-        for delivery in waiting.map(|(_, delivery)| *delivery).collect::<Vec<_>>() {
-            self.remove(DeliveryId(delivery), dirty);
+    pub fn has_pending(&self, topic: &Name, handler: &Name) -> bool {
+        self.lanes.get(&(topic.clone(), handler.clone())).is_some_and(|lane| !lane.pending.is_empty())
+    }
+
+    /// True if a lane is at most half full, so that another delivery is unlikely to displace one.
+    pub fn has_room(&self, topic: &Name, handler: &Name, limits: &OutboxLimits) -> bool {
+        self.lanes.get(&(topic.clone(), handler.clone())).is_none_or(|lane| {
+            lane.bytes <= limits.bytes_max / 2 && lane.pending.len() <= limits.entries_max as usize / 2
+        })
+    }
+
+    /// The timer of an `escalate` handler for an alert. There is at most one.
+    fn escalation(&self, topic: &Name, handler: &Name, id: &str) -> Option<Delivery> {
+        self.windows.get(&(topic.clone(), handler.clone()))?;
+        self.pending(topic, handler, id).next().filter(|one| *one.handler.kind == *alert::ESCALATE)
+    }
+
+    pub fn is_escalating(&self, topic: &Name, handler: &Name, id: &str) -> bool {
+        !self.windows.is_empty() && self.escalation(topic, handler, id).is_some()
+    }
+
+    pub fn end_escalation(
+        &mut self,
+        topic: &Name,
+        handler: &Name,
+        id: &str,
+        dirty: &mut BTreeSet<Key>,
+    ) -> Option<Delivery> {
+        self.escalation(topic, handler, id).inspect(|timer| drop(self.remove(timer.id, dirty)))
+    }
+
+    /// Gives the deliveries of a handler to the handler with the same id in another topic. Returns their numbers.
+    pub fn move_lane(
+        &mut self,
+        (from, handler): (&Name, &Name),
+        to: &Name,
+        dirty: &mut BTreeSet<Key>,
+    ) -> Vec<DeliveryId> {
+        let lane = self.lanes.get(&(from.clone(), handler.clone()));
+        let deliveries: Vec<Delivery> =
+            lane.iter().flat_map(|lane| &lane.pending).filter_map(|id| self.delivery(*id)).collect();
+        for delivery in &deliveries {
+            let Some(stored) = self.remove(delivery.id, dirty) else { continue };
+            if !self.events.contains_key(&stored.event) {
+                self.hold(stored.event, delivery.event.clone());
+            }
+            self.place(delivery.id.0, Stored { topic: to.clone(), ..stored });
         }
+        deliveries.iter().map(|delivery| delivery.id).collect()
     }
 
     /// Gives a delivery up and counts that.
@@ -227,14 +277,13 @@ impl Outbox {
         reason: DropReason,
         dirty: &mut BTreeSet<Key>,
     ) -> Option<Dropped> {
-        let held = self.events.get(&self.deliveries.get(&id.0)?.event);
-        let (alert, time) = held.map(|held| (held.event.state.id.as_str().into(), held.event.state.time))?;
+        let event = self.events.get(&self.deliveries.get(&id.0)?.event)?.event.clone();
         let Stored { topic, handler, error, .. } = self.remove(id, dirty)?;
         let (handler, waited) = (handler.id.clone(), alert::waits(&handler.kind));
         let lane = self.lanes.entry((topic.clone(), handler.clone())).or_default();
         *lane.dropped.entry(reason).or_default() += 1;
         dirty.insert(Key::Lane(topic.clone(), handler.clone()));
-        Some(Dropped { id, topic, handler, reason, alert, time, error, waited })
+        Some(Dropped { id, topic, handler, reason, event, error, waited })
     }
 
     /// Drops the oldest deliveries of a lane until it is within its limits.
@@ -338,9 +387,10 @@ impl Outbox {
     }
 }
 
-/// The key of a delivery in [`Outbox::escalations`].
-fn escalation(stored: &Stored, event: &Event) -> (Name, Name, Name) {
-    (stored.topic.clone(), event.state.id.as_str().into(), stored.handler.id.clone())
+fn pair_hash(topic: &str, handler: &str, id: &str) -> u64 {
+    [topic, handler, id]
+        .iter()
+        .fold(0, |hash, part| xxhash_rust::xxh3::xxh3_64_with_seed(part.as_bytes(), hash))
 }
 
 #[cfg(test)]

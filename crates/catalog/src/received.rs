@@ -4,7 +4,6 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::{Catalog, Outcome, Rejection};
-use alert::NO_SHARD;
 use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +13,9 @@ pub const RECEIVED: &str = "alertmanager";
 
 /// Received alerts that last.
 pub const RECEIVED_MAX: usize = 50_000;
+
+/// How long one sender may still report an alert that another has ended: Prometheus evaluates its rules once a minute.
+const SENDER_LAG: Time = 90_000_000_000;
 
 /// Alerts that end at a time.
 const ENDED_MAX: usize = 1000;
@@ -94,6 +96,9 @@ impl Catalog {
         let mut new: BTreeMap<Name, Event> = BTreeMap::new();
         for (event, until) in alerts {
             let (id, level) = (Name::from(event.state.id.as_str()), event.state.level);
+            if self.has_reconciler() && self.is_out_of_date(&event.state, terms.0) {
+                continue;
+            }
             self.set_deadline(&id, Some(*until).filter(|_| level != Level::Ok));
             new.insert(id, Event::clone(event));
         }
@@ -105,6 +110,23 @@ impl Catalog {
         Ok(self.publish_received(new.into_values(), terms))
     }
 
+    /// Several Prometheus servers report one alert, each with its own start, and repeat its end for a while. Returns true
+    /// for the end of an earlier occurrence, and for the report of a server that has not yet seen the end.
+    fn is_out_of_date(&self, reported: &EventState, now: Time) -> bool {
+        let Some(known) = self.topics.get(RECEIVED).and_then(|topic| topic.event(&reported.id)) else {
+            return false;
+        };
+        let is_other_sender = reported.begun() != known.begun();
+        match (known.level, reported.level) {
+            (Level::Ok, Level::Ok) => false,
+            (Level::Ok, _) => {
+                is_other_sender && reported.time < known.time && now < known.time.saturating_add(SENDER_LAG)
+            }
+            (_, Level::Ok) => is_other_sender && reported.time < known.begun(),
+            (_, _) => false,
+        }
+    }
+
     /// Ends the alerts that were not renewed in time.
     pub(crate) fn end_received(&mut self, terms: Terms<'_>) -> Outcome {
         let due = self.deadlines.in_order.iter().take_while(|(deadline, _)| *deadline <= terms.0);
@@ -114,7 +136,7 @@ impl Catalog {
             self.set_deadline(&id, None);
             let Some(topic) = self.topics.get(RECEIVED) else { continue };
             let Some(state) = topic.event(&id).filter(|state| state.level != Level::Ok) else { continue };
-            let begun = state.time.saturating_sub(state.duration);
+            let begun = state.begun();
             let duration = deadline.saturating_sub(begun);
             let over = EventState { time: deadline, duration, level: Level::Ok, ..state.clone() };
             let tags = topic.tags(&id).cloned().unwrap_or_else(TagSet::empty);
@@ -135,14 +157,12 @@ impl Catalog {
 
     /// Gives identities to events that no shard made.
     pub(crate) fn identified(&self, events: impl Iterator<Item = Event>) -> Vec<Arc<Event>> {
-        let events = events.zip(0..).map(|(event, sequence)| {
-            let identity = Identity { shard: NO_SHARD, index: self.applied, sequence };
-            Arc::new(Event { identity, ..event })
-        });
-        events.collect()
+        let first = self.next_identity();
+        let identities = (first.sequence..).map(|sequence| Identity { sequence, ..first });
+        events.zip(identities).map(|(event, identity)| Arc::new(Event { identity, ..event })).collect()
     }
 
-    fn set_deadline(&mut self, id: &Name, deadline: Option<Time>) {
+    pub(crate) fn set_deadline(&mut self, id: &Name, deadline: Option<Time>) {
         self.deadlines.set(id, deadline);
         self.dirty.insert(Key::Deadline(id.clone()));
     }

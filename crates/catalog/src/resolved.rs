@@ -1,10 +1,11 @@
-//! Alerts that a user ends, because no task will.
+//! Alerts that a user resolves.
 
 use crate::handlers::Terms;
-use crate::{Catalog, Outcome, Rejection, received};
+use crate::{Catalog, Outcome, Published, Rejection, Task, received};
 use alert::ack;
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 impl Catalog {
     /// Ends alerts that still have the level that the user saw. Their handlers are told, also those of scripts that have ended.
@@ -27,17 +28,67 @@ impl Catalog {
             });
             event.topics.push(name.clone());
         }
+        if self.has_reconciler() {
+            return Ok(self.end_resolved(ended.into_values(), terms));
+        }
         let events = self.identified(ended.into_values());
         let mut outcome = self.publish(&events, terms.0, terms.1);
         if let Outcome::Published(published) = &mut outcome {
             self.tell_former_handlers(events, terms, published);
         }
+        self.remove_left_topics();
         Ok(outcome)
+    }
+
+    /// Publishes the recoveries, and resets the alert nodes so that the next bad point fires again.
+    fn end_resolved(&mut self, events: impl Iterator<Item = Event>, terms: Terms<'_>) -> Outcome {
+        let stopped = self.topics.iter().map(|(name, _)| name).filter(|name| self.awaits_resolution(name));
+        let stopped: Vec<Name> = stopped.cloned().collect();
+        let mut published = Published::default();
+        for mut event in events {
+            let id: Name = event.state.id.as_str().into();
+            let others = stopped.iter().chain(self.node_topics(&event));
+            let firing = |name: &Name| {
+                let state = self.topics.get(name)?.event(&id).filter(|state| state.level != Level::Ok)?;
+                Some((name.clone(), state.time, state.begun()))
+            };
+            let others = others.filter_map(firing).filter(|(.., begun)| *begun == event.state.begun());
+            let resolved: Vec<_> = event.topics.iter().filter_map(firing).chain(others).collect();
+            event.topics = resolved.iter().map(|(name, ..)| name.clone()).collect();
+            let event = Arc::new(Event { identity: self.next_identity(), ..event });
+            let Outcome::Published(mut one) = self.publish(&[event], terms.0, terms.1) else { continue };
+            // A new task with the id of a deleted one may have the same receivers.
+            let (left, live): (Vec<_>, Vec<_>) =
+                one.deliveries.drain(..).partition(|made| stopped.contains(&made.topic));
+            one.deliveries = live;
+            for made in left {
+                match one.deliveries.iter().any(|other| other.handler == made.handler) {
+                    true => drop(self.outbox.remove(made.id, &mut self.dirty)),
+                    false => one.deliveries.push(made),
+                }
+            }
+            published.append(Outcome::Published(one));
+            for (name, time, _) in resolved.iter().filter(|(name, ..)| !stopped.contains(name)) {
+                self.reset_node(name, &id, *time);
+            }
+        }
+        stopped.iter().for_each(|name| drop(self.close_topic(name)));
+        self.remove_left_topics();
+        Outcome::Published(published)
+    }
+
+    /// The anonymous and the named topic of an alert node, if one of them is resolved. They must agree with the node.
+    fn node_topics(&self, event: &Event) -> &[Name] {
+        let own = event.topics.iter().filter_map(|topic| {
+            let topics = &self.history.get(self.history.last(&event.state.id, topic, Time::MAX)?)?.topics;
+            topics.get(..2).filter(|own| Task::of_topic(&own[0]).is_some() && own.contains(topic))
+        });
+        own.into_iter().next().unwrap_or_default()
     }
 }
 
 fn over(state: &EventState, (author, comment): (&str, &str), now: Time) -> EventState {
-    let begun = state.time.saturating_sub(state.duration);
+    let begun = state.begun();
     let time = now.max(state.time);
     let by = if author.is_empty() { String::new() } else { format!(" by {author}") };
     let why = if comment.is_empty() { String::new() } else { format!(": {comment}") };

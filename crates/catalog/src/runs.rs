@@ -77,10 +77,15 @@ impl Catalog {
             // The alerts that held others back are forgotten.
             self.release_inhibitors(id);
         }
-        for (topic, handlers) in topics {
-            self.open_topic(topic, handlers);
+        if self.has_reconciler() && !self.runs.contains_key(id) {
+            self.follow_renumbered(id, &topics);
         }
-        for (from, to) in continues.unwrap_or_default() {
+        let continues = continues.unwrap_or_default();
+        for (topic, handlers) in topics {
+            let before = continues.iter().find(|(_, to)| to == topic).map_or(topic, |(from, _)| from);
+            self.open_topic(before, topic, handlers);
+        }
+        for (from, to) in continues {
             self.copy_events(from, to);
         }
         if let Some(failed) = self.tasks.get(id).filter(|task| !task.error.is_empty()) {

@@ -1,10 +1,8 @@
 //! Commands about silences, and about alerts that somebody acknowledges.
 
-use crate::handlers::Terms;
 use crate::key::Key;
-use crate::outbox::New;
-use crate::{Catalog, Outcome, Published, Rejection};
-use alert::{Ack, Silence, SilenceSpec, SilenceState, Silences, SuppressedEvents};
+use crate::{Catalog, Outcome, Rejection};
+use alert::{Ack, Silence, SilenceSpec, SilenceState, Silences, Wake};
 use model::{Level, Name, Time};
 use std::collections::BTreeMap;
 
@@ -41,28 +39,8 @@ impl Catalog {
 
     fn silence_changed(&mut self, id: &Name, now: Time) {
         self.dirty.insert(Key::Silence(id.clone()));
-        let released = self.topics.suppressed.release(id, now);
-        self.dirty.extend(released.into_iter().map(|(topic, event)| Key::Suppressed(topic, event)));
-    }
-
-    /// Tells handlers of what silences have kept from them, where the silence is over.
-    pub(crate) fn tell_suppressed(&mut self, terms: Terms<'_>) -> Outcome {
-        let mut made = Vec::new();
-        for resumed in alert::resume(&mut self.topics, terms.0) {
-            let told: Vec<Name> = resumed.handlers.iter().map(|handler| handler.id.clone()).collect();
-            self.note_told(&resumed.topic, &resumed.id, &told);
-            self.dirty.insert(Key::Suppressed(resumed.topic.clone(), resumed.id));
-            let Some(event) = resumed.event else { continue };
-            let new = resumed.handlers.into_iter().map(|handler| New {
-                topic: resumed.topic.clone(),
-                handler,
-                previous_level: resumed.previous_level,
-            });
-            made.push((event, new.collect()));
-        }
-        let mut published = Published::default();
-        self.push_deliveries(made, terms, &mut published);
-        Outcome::Published(published)
+        self.topics.unsettled.wake(&Wake::Silence(id.clone()), Time::MIN);
+        self.release_suppressed(id, now);
     }
 
     /// Acknowledges alerts that still have the level that the user saw.
@@ -78,6 +56,7 @@ impl Catalog {
         if acks + alerts.len() > ACKS_MAX {
             return Err(Rejection::TooManyAcks);
         }
+        let has_reconciler = self.has_reconciler();
         for (name, id, level) in alerts {
             let Some(topic) = self.topics.get_mut(name) else { continue };
             if *level != Level::Ok && topic.event(id).is_some_and(|state| state.level == *level) {
@@ -85,7 +64,11 @@ impl Catalog {
                 let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
                 topic.acknowledge(id, ack);
                 self.dirty.insert(Key::Ack(name.clone(), id.clone()));
-                self.outbox.end_escalations(name, id, &mut self.dirty);
+                for timer in self.end_escalations(name, id).into_iter().filter(|_| has_reconciler) {
+                    // The timer starts again if the acknowledgement is taken back.
+                    self.topics
+                        .unsettle(name, &timer.event, |one| one.known.set(&timer.handler.id, [Level::Ok; 2]));
+                }
             }
         }
         Ok(Outcome::Done)
@@ -94,6 +77,7 @@ impl Catalog {
     pub(crate) fn unacknowledge(&mut self, alerts: &[(Name, Name)]) -> Outcome {
         for (name, id) in alerts {
             if self.topics.get_mut(name).is_some_and(|topic| topic.unacknowledge(id)) {
+                self.topics.unsettled.add_wake(name, id, Wake::NOW);
                 self.dirty.insert(Key::Ack(name.clone(), id.clone()));
             }
         }
@@ -107,54 +91,11 @@ impl Catalog {
         }
         let state = self.topics.get(topic).and_then(|topic| topic.event(id));
         if state.is_none_or(|state| state.level == Level::Ok) {
-            self.outbox.end_escalations(topic, id, &mut self.dirty);
-        }
-    }
-
-    pub(crate) fn forget_suppressed(&mut self, topic: &Name, id: &Name) {
-        if self.topics.suppressed.remove(topic, id).is_some() {
-            self.dirty.insert(Key::Suppressed(topic.clone(), id.clone()));
-        }
-    }
-
-    pub(crate) fn move_suppressed(&mut self, from: &Name, to: &Name) {
-        for id in self.topics.suppressed.of_topic(from) {
-            if let Some(suppressed) = self.topics.suppressed.remove(from, &id) {
-                self.topics.suppressed.put(to, &id, suppressed);
-                self.dirty
-                    .extend([Key::Suppressed(from.clone(), id.clone()), Key::Suppressed(to.clone(), id)]);
-            }
-        }
-    }
-
-    /// Gives an event the tags, the acknowledgement and the suppressed deliveries that it has in another topic.
-    pub(crate) fn copy_marks(&mut self, from: &Name, to: &Name, id: &Name) {
-        let Some(source) = self.topics.get(from) else { return };
-        let (tags, ack) = (source.tags(id).cloned(), source.ack(id).cloned());
-        let topic = self.topics.entry(to);
-        if tags.is_some_and(|tags| topic.set_tags(id, &tags)) {
-            self.dirty.insert(Key::EventTags(to.clone(), id.clone()));
-        }
-        if let Some(ack) = ack {
-            topic.acknowledge(id, ack);
-            self.dirty.insert(Key::Ack(to.clone(), id.clone()));
-        }
-        if let Some(suppressed) = self.topics.suppressed.get(from, id).cloned() {
-            self.topics.suppressed.put(to, id, suppressed);
-            self.dirty.insert(Key::Suppressed(to.clone(), id.clone()));
+            self.end_escalations(topic, id);
         }
     }
 
     pub fn silences(&self) -> &Silences {
         &self.topics.silences
-    }
-
-    pub fn suppressed(&self) -> &SuppressedEvents {
-        &self.topics.suppressed
-    }
-
-    /// True if handlers are to be told of events whose silence is over.
-    pub fn may_tell_suppressed(&self, now: Time) -> bool {
-        self.topics.resumable(now).next().is_some()
     }
 }

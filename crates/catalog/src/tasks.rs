@@ -2,7 +2,7 @@
 
 use crate::key::Key;
 use crate::{Catalog, Outcome, Rejection, Status, Task, TaskPatch};
-use alert::{Topic, check_task_id};
+use alert::check_task_id;
 use model::{Name, Time};
 use std::sync::Arc;
 
@@ -85,26 +85,12 @@ impl Catalog {
         self.retire_task(id);
         self.forget_ending(id);
         for topic in self.topics_of(id) {
-            if !self.former_handlers.contains_key(&topic) {
+            if !self.awaits_resolution(&topic) {
                 self.remove_topic(&topic);
             }
         }
         self.remove_left_topics();
         Outcome::Done
-    }
-
-    /// Renames the topics that a deleted task has left, for a new one with its id. Their handlers are still told when somebody
-    /// resolves the alerts.
-    fn free_topics(&mut self, id: &str) {
-        for topic in self.topics_of(id) {
-            if self.former_handlers.contains_key(&topic) {
-                // The name of no other topic has a space.
-                let left = Name::from(format!("deleted {topic}"));
-                self.move_former_handlers(&topic, &left);
-                self.move_topic(&topic, &left);
-                self.close_topic(&left);
-            }
-        }
     }
 
     pub(crate) fn set_task_error(&mut self, id: &Name, error: &str) -> Result<Outcome, Rejection> {
@@ -121,7 +107,7 @@ impl Catalog {
         Outcome::Task(task)
     }
 
-    fn topics_of(&self, task: &str) -> Vec<Name> {
+    pub(crate) fn topics_of(&self, task: &str) -> Vec<Name> {
         let prefix = Task::topic_prefix(task);
         self.topics.iter().map(|(name, _)| name).filter(|name| name.starts_with(&prefix)).cloned().collect()
     }
@@ -131,19 +117,7 @@ impl Catalog {
         self.free_topics(after);
         for name in self.topics_of(before) {
             let node = &name[Task::topic_prefix(before).len()..];
-            let new = Name::from(Task::anonymous_topic(after, node));
-            // An earlier task with the new id may have left a topic.
-            self.remove_topic(&new);
-            self.mark_topic(&name);
-            let Some(mut topic) = self.topics.remove(&name) else { continue };
-            // Handlers that users defined stay with the name of the topic.
-            self.put_defined(&name, topic.take_defined());
-            let there = self.topics.get_mut(&new).map(Topic::take_defined).unwrap_or_default();
-            there.into_iter().for_each(|handler| topic.define(handler));
-            self.topics.insert(new.clone(), topic);
-            self.move_suppressed(&name, &new);
-            self.move_former_handlers(&name, &new);
-            self.mark_topic(&new);
+            self.rename_topic(&name, &Task::anonymous_topic(after, node).into());
         }
     }
 }

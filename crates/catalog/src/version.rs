@@ -37,11 +37,20 @@ impl Catalog {
         self.version.unwrap_or(BASE)
     }
 
+    /// The notification log and its reconciler exist from version 3 on.
+    pub fn has_reconciler(&self) -> bool {
+        self.version() >= 3
+    }
+
     pub(crate) fn raise_version(&mut self, version: u32) -> Result<Outcome, Rejection> {
         if version > self.version() {
             // A member may have joined or been rolled back since the proposer looked.
             self.members.values().try_for_each(|member| check_support(member, version))?;
+            let had_reconciler = self.has_reconciler();
             self.version = Some(version);
+            if !had_reconciler {
+                self.upgrade_alerts();
+            }
             self.dirty.insert(Key::Version);
         }
         Ok(Outcome::Done)

@@ -12,8 +12,13 @@ use std::sync::Arc;
 const ANON: &str = "main:a:alert2";
 
 /// A member that restarts after each step.
-#[derive(Default)]
 struct Restarting(Member);
+
+impl Default for Restarting {
+    fn default() -> Restarting {
+        Restarting(Member::current())
+    }
+}
 
 impl Restarting {
     fn apply(&mut self, command: Command) -> Result<Outcome, Rejection> {
@@ -114,7 +119,8 @@ fn events_are_published_once_to_each_topic() {
     let levels: Vec<Level> = made.deliveries.iter().map(|delivery| delivery.previous_level).collect();
     assert_eq!(levels, [Level::Ok, Level::Ok, Level::Warning], "each topic has its own level before");
     let again = made.decisions[0].topics.iter().map(|topic| {
-        let publish = topic.handlers.iter().find(|(spec, _)| &*spec.id == "p").map(|(_, verdict)| verdict);
+        let publish =
+            topic.offer.handlers.iter().find(|(spec, _)| &*spec.id == "p").map(|(_, verdict)| verdict);
         matches!(publish, Some(Verdict::Published { again, .. }) if !again.is_empty())
     });
     assert_eq!(again.collect::<Vec<_>>(), [true, true, true], "it would have gone round");
@@ -138,7 +144,7 @@ fn a_publisher_publishes_what_matches() {
     member.define("b", broken).expect("valid");
     let made = member.publish(at(3, &["b"], Level::Critical));
     let why = Verdict::MatchFailed("no tag exists for rack".into());
-    assert_eq!((made.deliveries.len(), &made.decisions[0].topics[0].handlers[0].1), (0, &why));
+    assert_eq!((made.deliveries.len(), &made.decisions[0].topics[0].offer.handlers[0].1), (0, &why));
 }
 
 fn aggregate_into(id: &str, topic: &str) -> HandlerSpec {
@@ -194,7 +200,7 @@ fn an_aggregate_does_not_take_its_own_events() {
     member.publish(at(1, &["a"], Level::Critical));
     published(member.apply(close("a", "g", 1000)));
     let last = published(member.apply(close("b", "g2", 2000)));
-    let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.handlers);
+    let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.offer.handlers);
     assert!(circle.into_iter().any(|(spec, verdict)| &*spec.id == "g" && *verdict == Verdict::Circle));
     assert_eq!(member.catalog().windows().count(), 0, "it ends here");
 }
@@ -281,9 +287,9 @@ fn handlers_beside_those_of_a_script() {
     };
     assert_eq!(to(&mut member, 1), ["extra".into(), "log0".into()].into());
     member.apply(Command::CloseTopic { topic: ANON.into() }).expect("never refused");
-    assert_eq!(to(&mut member, 2), ["extra".into()].into(), "it stays when the task stops");
+    assert_eq!(to(&mut member, 2), ["extra".into(), "log0".into()].into(), "both stay when the task stops");
     member.apply(Command::DeleteTask { id: "a".into() }).expect("never refused");
-    assert_eq!(to(&mut member, 3), ["extra".into()].into(), "and when it is deleted");
+    assert_eq!(to(&mut member, 3), ["extra".into()].into(), "only one when it is deleted");
 }
 
 #[test]
@@ -311,32 +317,19 @@ fn the_topics_of_an_alert_are_brought_to_one_level() {
     }
 }
 
-fn silence(matcher: &str, end: i64) -> SilenceSpec {
-    SilenceSpec {
-        id: "s".into(),
-        matchers: vec![matcher.to_owned()],
-        start: 0,
-        end,
-        every: 0,
-        until: i64::MAX,
-        author: String::new(),
-        comment: String::new(),
-    }
-}
-
 fn tell_suppressed(member: &mut Restarting, now: i64) -> Published {
-    published(member.apply(Command::TellSuppressed { now, limits: OutboxLimits::default() }))
+    published(member.apply(Command::Reconcile { now, limits: OutboxLimits::default() }))
 }
 
 #[test]
 fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     let mut member = Restarting::default();
     member.define("t", handler("h")).expect("valid");
-    let silence = |end| silence("host=x", end);
+    let silence = |end| common::silence("host=x", 0, end);
     member.apply(Command::PutSilence { silence: silence(1000), now: 0 }).expect("valid");
     let made = member.publish(at(1, &["t"], Level::Critical));
     assert_eq!((made.deliveries.len(), member.catalog().deliveries().count()), (0, 0));
-    assert_eq!(made.decisions[0].topics[0].handlers[0].1, Verdict::Suppressed);
+    assert_eq!(made.decisions[0].topics[0].offer.handlers[0].1, Verdict::Suppressed);
     assert_eq!(tell_suppressed(&mut member, 999).deliveries.len(), 0);
     let notified = |member: &Restarting| {
         let history = member.catalog().history();
@@ -347,7 +340,7 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     // A shorter silence counts at once.
     member.apply(Command::PutSilence { silence: silence(200), now: 150 }).expect("valid");
     assert_eq!(
-        (tell_suppressed(&mut member, 199).deliveries.len(), member.catalog().suppressed().next()),
+        (tell_suppressed(&mut member, 199).deliveries.len(), member.catalog().next_reconciliation()),
         (0, Some(200))
     );
     let told = tell_suppressed(&mut member, 200).deliveries;
@@ -520,7 +513,7 @@ fn the_time_of_an_escalation_begins_anew_after_a_silence() {
         member.define("a", with("e", "escalate", options.clone())).expect("valid");
         member.define("boss", handler("h")).expect("valid");
         member.publish(at(1, &["a"], Level::Critical));
-        let silence = SilenceSpec { start, ..silence("topic=a", end) };
+        let silence = SilenceSpec { start, ..common::silence("topic=a", 0, end) };
         member.apply(Command::PutSilence { silence, now: start }).expect("valid");
         let escalated = |member: &mut Restarting, now| match member.apply(close("a", "e", now)) {
             Ok(Outcome::Published(made)) => made.deliveries.len(),
@@ -546,8 +539,11 @@ fn changes_of_levels_are_remembered() {
     let changes = member.catalog().history().iter();
     let changes: Vec<_> =
         changes.map(|(_, change)| (change.previous_level, change.level, change.topics.len())).collect();
-    let expected =
-        [(Level::Ok, Level::Ok, 2), (Level::Critical, Level::Warning, 2), (Level::Ok, Level::Critical, 2)];
+    let expected = [
+        (Level::Warning, Level::Ok, 2),
+        (Level::Critical, Level::Warning, 2),
+        (Level::Ok, Level::Critical, 2),
+    ];
     assert_eq!(changes, expected);
 }
 
@@ -637,7 +633,9 @@ fn handlers_of_deleted_tasks_are_told_of_the_end() {
     member.apply(own).expect("valid");
     member.define("t", handler("h")).expect("valid");
     // Nobody is told of the second alert.
-    member.apply(Command::PutSilence { silence: silence("id=quiet", 1000), now: 0 }).expect("valid");
+    member
+        .apply(Command::PutSilence { silence: common::silence("id=quiet", 0, 1000), now: 0 })
+        .expect("valid");
     for (index, id) in [(1, "e"), (2, "quiet")] {
         member.publish((*event(0, index, &[ANON, "t"], id, Level::Critical)).clone());
     }

@@ -1,7 +1,7 @@
 //! What receivers are told when a member comes back that was alone, and that has told them of alerts.
 
 use crate::common::{Member, event, handler};
-use alert::Heard;
+use alert::v2::Heard;
 use catalog::{Command, OutboxLimits, Outcome, Published};
 use model::Level::{self, Critical, Ok as Fine, Warning};
 
@@ -35,10 +35,10 @@ fn story(events: &[(u64, Level)]) -> (Vec<Told>, Told) {
         during.push(told(&member.publish(vec![event(0, time, &[TOPIC], "e", level)], limits)));
     }
     member.restart();
-    let mut after = told(&apply(&mut member, &Command::Heal { member: 7, now: 10, limits }));
+    let mut after = told(&apply(&mut member, &Command::EndRejoin { member: 7, now: 10, limits }));
     assert_eq!(member.catalog.heard_from(7).count(), 0);
-    after.extend(told(&apply(&mut member, &Command::TellSuppressed { now: 10, limits })));
-    assert_eq!(told(&apply(&mut member, &Command::TellSuppressed { now: 2000, limits })), []);
+    after.extend(told(&apply(&mut member, &Command::Reconcile { now: 10, limits })));
+    assert_eq!(told(&apply(&mut member, &Command::Reconcile { now: 2000, limits })), []);
     (during, after)
 }
 
@@ -74,8 +74,8 @@ fn repetitions_go_on() {
     };
     let limits = OutboxLimits::default();
     assert_eq!(told(&member.publish(vec![again(2), again(3), again(4)], limits)), [(Critical, Critical)]);
-    assert_eq!(told(&apply(&mut member, &Command::Heal { member: 7, now: 10, limits })), []);
-    assert_eq!(told(&apply(&mut member, &Command::TellSuppressed { now: 10, limits })), []);
+    assert_eq!(told(&apply(&mut member, &Command::EndRejoin { member: 7, now: 10, limits })), []);
+    assert_eq!(told(&apply(&mut member, &Command::Reconcile { now: 10, limits })), []);
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_member_that_does_not_come_back_holds_nothing_up_for_long() {
     member.apply(&Command::Hear { heard: vec![(TOPIC.into(), "e".into(), heard)] }).expect("always");
     let limits = OutboxLimits::default();
     assert_eq!(told(&member.publish(vec![event(0, 1, &[TOPIC], "e", Warning)], limits)), []);
-    let tell = |now| Command::TellSuppressed { now, limits };
+    let tell = |now| Command::Reconcile { now, limits };
     assert_eq!(told(&apply(&mut member, &tell(49))), []);
     assert_eq!(told(&apply(&mut member, &tell(50))), [(Critical, Warning)]);
 }

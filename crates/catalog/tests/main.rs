@@ -8,6 +8,7 @@ mod heard;
 mod load_dir;
 mod members;
 mod random;
+mod reconciler;
 mod recordings;
 mod story;
 mod templates;

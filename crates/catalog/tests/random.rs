@@ -91,7 +91,8 @@ fn silencing() -> impl Strategy<Value = Command> {
     prop_oneof![
         2 => (silence, 0..90i64).prop_map(|(silence, now)| Command::PutSilence { silence, now }),
         1 => (name(&HANDLERS), 0..90i64).prop_map(|(id, now)| Command::EndSilence { id, now }),
-        2 => (0..120i64).prop_map(move |now| Command::TellSuppressed { now, limits }),
+        3 => Just(Command::RaiseVersion { version: catalog::version::SUPPORTED }),
+        2 => (0..120i64).prop_map(move |now| Command::Reconcile { now, limits }),
         2 => (prop::collection::vec((one(), level()), 0..3), 0..90i64).prop_map(|(alerts, now)| {
             let alerts = alerts.into_iter().map(|((topic, id), level)| (topic, id, level)).collect();
             Command::Acknowledge { alerts, author: "ann".into(), comment: String::new(), now }

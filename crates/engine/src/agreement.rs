@@ -4,13 +4,13 @@
 use crate::commits::{Complaints, Touched, inhibited};
 use crate::windows::{self, Look};
 use crate::wire::Applied;
-use alert::{DropReason, Topic};
+use alert::{Delivery, DeliveryId, DropReason, Topic};
 use catalog::{Catalog, Command, Dropped, Outcome};
 use cluster::MemberId;
 use handler::Deliverer;
 use model::Name;
 use parking_lot::{Mutex, RwLock};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -19,6 +19,8 @@ use tokio::sync::{Notify, watch};
 
 /// Wait before a failed write is tried again.
 const RETRY: Duration = Duration::from_millis(500);
+
+const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub struct Agreed {
     pub me: MemberId,
@@ -34,13 +36,16 @@ pub struct Agreed {
     pub applied: watch::Sender<u64>,
     /// Deliveries may go out: the catalog is known to be up to date.
     delivering: AtomicBool,
+    /// Deliveries that this member has made, and that its catalog still has as pending.
+    pub unreported: Mutex<BTreeSet<DeliveryId>>,
     /// Locked while deliveries are handed out or let go: what was seen earlier must not undo what follows from a later
     /// change.
     owning: Mutex<()>,
     /// Failed attempts to write.
     pub failures: AtomicU64,
     complaints: Complaints,
-    started: Instant,
+    /// When deliveries were last resumed.
+    resumed: Mutex<Instant>,
     /// Notified when aggregate windows may have to be closed.
     pub windows_changed: Notify,
     /// Notified when runs of Flux tasks may have to begin or end.
@@ -52,6 +57,9 @@ pub struct Agreed {
 struct FollowUps {
     outcomes: Vec<Outcome>,
     retired: Vec<Name>,
+    delivered: Vec<DeliveryId>,
+    /// Topic, handler id and number of deliveries that were superseded or moved.
+    withdrawn: Vec<(Name, Name, DeliveryId)>,
     touched: Touched,
     /// Set if topics may have new owners.
     owners: bool,
@@ -99,7 +107,8 @@ impl Agreed {
             owning: Mutex::default(),
             failures: AtomicU64::new(0),
             complaints: Complaints::default(),
-            started: Instant::now(),
+            resumed: Mutex::new(Instant::now()),
+            unreported: Mutex::default(),
             windows_changed: Notify::new(),
             flux_changed: Notify::new(),
         }
@@ -121,6 +130,7 @@ impl Agreed {
         for (index, command) in commands {
             answers.push(follow_ups.apply(&mut catalog, *index, command));
         }
+        follow_ups.withdrawn = catalog.take_withdrawn();
         locked(&mut catalog);
         let mut batch = changes(&mut catalog);
         drop(catalog);
@@ -140,12 +150,19 @@ impl Agreed {
         locked: impl FnOnce(),
     ) -> Result<(), catalog::Error> {
         let mut catalog = self.catalog.write();
+        let before: Vec<Delivery> = catalog.deliveries().collect();
         catalog.replace(entries)?;
+        let pending: BTreeSet<(Name, DeliveryId)> =
+            catalog.deliveries().map(|one| (one.topic, one.id)).collect();
+        let gone: Vec<&Delivery> =
+            before.iter().filter(|one| !pending.contains(&(one.topic.clone(), one.id))).collect();
         let mut batch = changes(&mut catalog);
         locked();
         drop(catalog);
         batch.append(position);
         self.write(&batch, true);
+        self.deliverer.cancel(gone.iter().map(|one| (&one.topic, &one.handler.id, one.id)));
+        self.forget_reported(gone.iter().map(|one| one.id));
         self.own();
         self.applied.send_replace(upto);
         Ok(())
@@ -159,7 +176,22 @@ impl Agreed {
     /// Lets deliveries go out, or holds them back.
     pub fn set_delivering(&self, delivering: bool) {
         if self.delivering.swap(delivering, Relaxed) != delivering {
+            *self.resumed.lock() = Instant::now();
             self.own();
+        }
+    }
+
+    /// Holds deliveries back, and waits until those in flight have ended, at most for `limit`.
+    pub async fn finish_deliveries(&self, limit: Duration) {
+        self.set_delivering(false);
+        let deadline = Instant::now() + limit;
+        loop {
+            let is_finished = self.deliverer.is_idle() || Instant::now() >= deadline;
+            // Lets the last reports be read, too.
+            tokio::time::sleep(FINISH_POLL_INTERVAL).await;
+            if is_finished {
+                return;
+            }
         }
     }
 
@@ -180,7 +212,7 @@ impl Agreed {
             catalog.deliveries().partition(|delivery| self.owns(&catalog, &delivery.topic));
         drop(catalog);
         self.deliverer.cancel(others.iter().map(|d| (&d.topic, &d.handler.id, d.id)));
-        for delivery in mine {
+        for delivery in mine.into_iter().filter(|delivery| !self.unreported.lock().contains(&delivery.id)) {
             self.deliverer.submit(delivery);
         }
         self.windows_changed.notify_one();
@@ -188,12 +220,21 @@ impl Agreed {
     }
 
     /// Finds what is due. The owner of a topic closes the windows of its handlers.
-    pub fn look_at_windows(&self) -> Look {
+    pub fn look_at_windows(&self, is_isolated: bool) -> Look {
         let catalog = self.catalog.read_recursive();
         let mut look = windows::look(catalog.windows(), |window| self.owns(&catalog, &window.topic));
-        look.add_silences(&catalog, self.owns(&catalog, "silences"));
-        look.add_received(&catalog, self.owns(&catalog, catalog::received::RECEIVED), self.started.elapsed());
+        look.add_reconciler(&catalog, self.owns(&catalog, "silences"));
+        // The senders of an alert may renew it with the other members only.
+        let expires = !is_isolated && self.owns(&catalog, catalog::received::RECEIVED);
+        look.add_received(&catalog, expires, self.resumed.lock().elapsed());
         look
+    }
+
+    fn forget_reported(&self, ids: impl IntoIterator<Item = DeliveryId>) {
+        let mut unreported = self.unreported.lock();
+        for id in ids {
+            unreported.remove(&id);
+        }
     }
 
     fn write(&self, batch: &Batch, durable: bool) {
@@ -217,7 +258,9 @@ impl Agreed {
     }
 
     fn carry_out(&self, follow_ups: FollowUps) {
-        if follow_ups.owners {
+        self.forget_reported(follow_ups.delivered);
+        self.deliverer.cancel(follow_ups.withdrawn.iter().map(|(topic, handler, id)| (topic, handler, *id)));
+        if follow_ups.owners || !follow_ups.withdrawn.is_empty() {
             self.own();
         }
         if follow_ups.flux {
@@ -242,8 +285,8 @@ impl Agreed {
             self.deliverer.retire(&topic);
         }
         let catalog = self.catalog.read_recursive();
-        let waits = [catalog.suppressed().next(), catalog.first_deadline()];
-        if catalog.windows().next().is_some() || waits.iter().any(Option::is_some) {
+        let has_timer = catalog.next_reconciliation().or(catalog.first_deadline()).is_some();
+        if has_timer || catalog.windows().next().is_some() || catalog.unsettled().keys().next().is_some() {
             self.windows_changed.notify_one();
         }
     }
@@ -265,12 +308,13 @@ impl Agreed {
         }
     }
 
-    fn hand_out(&self, mut deliveries: Vec<alert::Delivery>) {
+    fn hand_out(&self, mut deliveries: Vec<Delivery>) {
         if deliveries.is_empty() {
             return;
         }
         let catalog = self.catalog.read_recursive();
-        deliveries.retain(|delivery| self.owns(&catalog, &delivery.topic));
+        // A later command of the same batch may have withdrawn it.
+        deliveries.retain(|delivery| self.owns(&catalog, &delivery.topic) && catalog.is_pending(delivery));
         drop(catalog);
         for delivery in deliveries {
             self.deliverer.submit(delivery);
@@ -296,6 +340,7 @@ impl FollowUps {
                 self.retired.push(topic.clone())
             }
             Command::EndTask { topics, .. } => self.retired.extend(topics.iter().cloned()),
+            Command::Delivered { ids } | Command::DeliveredAt { ids, .. } => self.delivered.extend(ids),
             _ => {}
         }
         self.touched.note(command);
@@ -304,7 +349,7 @@ impl FollowUps {
         match &outcome {
             Outcome::Published(published) => {
                 applied.inhibited = inhibited(&published.decisions);
-                if matches!(command, Command::Resolve { .. }) {
+                if matches!(command, Command::Resolve { .. } | Command::Reconcile { .. }) {
                     // Nothing comes after the end of an alert for the handlers of a task that has ended.
                     let topics = published.deliveries.iter().map(|delivery| &delivery.topic);
                     let closed = topics.filter(|name| !catalog.topic(name).is_some_and(Topic::is_open));

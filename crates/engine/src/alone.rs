@@ -5,6 +5,7 @@
 
 pub(crate) mod fork;
 mod heal;
+mod heard;
 mod recover;
 
 use crate::engine::Engine;
@@ -127,6 +128,7 @@ impl Engine {
             close(alone).await;
         } else {
             alone.host.replicas().iter().for_each(|replica| replica.intake.admit_points());
+            alone.host.agreed.set_delivering(true);
             self.membership.set_way(Way::Alone(alone.host.clone()));
         }
     }
@@ -164,6 +166,7 @@ impl Engine {
     async fn go_on_alone(&self, settings: &Alone, open: Open) -> Result<(), String> {
         self.membership.set_apart(true);
         self.membership.set_way(Way::Nowhere);
+        self.membership.hold_deliveries().await;
         let alone = self.open_alone(settings, open, false).await.inspect_err(|_| {
             self.membership.set_apart(false);
             self.go_on_without();

@@ -49,8 +49,7 @@ impl Engine {
     /// Writes a backup while everything goes on. Returns `None` while another one is being written.
     pub async fn backup(&self) -> Option<Backup> {
         let only = self.backing_up.clone().try_lock_owned().ok()?;
-        self.checkpoint().await;
-        self.membership.save_others().await;
+        self.membership.save_all().await;
         let (host, (sender, chunks)) = (&self.host, mpsc::channel(CHUNKS_MAX));
         let missing = (0..host.options.shards).filter(|shard| host.replica(*shard).is_none()).collect();
         let (state, shards) = (host.recovery.state.clone(), host.options.shards);

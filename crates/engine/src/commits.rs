@@ -99,9 +99,13 @@ impl Complaints {
     /// Tells what decisions show, of the topics that are this member's to tell of.
     pub fn tell(&self, decisions: &[Decision], mine: impl Fn(&Name) -> bool) {
         for topic in decisions.iter().flat_map(|decision| &decision.topics) {
-            for (handler, verdict) in &topic.handlers {
+            for (handler, verdict) in &topic.offer.handlers {
                 let fine = match verdict {
-                    Verdict::Notify | Verdict::Suppressed | Verdict::Acknowledged | Verdict::NoMatch => true,
+                    Verdict::Notify
+                    | Verdict::Suppressed
+                    | Verdict::Superseded
+                    | Verdict::Acknowledged
+                    | Verdict::NoMatch => true,
                     Verdict::Published { again, .. } => again.is_empty(),
                     Verdict::MatchFailed(_) | Verdict::Circle => false,
                 };
@@ -131,7 +135,11 @@ impl Complaints {
                     tracing::warn!(service = "alert", %handler, %topic, "an aggregate receives its own events and ignores them. Change its topic, or give it a match expression");
                 }
             }
-            Verdict::Notify | Verdict::Suppressed | Verdict::Acknowledged | Verdict::NoMatch => {}
+            Verdict::Notify
+            | Verdict::Suppressed
+            | Verdict::Superseded
+            | Verdict::Acknowledged
+            | Verdict::NoMatch => {}
         }
     }
 }

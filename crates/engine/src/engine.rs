@@ -199,7 +199,7 @@ impl Engine {
     }
 
     /// Waits until what the deliverer reported so far is agreed on.
-    async fn reports_passed(&self) {
+    pub(crate) async fn reports_passed(&self) {
         let (done, wait) = oneshot::channel();
         if self.reported.send(done).await.is_ok() {
             let _ = wait.await;

@@ -42,6 +42,8 @@ pub struct Open {
     in_flight: BTreeMap<(u64, u64), Pending>,
     /// The runs of the tasks, as the shard's log has them.
     pub runs: BTreeMap<String, Run>,
+    /// The resets that were last logged for the tasks that run.
+    pub resets: Arc<catalog::resets::Resets>,
     /// The log has the starts of the tasks that run. Points before that would be missing in them.
     pub takes_points: bool,
 }
@@ -71,8 +73,9 @@ impl Intake {
         let epoch = uuid::Uuid::new_v4().as_u64_pair().0;
         let sequencer = Sequencer::new(epoch, directory, led);
         let (in_flight, runs) = (BTreeMap::new(), led.runs.clone());
-        let takes_points = false;
-        *self.open.lock() = Some(Open { sequencer, epoch, journal, term, in_flight, runs, takes_points });
+        let (resets, takes_points) = (Arc::default(), false);
+        *self.open.lock() =
+            Some(Open { sequencer, epoch, journal, term, in_flight, runs, resets, takes_points });
     }
 
     /// Takes points from now on. Call this when the log has the starts of the tasks that run.

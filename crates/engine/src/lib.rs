@@ -46,6 +46,7 @@ mod publisher;
 pub mod recordings;
 pub mod replays;
 mod replica;
+mod reports;
 mod router;
 mod runs;
 pub mod scripts;

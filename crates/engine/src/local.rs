@@ -14,6 +14,7 @@ use crate::supervisor;
 use crate::wire::{Applied, Settled};
 use bytes::Bytes;
 use catalog::Command;
+use catalog::version::SUPPORTED;
 use cluster::MemberId;
 use cluster::raft::{
     Committed, Content, EntryId, LOCAL_TERM, LocalEntry, Proposal, ProposeError, append_local, begin_local,
@@ -308,6 +309,11 @@ impl Journal for LocalJournal {
 impl Membership for Local {
     fn begin(self: Arc<Self>) -> Result<(), Error> {
         let host = &self.host;
+        if host.options.provisional.is_none() && host.agreed.catalog.read_recursive().version() < SUPPORTED {
+            let raised =
+                futures::executor::block_on(self.change_surely(Command::RaiseVersion { version: SUPPORTED }));
+            raised.map_err(Error::Cluster)?;
+        }
         host.agreed.set_delivering(!host.options.is_quiet());
         host.update_runs();
         let shards = || self.shards.iter().map(|shard| &shard.replica).zip(&host.router.directories);
@@ -363,6 +369,10 @@ impl Membership for Local {
             position
         });
         ready(logged).boxed()
+    }
+
+    fn save_all(&self) -> BoxFuture<'_, ()> {
+        self.host.checkpoint().boxed()
     }
 
     fn check_room(&self) -> store::Result<()> {

@@ -240,6 +240,15 @@ impl Member {
     async fn hand_all_over(&self, limit: Duration) {
         self.stopping.store(true, Relaxed);
         let begun = Instant::now();
+        // The next owner of its topics must find the deliveries that this member has made in the notification log.
+        self.agreed().finish_deliveries(limit).await;
+        let deadline = Instant::now() + limit;
+        while !self.agreed().unreported.lock().is_empty()
+            && self.no_quorum().is_none()
+            && Instant::now() < deadline
+        {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
         let all = self.groups.all();
         let handed = futures::future::join_all(all.iter().map(|group| self.hand_over_any(group)));
         if tokio::time::timeout(limit, handed).await.is_err() {
@@ -247,7 +256,6 @@ impl Member {
                 "leadership was not transferred in time; the other members will elect new leaders"
             );
         }
-        self.agreed().set_delivering(false);
         let _ = tokio::time::timeout(Duration::from_secs(1), self.network.leave()).await;
         tracing::info!(took = ?begun.elapsed(), "transferred leadership");
     }

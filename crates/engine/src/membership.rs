@@ -100,10 +100,8 @@ pub trait Membership: Send + Sync + 'static {
         ready(Answers::default()).boxed()
     }
 
-    /// Has the other members save the shards that they lead, so that this one has their state.
-    fn save_others(&self) -> BoxFuture<'_, ()> {
-        ready(()).boxed()
-    }
+    /// Saves all shards, so that this member's store has their state.
+    fn save_all(&self) -> BoxFuture<'_, ()>;
 
     /// Has another member carry out an order about its recordings. The error says why it did not answer.
     fn ask(
@@ -159,6 +157,11 @@ pub trait Membership: Send + Sync + 'static {
 
     /// Has all writes go another way from now on, also those that wait for an answer.
     fn set_way(&self, _way: Way) {}
+
+    /// Stops deliveries until this member has caught up with a quorum again, and waits briefly for those in flight.
+    fn hold_deliveries(&self) -> BoxFuture<'_, ()> {
+        ready(()).boxed()
+    }
 
     /// While set, this member leads no shard, and holds back the events of those that it led.
     fn set_apart(&self, _apart: bool) {}

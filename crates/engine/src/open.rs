@@ -78,13 +78,18 @@ impl Engine {
         let options = Arc::new(options);
         let recordings = Recordings::new(options.recordings_dir.clone(), options.recordings_bytes_max);
         let agreed = Arc::new(Agreed::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
+        let begin = options
+            .provisional
+            .map(|_| alone::fork::Begin::load(&state).map_err(Error::Cluster))
+            .transpose()?;
+        let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
         let recovery = Arc::new(Recovery {
             settings: settings(&options),
             log,
             state,
             crashes: Arc::new(crashes),
             clock: options.clock.clone(),
-            tasks: tasks(&options, &agreed, &configuration),
+            tasks: tasks(&options, &agreed, &configuration, isolated_from),
         });
         let threads = worker_count(&options);
         let backlog = Arc::new(Backlog::new(options.queue_bytes_max, threads));
@@ -140,7 +145,7 @@ impl Engine {
         host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
         host.spawn(publisher::close_windows(host.clone(), membership.clone()));
         host.spawn(publisher::bound_alerts(host.clone(), membership.clone()));
-        host.spawn(publisher::report(membership.clone(), reports, asked));
+        host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, asked));
         host.spawn(runs::follow(host.clone()));
         let outside = host.outside.clone();
         host.spawn(async move { outside.agents.ask_all().await });
@@ -223,10 +228,16 @@ fn settings(options: &Options) -> Settings {
 }
 
 /// Builds tasks with the facts of this member, in its cluster.
-fn tasks(options: &Options, agreed: &Arc<Agreed>, configuration: &Arc<Configuration>) -> Tasks {
+fn tasks(
+    options: &Options,
+    agreed: &Arc<Agreed>,
+    configuration: &Arc<Configuration>,
+    isolated_from: Vec<u64>,
+) -> Tasks {
     let (configuration, agreed) = (configuration.clone(), agreed.clone());
     let tasks = Tasks::new(options.shards, move || {
         let mut server = Server::clone(&configuration.server.load());
+        server.isolated_from.clone_from(&isolated_from);
         if let Some(cluster) = agreed.catalog.read_recursive().cluster() {
             server.cluster_id.clone_from(&cluster.id);
         }

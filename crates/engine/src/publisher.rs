@@ -1,6 +1,5 @@
-//! Brings to the catalog what the shards and the handlers have to say: events in their order, checkpoints behind the
-//! events that led to them, reports of deliveries. Each is tried until it is agreed on; what is agreed on twice counts
-//! once.
+//! Brings to the catalog what the shards produce: events in their order, and checkpoints behind the events that led to
+//! them. Each is retried until it is committed; what is committed twice counts once.
 
 use crate::commits::count_inhibited;
 use crate::host::Host;
@@ -9,22 +8,13 @@ use crate::outlet::{EVENTS_MAX, Published, Reservation, command_parts};
 use crate::process::outbox_bytes_max;
 use crate::wire::Applied;
 use catalog::Command;
-use futures::stream::{self, StreamExt};
-use handler::Report;
 use model::{Event, EventState, Purpose};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 /// Messages of shards that wait. When the catalog is behind, the shards wait too.
 pub const MESSAGES_MAX: usize = 1024;
-
-/// Reports that are read together.
-const REPORTS_MAX: usize = 1000;
-
-/// Commands about deliveries that are on their way at the same time.
-const REPORTS_AT_ONCE: usize = 64;
 
 /// Interval at which the memory of the topics is looked at.
 const ALERTS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -120,12 +110,12 @@ fn log_triggered(event: &Event) {
     );
 }
 
-/// Closes aggregate windows that are due, while this member owns their topic.
+/// Proposes what is due in the catalog, as far as this member owns it: see [`crate::windows`].
 pub async fn close_windows(host: Arc<Host>, membership: Arc<dyn Membership>) {
     loop {
-        let look = host.agreed.look_at_windows();
+        let look = host.agreed.look_at_windows(host.options.provisional.is_some());
         for command in look.close {
-            retry_until_applied(&*membership, command, "an aggregate").await;
+            retry_until_applied(&*membership, command, "a timed command").await;
         }
         let changed = host.agreed.windows_changed.notified();
         match look.again {
@@ -154,55 +144,11 @@ pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     }
 }
 
-/// Brings reports of deliveries until nobody is left who could send them. Answers those who ask whether all reports so
-/// far are agreed on.
-pub async fn report(
-    membership: Arc<dyn Membership>,
-    mut reports: mpsc::Receiver<Report>,
-    mut asked: mpsc::Receiver<oneshot::Sender<()>>,
-) {
-    let mut together = Vec::new();
-    loop {
-        tokio::select! {
-            biased;
-            received = reports.recv_many(&mut together, REPORTS_MAX) => if received == 0 { return },
-            Some(done) = asked.recv() => {
-                let _ = done.send(());
-                continue;
-            }
-        }
-        let commands = of_reports(std::mem::take(&mut together)).into_iter();
-        let applied = commands.map(|it| retry_until_applied(&*membership, it, "reports of deliveries"));
-        stream::iter(applied).buffer_unordered(REPORTS_AT_ONCE).for_each(|_| async {}).await;
-    }
-}
-
-/// The commands that reports ask for, at most one for each delivery. Those that are done come first and together: a dead
-/// receiver must not hold them up.
-fn of_reports(reports: Vec<Report>) -> Vec<Command> {
-    let (mut ids, mut others) = (Vec::new(), BTreeMap::new());
-    for report in reports {
-        match report {
-            Report::Delivered { id } => {
-                others.remove(&id);
-                ids.push(id);
-            }
-            Report::Failed { id, attempts, next_at, error } => {
-                others.insert(id, Command::DeliveryFailed { id, attempts, next_at, error });
-            }
-            Report::Dropped { id, reason, error } if error.is_empty() => {
-                others.insert(id, Command::DropDelivery { id, reason });
-            }
-            Report::Dropped { id, reason, error } => {
-                others.insert(id, Command::GiveUp { id, reason, error });
-            }
-        }
-    }
-    let done = (!ids.is_empty()).then_some(Command::Delivered { ids });
-    done.into_iter().chain(others.into_values()).collect()
-}
-
-async fn retry_until_applied(membership: &dyn Membership, command: Command, what: &str) -> Option<Applied> {
+pub async fn retry_until_applied(
+    membership: &dyn Membership,
+    command: Command,
+    what: &str,
+) -> Option<Applied> {
     let applied = membership.change_surely(command).await;
     applied
         .inspect_err(|rejection| {
@@ -212,25 +158,4 @@ async fn retry_until_applied(membership: &dyn Membership, command: Command, what
             );
         })
         .ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use alert::{DeliveryId, DropReason};
-
-    #[test]
-    fn one_command_for_each_delivery_and_the_good_news_first() {
-        let failed = |id, attempts| Report::Failed { id, attempts, next_at: 0, error: String::new() };
-        let [one, two, three] = [1, 2, 3].map(DeliveryId);
-        let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };
-        let delivered = Report::Delivered { id: two };
-        let reports =
-            vec![failed(one, 1), failed(two, 1), failed(three, 1), failed(one, 2), dropped, delivered];
-        let commands = of_reports(reports);
-        let [Command::Delivered { ids }, failed, dropped] = &commands[..] else { panic!("{commands:?}") };
-        assert_eq!(*ids, [two]);
-        assert!(matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == one));
-        assert!(matches!(dropped, Command::DropDelivery { id, .. } if *id == three));
-    }
 }

@@ -4,6 +4,7 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use crate::outlet::command_parts;
 use crate::process::outbox_bytes_max;
+use crate::wire::Settled;
 use alert::SilenceSpec;
 use catalog::Command;
 use model::{Event, Level, Name, Time};
@@ -31,7 +32,7 @@ impl Engine {
         self.propose(Command::Acknowledge { alerts, author, comment, now: wall() }).await.map(|_| ())
     }
 
-    /// Ends alerts that no task will end: topic, event id, and the level that the user saw.
+    /// Ends alerts and resets their nodes: topic, event id, and the level that the user saw.
     pub async fn resolve(
         &self,
         alerts: Vec<(Name, Name, Level)>,
@@ -39,17 +40,32 @@ impl Engine {
         comment: String,
     ) -> Result<(), TaskError> {
         let limits = self.catalog().outbox_limits(outbox_bytes_max());
-        self.propose(Command::Resolve { alerts, author, comment, now: wall(), limits }).await.map(|_| ())
+        let applied = self.propose(Command::Resolve { alerts, author, comment, now: wall(), limits }).await?;
+        self.membership.settle(applied.index, Settled::InForce).await;
+        Ok(())
     }
 
-    /// Takes alerts that another program sends. Each lasts until a time, unless it is sent again. If some cannot be taken,
-    /// those before them are.
+    /// Takes alerts that another program sends. Each lasts until a time, unless it is sent again. If there is no room for
+    /// the new ones, the others are still renewed or ended.
     pub async fn receive_alerts(&self, alerts: Vec<(Arc<Event>, Time)>) -> Result<(), TaskError> {
-        for alerts in command_parts(alerts, |(event, _)| event) {
-            let limits = self.catalog().outbox_limits(outbox_bytes_max());
-            self.propose(Command::ReceiveAlerts { alerts, now: wall(), limits }).await?;
+        let isolated = self.alone().filter(|_| self.membership.lost().is_some());
+        let engine = isolated.as_deref().unwrap_or(self);
+        let receive = async |alerts| {
+            let limits = engine.catalog().outbox_limits(outbox_bytes_max());
+            engine.propose(Command::ReceiveAlerts { alerts, now: wall(), limits }).await.map(drop)
+        };
+        let mut result = Ok(());
+        for mut alerts in command_parts(alerts, |(event, _)| event) {
+            match receive(alerts.clone()).await {
+                Err(rejected @ TaskError::Invalid(_)) => {
+                    alerts.retain(|(event, _)| engine.catalog().deadline(&event.state.id).is_some());
+                    receive(alerts).await?;
+                    result = Err(rejected);
+                }
+                other => other?,
+            }
         }
-        Ok(())
+        result
     }
 
     /// Takes acknowledgements back: topic and event id.

@@ -8,11 +8,12 @@ use crate::wanted::Wanted;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
 use parking_lot::Mutex;
-use pipeline::task::Task;
+use pipeline::task::{Restored, Task};
 use shard::definition::Run;
 use shard::directory::Directory;
 use shard::entry::TaskEntry;
 use shard::queue::Job;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -81,13 +82,49 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<Arc<Wan
         return false;
     }
     let (index, wanted) = host.runs.wanted();
-    if !runs.as_ref().is_some_and(|runs| Arc::ptr_eq(runs, &wanted)) {
-        *runs = run_tasks(host, replica, &wanted).await.then_some(wanted);
+    let is_changed = !runs.as_ref().is_some_and(|runs| Arc::ptr_eq(runs, &wanted));
+    if is_changed {
+        *runs = run_tasks(host, replica, &wanted).await.then(|| wanted.clone());
     }
-    if runs.is_some() {
+    let is_logged = runs.is_some() && log_resets(host, replica, &wanted, is_changed).await;
+    if is_logged {
         replica.reconciled.send_if_modified(|reconciled| std::mem::replace(reconciled, index) != index);
     }
-    runs.is_some()
+    is_logged
+}
+
+/// Gives the catalog's resets to the alert nodes, if they or the tasks have changed. Returns false if that failed.
+async fn log_resets(host: &Host, replica: &Replica, wanted: &Wanted, has_new_tasks: bool) -> bool {
+    let resets = host.agreed.catalog.read_recursive().resets().clone();
+    let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
+    if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_tasks {
+        return true;
+    }
+    let mut by_task: BTreeMap<String, Restored> = BTreeMap::new();
+    for (task, alert) in
+        wanted.iter().flat_map(|(id, (_, task))| task.alerts.iter().map(move |alert| (id, alert)))
+    {
+        // A node follows its first topic.
+        let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
+        let of_topic = resets.range((topic.into(), "".into())..).take_while(|((of, _), _)| **of == *topic);
+        for ((_, id), reset) in of_topic {
+            by_task.entry(task.clone()).or_default().add_reset(
+                &alert.node,
+                (reset.after, id),
+                reset.level,
+                reset.begun,
+            );
+        }
+    }
+    let logged = replica.log_task(&TaskEntry::Resets(by_task)).await;
+    if let Err(error) = &logged {
+        tracing::warn!(shard = replica.shard, %error, "cannot log the resets of alerts; retrying");
+    }
+    // After a failure the pointer differs from the catalog's, so that the next call tries again.
+    replica
+        .intake
+        .with(|open| open.resets = if logged.is_ok() { resets } else { Arc::new((*open.resets).clone()) });
+    logged.is_ok()
 }
 
 /// Fills the log up to the last entry whose events were published. After a power failure it may end before that, and the

@@ -263,13 +263,15 @@ pub(crate) fn restored(catalog: &Catalog, task: &Task) -> Restored {
     let mut restored = Restored::default();
     for alert in &task.alerts {
         let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
-        let mut events = BTreeMap::new();
-        for topic in topics.into_iter().flatten().filter_map(|name| catalog.topic(name)) {
-            let bad = topic.events(Level::Info);
-            events.extend(bad.map(|state| (state.id.clone(), (state.level, state.time))));
-        }
-        if !events.is_empty() {
-            restored.0.insert(alert.node.clone(), events);
+        let topics = topics.into_iter().flatten().filter_map(|name| catalog.topic(name));
+        let firing: BTreeMap<_, _> =
+            topics.flat_map(|topic| topic.events(Level::Info)).map(|state| (&state.id, state)).collect();
+        for (id, state) in firing {
+            restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
+            // An alert that began while flapping has no known start.
+            if catalog.has_reconciler() && (1..i64::MAX).contains(&state.duration) {
+                restored.set_begun(&alert.node, id, state.level, state.begun());
+            }
         }
     }
     restored

@@ -8,7 +8,7 @@ use serde::Serialize;
 use std::sync::Weak;
 use std::time::Duration;
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 // The format of a data directory follows the cluster version.
 const _: () = assert!(SUPPORTED == store::format::NEWEST && catalog::version::BASE == store::format::INITIAL);

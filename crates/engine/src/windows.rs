@@ -1,6 +1,7 @@
-//! What the catalog has to do at some time, by this member's clock: close the windows of aggregates, tell handlers what
-//! silences have kept from them, and end received alerts.
+//! What the catalog has to do at some time, by this member's clock: close the windows of aggregates, reconcile unsettled
+//! alerts, and end received alerts.
 
+use crate::process::outbox_bytes_max;
 use catalog::{Catalog, Command, OutboxLimits, Window};
 use model::Time;
 use shard::clock::wall;
@@ -9,7 +10,7 @@ use std::time::Duration;
 /// Longest sleep while events wait: who is to close a window may change without a word.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// After the start, programs that send alerts get so long to renew them.
+/// After a start or a loss of quorum, programs that send alerts get so long to renew them.
 const RENEWAL: Duration = Duration::from_secs(150);
 
 pub struct Look {
@@ -20,14 +21,15 @@ pub struct Look {
 }
 
 impl Look {
-    /// Adds what handlers are to be told when a silence is over, if this member is to do it.
-    pub fn add_silences(&mut self, catalog: &Catalog, mine: bool) {
-        let Some(end) = catalog.suppressed().next() else { return };
-        let now = wall();
-        if mine && catalog.may_tell_suppressed(now) {
-            self.close.push(Command::TellSuppressed { now, limits: OutboxLimits::default() });
+    /// Runs the reconciler when it has work, if this member is to do it.
+    pub fn add_reconciler(&mut self, catalog: &Catalog, mine: bool) {
+        let (now, limits) = (wall(), catalog.outbox_limits(outbox_bytes_max()));
+        if mine && catalog.needs_reconciling(now, &limits) {
+            self.close.push(Command::Reconcile { now, limits });
         }
-        self.look_again(end, now);
+        if let Some(due) = catalog.next_reconciliation() {
+            self.look_again(due, now);
+        }
     }
 
     /// Ends the received alerts that nobody has renewed, if this member is to do it.

@@ -240,6 +240,11 @@ impl Deliverer {
         lanes.retain(|(name, id), lane| name != topic || id != handler || !lane.retire());
     }
 
+    /// True if no delivery is queued or in flight, and all results are in the channel of reports.
+    pub fn is_idle(&self) -> bool {
+        !self.shared.lanes.lock().values().any(|lane| lane.is_running())
+    }
+
     pub fn stats(&self) -> Vec<LaneStats> {
         let now = wall_clock();
         self.shared.lanes.lock().values().map(|lane| lane.stats(now)).collect()

@@ -32,6 +32,13 @@ pub struct EventState {
     pub level: Level,
 }
 
+impl EventState {
+    /// When the alert left OK.
+    pub fn begun(&self) -> Time {
+        self.time.saturating_sub(self.duration)
+    }
+}
+
 /// Stored by number: new variants go to the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {

@@ -34,6 +34,7 @@ pub mod reasons;
 pub mod recent;
 pub mod reload;
 mod repeated;
+mod restored;
 pub mod rowshape;
 pub mod rowwise;
 pub mod seen;

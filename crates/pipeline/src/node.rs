@@ -185,6 +185,8 @@ pub struct Server {
     /// The namespaces of the `[kubernetes]` tables that have one, by the id of the table.
     pub namespaces: std::collections::BTreeMap<String, String>,
     pub global_handlers: crate::nodes::alert::handlers::GlobalHandlers,
+    /// On an isolated member, the index of the first entry that it has logged in isolation, by shard. Otherwise empty.
+    pub isolated_from: Vec<u64>,
 }
 
 /// A running node. It is immutable, and its state of each group is in [`States`].

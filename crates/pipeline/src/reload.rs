@@ -183,11 +183,7 @@ impl Running {
         self.seen[node] = take(&mut old.seen[from]);
         self.task.stats(node).take_over(old.task.stats(from), shard);
         // An alert knows its groups better than its topics do.
-        let name = self.task.names[node].to_string();
-        match old.restored.0.remove(&*old.task.names[from]) {
-            Some(events) => self.restored.0.insert(name, events),
-            None => self.restored.0.remove(&name),
-        };
+        self.restored.take_over(&self.task.names[node], &mut old.restored, &old.task.names[from]);
     }
 }
 

@@ -83,7 +83,12 @@ pub(crate) struct Running {
 
 impl Running {
     /// Counts what has reached the source of the task: points of a stream, or batches and their points.
-    pub(crate) fn count_arrived(&mut self, spaces: &mut [GroupTable], messages: u64, points: u64) {
+    pub(crate) fn count_arrived(
+        &mut self,
+        spaces: &mut [GroupTable],
+        (messages, points): (u64, u64),
+        entry: u64,
+    ) {
         let task = self.task.clone();
         task.source_stats.collected.fetch_add(messages, Relaxed);
         task.source_stats.emitted.fetch_add(messages, Relaxed);
@@ -91,7 +96,7 @@ impl Running {
             let ungrouped = crate::group::Group { tags: model::TagSet::empty(), name: None };
             let group = spaces[self.spaces[tap].0].intern(ungrouped);
             if let Some(states) = &mut self.states[tap] {
-                crate::nodes::stats::count_arrived(&mut **states, group, points);
+                crate::nodes::stats::count_arrived(&mut **states, group, points, entry);
             }
         }
     }
@@ -441,7 +446,7 @@ impl Shard {
         effects: &mut Effects,
     ) {
         let env = self.env(at, now);
-        let mut pieces = self.select(at, wanted, arrived, (&env, allowance), effects);
+        let mut pieces = self.select(at, wanted, arrived, (identity.index, &env, allowance), effects);
         let running = &mut self.tasks[at];
         let task = running.task.clone();
         let mut stage = Stage {
@@ -493,7 +498,7 @@ impl Shard {
         at: usize,
         wanted: &[(usize, usize, usize)],
         arrived: &mut [Arrived],
-        (env, allowance): (&Env, Allowance),
+        (index, env, allowance): (u64, &Env, Allowance),
         effects: &mut Effects,
     ) -> Pieces {
         let running = &mut self.tasks[at];
@@ -546,7 +551,7 @@ impl Shard {
                 }
             }
         }
-        running.count_arrived(&mut self.spaces, came, came);
+        running.count_arrived(&mut self.spaces, (came, came), index);
         pieces
     }
 

@@ -169,7 +169,7 @@ impl Stage<'_> {
         }
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
             // The answer to a query.
-            running.count_arrived(self.spaces, messages, points);
+            running.count_arrived(self.spaces, (messages, points), self.identity.index);
         }
         if running.task.graph.nodes[node].kind.grouped {
             operator.stats.groups[self.shard as usize].store(running.seen[node].count(), Relaxed);

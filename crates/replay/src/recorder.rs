@@ -110,12 +110,13 @@ impl<W: World> Recorder<W> {
         let (event, limits) = (Arc::new(event), OutboxLimits::default());
         let published = self.apply(&Command::PublishEvents { events: vec![event.clone()], now, limits });
         let Some(decision) = published.decisions.first() else { return };
-        if !matches!(decision.reason, Reason::Taken | Reason::NoTopic) {
+        // An inhibited recovery still reaches the receivers that know of the failure.
+        if !matches!(decision.reason, Reason::Taken | Reason::NoTopic) && published.deliveries.is_empty() {
             return;
         }
         self.world.event(&event);
         let mut handlers = Vec::new();
-        for (handler, verdict) in decision.topics.iter().flat_map(|topic| &topic.handlers) {
+        for (handler, verdict) in decision.topics.iter().flat_map(|topic| &topic.offer.handlers) {
             match verdict {
                 Verdict::Notify => handlers.push(handler.kind.to_string()),
                 Verdict::MatchFailed(why) => {
@@ -167,16 +168,28 @@ impl<W: World> Recorder<W> {
         });
     }
 
-    /// The time at which an `aggregate` or `escalate` handler is due. `Time::MAX` means that none has events.
+    /// The time at which an `aggregate` or `escalate` handler or an inhibited alert is due. `Time::MAX` means never.
     pub(crate) fn due(&self) -> Time {
-        self.catalog.windows().map(|window| window.due).min().unwrap_or(Time::MAX)
+        let windows = self.catalog.windows().map(|window| window.due);
+        windows.chain(self.catalog.next_reconciliation()).min().unwrap_or(Time::MAX)
     }
 
-    /// Gives on the events that have waited long enough for `aggregate` and `escalate` handlers.
+    /// Passes on the events that have waited long enough for `aggregate` and `escalate` handlers, and the alerts that have
+    /// outlasted their inhibitors.
     pub(crate) fn close_windows(&mut self, now: Time) {
+        let limits = OutboxLimits::default();
+        while self.catalog.needs_reconciling(now, &limits) {
+            let published = self.apply(&Command::Reconcile { now, limits });
+            for same in published.deliveries.chunk_by(|one, other| Arc::ptr_eq(&one.event, &other.event)) {
+                self.report_alert(
+                    &same[0].event,
+                    same.iter().map(|one| one.handler.kind.to_string()).collect(),
+                );
+            }
+            self.deliver(published.deliveries);
+        }
         let due: Vec<Window> = self.catalog.windows().filter(|window| window.due <= now).collect();
         for Window { topic, handler, .. } in due {
-            let limits = OutboxLimits::default();
             let published = self.apply(&Command::CloseWindow { topic, handler, now, limits });
             for decision in &published.decisions {
                 let own = published.deliveries.iter().filter(|one| one.event.identity == decision.identity);

@@ -119,6 +119,8 @@ pub enum TaskEntry {
     },
     /// Its nodes send on what they hold, and its state is dropped.
     Stop { task: String },
+    /// Replaces the resets of all alert nodes, by task. Needs cluster version 3.
+    Resets(BTreeMap<String, Restored>),
 }
 
 impl TaskEntry {

@@ -268,6 +268,7 @@ impl RunningShard {
     fn change_task(&mut self, index: u64, change: TaskEntry, tasks: &Tasks, effects: &mut Effects) {
         match change {
             TaskEntry::Stop { task } => self.shard.finish(index, self.clock, &task, effects),
+            TaskEntry::Resets(by_task) => self.shard.set_resets(by_task),
             TaskEntry::Start { run, restored, sources } => {
                 let Some(task) = tasks.build_or_log(&run) else { return };
                 let id = task.id.clone();

@@ -488,11 +488,11 @@ fn call_lines(call: &Call) -> Vec<String> {
 /// The JSON that a handler of the event's first topic would get. `None` if the event is inhibited
 /// or is no alert.
 fn event_json(topics: &mut Topics, event: &Event, now: Time) -> Option<String> {
-    let decision = alert::decide(topics, event, now);
+    let decision = alert::decide(topics, &Arc::new(event.clone()), now);
     if !matches!(decision.reason, alert::Reason::Taken | alert::Reason::NoTopic) {
         return None;
     }
-    let previous = decision.topics.first().map_or(event.previous_level, |topic| topic.previous_level);
+    let previous = decision.topics.first().map_or(event.previous_level, |topic| topic.level_before);
     Some(String::from_utf8(alert::event_json(event, previous)).expect("the JSON writer writes text"))
 }
 

@@ -71,6 +71,7 @@ def rust_programs(workspace: Workspace, executables: list[dict[str, Any]]) -> It
             "CARGO_MANIFEST_PATH": str(manifest),
             "CARGO_PKG_NAME": package["name"],
             "CARGO_PKG_VERSION": package["version"],
+            "PROPTEST_RNG_SEED": os.environ.get("PROPTEST_RNG_SEED", "1"),
         }
         for other in executables:
             if other["package_id"] == artifact["package_id"] and not other["profile"]["test"]:

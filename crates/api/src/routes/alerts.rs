@@ -156,9 +156,8 @@ fn show(catalog: &Catalog, alert: &Alert<'_>, failing: &FailingAlerts<'_>, now: 
     let in_topics = || topics.iter().filter_map(|name| Some((*name, catalog.topic(name)?)));
     let ack = in_topics().find_map(|(_, topic)| topic.ack(&state.id));
     let id: Name = state.id.as_str().into();
-    let silenced = topics.iter().filter_map(|name| Some((*name, catalog.suppressed().get(name, &id)?)));
+    let silenced = topics.iter().filter_map(|name| Some((*name, catalog.silenced(name, &id)?)));
     let suppressed = silenced
-        .filter(|(_, one)| !one.deliveries.is_empty())
         .map(|(topic, one)| show_silenced(catalog, topic, one))
         .chain(in_topics().filter_map(|(name, topic)| show_acknowledged(name, topic.ack(&id)?)))
         .chain(in_topics().flat_map(|(name, _)| catalog.lost(name, &id)).map(show_lost))
@@ -236,15 +235,15 @@ fn show_failing(topic: &str, handlers: Option<&BTreeMap<&str, Failing>>) -> Vec<
 }
 
 /// Deliveries of an event that a silence kept from the handlers of a topic.
-fn show_silenced(catalog: &Catalog, topic: &str, suppressed: &alert::Suppressed) -> Value {
-    let silence = catalog.silences().get(&suppressed.silence).map(|silence| &silence.spec);
+fn show_silenced(catalog: &Catalog, topic: &str, (id, withheld): (&Name, &BTreeMap<Name, u64>)) -> Value {
+    let silence = catalog.silences().get(id).map(|silence| &silence.spec);
     json!({
         "topic": topic,
         "reason": "silenced",
-        "silence": &*suppressed.silence,
+        "silence": &**id,
         "author": silence.map(|silence| &silence.author),
         "comment": silence.map(|silence| &silence.comment),
-        "handlers": counts(&suppressed.deliveries),
+        "handlers": counts(withheld),
     })
 }
 

@@ -2,7 +2,7 @@
 
 pub mod cluster;
 
-use alert::HandlerSpec;
+use alert::{HandlerSpec, SilenceSpec};
 use catalog::{Catalog, Command, Dbrp, OutboxLimits, Outcome, Published, Status, Task, TaskKind, Template};
 use model::{Event, EventState, Identity, Level, Purpose, Row, TagSet, Value};
 use std::collections::BTreeMap;
@@ -66,8 +66,21 @@ pub fn handler(id: &str) -> HandlerSpec {
     HandlerSpec::new(id, "log", options.as_object().expect("an object").clone())
 }
 
+pub fn silence(matcher: &str, start: i64, end: i64) -> SilenceSpec {
+    SilenceSpec {
+        id: "s".into(),
+        matchers: vec![matcher.to_owned()],
+        start,
+        end,
+        every: 0,
+        until: i64::MAX,
+        author: String::new(),
+        comment: String::new(),
+    }
+}
+
 /// A catalog with its log index.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Member {
     pub catalog: Catalog,
     pub store: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -75,6 +88,15 @@ pub struct Member {
 }
 
 impl Member {
+    /// Has the newest cluster version. The default has version 2.
+    pub fn current() -> Member {
+        let mut member = Member::default();
+        member
+            .apply(&Command::RaiseVersion { version: catalog::version::SUPPORTED })
+            .expect("there are no members");
+        member
+    }
+
     /// Applies the next command as a member would: through bytes, then into its store.
     pub fn apply(&mut self, command: &Command) -> Result<Outcome, catalog::Rejection> {
         let command = Command::decode(&command.encode()).expect("a command reads back");

@@ -4,7 +4,7 @@
 use crate::agreement::{changes, load_catalog};
 use crate::host::Host;
 use crate::replica::Replica;
-use catalog::{Catalog, Command};
+use catalog::{Catalog, Command, OutboxLimits};
 use cluster::raft::{
     Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
     read_committed,
@@ -34,6 +34,7 @@ pub type Levels = BTreeMap<(Name, Name), (Time, Level)>;
 pub struct Begin {
     /// Index of the first entry behind the copy, by shard.
     pub first: Vec<u64>,
+    /// Empty from cluster version 3 on, where the catalog keeps a journal.
     pub levels: Levels,
     /// The number of the last delivery that is agreed on.
     pub last_delivery: u64,
@@ -90,13 +91,23 @@ fn fill(host: &Host, dir: &Path) -> Result<(), crate::Error> {
         // This member may lack the last entries of a shard whose alerts it knows. What it takes now gets their indexes.
         catalog.forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
-    let levels = levels(&catalog);
+    let levels = if catalog.has_reconciler() { Levels::new() } else { levels(&catalog) };
     let last_delivery = catalog.deliveries().map(|delivery| delivery.id.0).max().unwrap_or_default();
+    let (member, now) = (host.agreed.me, wall());
+    let mut commands = Vec::new();
+    if catalog.has_reconciler() {
+        let name = catalog
+            .member(member)
+            .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
+        commands.push(Command::Isolate { member: name, now, limits: OutboxLimits::default() });
+        let ids = host.agreed.unreported.lock().iter().copied().collect();
+        commands.push(Command::DeliveredAt { ids, member, now });
+    }
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.agreed.me);
-    for id in others.collect::<Vec<_>>() {
-        let (next, now) = (catalog.applied() + 1, wall());
-        // They are members, and this one stays.
-        let _ = catalog.apply(next, &Command::RemoveMember { id, now });
+    commands.extend(others.map(|id| Command::RemoveMember { id, now }));
+    for command in commands {
+        // None of them can be rejected: the others are members, and this one stays.
+        let _ = catalog.apply(catalog.applied() + 1, &command);
     }
     let mut batch = Batch::new();
     // Whoever finds Raft's marks takes it for a member of a cluster.

@@ -1,20 +1,20 @@
-//! Gives the cluster what a member has taken alone: first what receivers heard from it, so that they do not hear it again, then
-//! its points. The member goes on alone meanwhile. Only the last few points hold up its writers.
+//! Rejoins the cluster: merges what the member has notified in isolation, so that receivers do not get it again, and then
+//! backfills its points. The member keeps accepting points meanwhile. Only the last round holds up its writers.
 
-use super::fork::{self, Begin, Levels};
+use super::fork::Begin;
 use crate::engine::Engine;
 use crate::error::ChangeError;
 use crate::host::Host;
 use crate::membership::Way;
-use crate::outlet::EVENTS_MAX;
+use crate::outlet::command_parts;
+use crate::process::outbox_bytes_max;
 use crate::wire::Settled;
-use alert::Heard;
-use catalog::{Command, OutboxLimits};
+use catalog::Command;
+use catalog::rejoin::{Fork, Merged};
 use futures::future::try_join_all;
-use model::{Level, Name, Time};
+use model::Time;
 use shard::clock::wall;
 use shard::entry::group;
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Entries of a shard in one round.
@@ -33,11 +33,11 @@ const LOOK: Duration = Duration::from_secs(1);
 /// Wait before the others are asked again.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Receivers are told nothing new of an alert for so long at most, if this member does not come to the end.
-const HEARD: Time = 600 * 1_000_000_000;
+/// The cluster ends a rejoin that makes no progress for so long.
+pub(super) const REJOIN_MAX: Time = 600 * 1_000_000_000;
 
-/// An alert that waits longer for its receiver is not told again.
-const OLD: Time = 3600 * 1_000_000_000;
+/// Longest wait for the deliveries that the isolated engine has in flight.
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(5);
 
 /// The result of giving everything to the others.
 pub struct Healed {
@@ -60,6 +60,7 @@ impl Engine {
     async fn give_back(&self, alone: &Engine) -> Result<u64, String> {
         let Begin { first: mut next, mut levels, last_delivery } = Begin::load(&alone.host.recovery.state)?;
         let (mut points, mut is_last) = (0, alone.options().is_quiet());
+        let (fork, mut merged, mut left_before) = (alone.catalog().fork(), 0, u64::MAX);
         loop {
             let begun = Instant::now();
             if is_last {
@@ -74,62 +75,48 @@ impl Engine {
             if tokio::time::timeout(SETTLE, alone.settle()).await.is_err() {
                 return Err("this member does not process the points that it accepted".to_owned());
             }
-            self.tell_heard(&alone.host, &mut levels, last_delivery).await?;
+            match fork {
+                Some(fork) => {
+                    if is_last || upto == ends {
+                        // The cluster is about to catch up. From here on only it notifies.
+                        alone.host.agreed.finish_deliveries(IN_FLIGHT_MAX).await;
+                        alone.reports_passed().await;
+                    }
+                    self.merge(alone, fork, &mut merged).await?;
+                }
+                None => self.tell_heard(&alone.host, &mut levels, last_delivery).await?,
+            }
             self.membership.set_apart(false);
             let shards = (0..).zip(next.iter().zip(&upto)).filter(|(_, (next, upto))| next <= upto);
             let brought =
                 shards.map(|(shard, (next, upto))| self.membership.bring(&alone.host, shard, *next..=*upto));
             points += try_join_all(brought).await?.into_iter().sum::<u64>();
+            let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();
             next = upto.iter().map(|upto| upto + 1).collect();
             if is_last && upto == ends {
                 return Ok(points);
             }
-            is_last |= upto == ends && begun.elapsed() < SHORT;
+            // Rounds that no longer get shorter would never end.
+            is_last |=
+                left >= left_before || upto == ends && (begun.elapsed() < SHORT || left > left_before / 2);
+            left_before = left;
         }
     }
 
-    /// Tells the cluster what receivers heard from this member since `levels`.
-    async fn tell_heard(&self, alone: &Host, levels: &mut Levels, last_delivery: u64) -> Result<(), String> {
-        let (me, now) = (self.host.agreed.me, wall());
-        let mut told: Vec<(Name, Name, Heard)> = Vec::new();
-        {
-            let catalog = alone.agreed.catalog.read_recursive();
-            let mut now_known = fork::levels(&catalog);
-            // What is still on its way the cluster tells: from the start, or from what was delivered last.
-            let mut waiting = BTreeMap::new();
-            for delivery in catalog.deliveries() {
-                let state = &delivery.event.state;
-                let alert = (delivery.topic.clone(), Name::from(&*state.id));
-                let agreed_level = levels.get(&alert).map_or(Level::Ok, |(_, level)| *level);
-                let known = match delivery.id.0 {
-                    id if id <= last_delivery => None,
-                    _ if delivery.created < now - OLD => continue,
-                    // Receivers have heard nothing new, or the same again. They may lack what only the others know.
-                    _ if delivery.previous_level == agreed_level => None,
-                    _ => Some((state.time - 1, delivery.previous_level)),
-                };
-                waiting.entry(alert).or_insert(known);
-            }
-            for (alert, known) in waiting {
-                match known {
-                    Some(known) => now_known.insert(alert, known),
-                    None => now_known.remove(&alert),
-                };
-            }
-            for (alert, (time, level)) in now_known {
-                if levels.get(&alert) != Some(&(time, level)) {
-                    let heard = Heard { member: me, level, time, until: now + HEARD };
-                    levels.insert(alert.clone(), (time, level));
-                    told.push((alert.0, alert.1, heard));
-                }
-            }
-        }
-        for (topic, id, Heard { level, time, .. }) in &told {
-            tracing::debug!(%topic, %id, %level, time, "receivers were notified of this by the isolated member");
-        }
-        for heard in told.chunks(EVENTS_MAX) {
+    /// Merges the journal and the notification log of the isolated engine, as far as they are newer than its command
+    /// `merged`, and moves that on.
+    async fn merge(&self, alone: &Engine, fork: Fork, merged: &mut u64) -> Result<(), String> {
+        let alerts: Vec<Merged> = {
+            let catalog = alone.catalog();
+            catalog.journal_after(std::mem::replace(merged, catalog.applied())).collect()
+        };
+        let mut parts = command_parts(alerts, |alert| &alert.event);
+        // Even without alerts the cluster must know that late points follow.
+        parts.resize_with(parts.len().max(1), Vec::new);
+        for alerts in parts {
+            let (member, until) = (self.host.agreed.me, wall() + REJOIN_MAX);
             // A leader that is lost meanwhile must not end it: new points would overtake the older ones.
-            self.membership.change_surely(Command::Hear { heard: heard.to_vec() }).await?;
+            self.membership.change_surely(Command::Merge { member, fork, alerts, until }).await?;
         }
         Ok(())
     }
@@ -174,11 +161,17 @@ impl Engine {
                 "with the points of all members, these alerts differ from what this member reported while isolated: notifying receivers"
             );
         }
-        while self.host.agreed.catalog.read_recursive().heard_from(me).next().is_some() {
-            let command = Command::Heal { member: me, now: wall(), limits: OutboxLimits::default() };
-            self.membership.change(command).await.map_err(why)?;
+        loop {
+            let limits = self.catalog().outbox_limits(outbox_bytes_max());
+            self.membership
+                .change(Command::EndRejoin { member: me, now: wall(), limits })
+                .await
+                .map_err(why)?;
+            // Cluster version 2 corrects a limited number with each command.
+            if self.catalog().heard_from(me).next().is_none() {
+                return Ok(differing.len() as u64);
+            }
         }
-        Ok(differing.len() as u64)
     }
 }
 

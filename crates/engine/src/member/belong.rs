@@ -89,7 +89,7 @@ pub async fn guard(member: Arc<Member>) {
             member.in_order.send_replace(false);
             member.host.spawn(wait_for_others(member.clone()));
             member.current.send_replace(true);
-            member.agreed().set_delivering(true);
+            member.host.spawn(resume_deliveries(member.clone()));
         }
         if shortened.elapsed() >= SHORTEN {
             shortened = Instant::now();
@@ -110,6 +110,18 @@ async fn wait_for_others(member: Arc<Member>) {
     member.in_order.send_replace(true);
 }
 
+/// Lets deliveries out once the members that were isolated have merged their notification logs. What is pending may have been
+/// sent by them, or be superseded.
+async fn resume_deliveries(member: Arc<Member>) {
+    let begun = Instant::now();
+    while begun.elapsed() < BROUGHT_MAX && member.awaits_merge().await {
+        tokio::time::sleep(LOOK).await;
+    }
+    if *member.current.borrow() && !member.is_stopping() {
+        member.agreed().set_delivering(true);
+    }
+}
+
 impl Member {
     /// The control group has a leader that a majority follows. One that has lost it may still be heard here, so it is asked.
     /// `last` is when it was, and whether it confirmed that.
@@ -125,15 +137,26 @@ impl Member {
     }
 
     async fn has_others_alone(&self) -> bool {
-        if self.host.is_alone() {
-            // It has points of its own to bring.
-            return false;
-        }
-        let (answers, _) = self.ask_all(&Question::Status).await;
-        let members = answers.into_iter().flat_map(|(_, answer)| answer.status.unwrap_or_default().members);
-        members
-            .filter(|member| member.this)
-            .any(|member| member.alone.is_some_and(|alone| alone.until.is_none()))
+        // A member with points of its own to bring waits for nobody.
+        !self.host.is_alone() && !self.others_alone().await.0.is_empty()
+    }
+
+    async fn awaits_merge(&self) -> bool {
+        let (mut alone, is_any_silent) = self.others_alone().await;
+        alone.extend(self.host.is_alone().then(|| self.me()));
+        let catalog = self.agreed().catalog.read_recursive();
+        alone.iter().any(|id| !catalog.is_rejoining(*id))
+            || is_any_silent && catalog.deliveries().next().is_some()
+    }
+
+    /// The other members that have data from an isolation, and whether any did not respond.
+    async fn others_alone(&self) -> (Vec<MemberId>, bool) {
+        let (answers, silent) = self.ask_all(&Question::Status).await;
+        let alone = answers.into_iter().filter_map(|(id, answer)| {
+            let itself = answer.status?.members.into_iter().find(|member| member.this)?;
+            itself.alone?.until.is_none().then_some(id)
+        });
+        (alone.collect(), !silent.is_empty())
     }
 
     /// Waits until this member has what was agreed on, and its router knows the tasks.

@@ -6,12 +6,17 @@ use super::replica::GroupReplica;
 use crate::wire::{self, Answer, Question};
 use cluster::{Carrier, MemberId, Topic, carrier::kind};
 use futures::stream::{FuturesUnordered, StreamExt};
+use shard::entry::group;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// Longest wait for the answer of a member.
 const LIMIT: Duration = Duration::from_secs(2);
+
+/// Longest wait for the checkpoints of a backup.
+const SAVE_MAX: Duration = Duration::from_secs(30);
 
 /// Longest wait for a majority of a shard's replicas to report their deaths.
 const CRASHES_MAJORITY: Duration = Duration::from_millis(500);
@@ -50,21 +55,32 @@ impl Member {
         (answers, missing)
     }
 
-    /// Has the others save the shards that they lead, and waits until this member has the checkpoints of those that it keeps.
-    pub async fn save_others(&self) {
-        let answers = self.ask_all(&Question::Save).await.0;
-        let taken = async {
+    /// Has the leaders save the shards, until this member has a checkpoint with all that its replicas have logged by now.
+    /// One request is not enough: a leader may be busy with another checkpoint, or hand its shard over.
+    pub async fn save_all(&self) {
+        let logged = |shard| self.host.recovery.log.last_index(group(shard)).unwrap_or_default();
+        let mut wanted: BTreeMap<u32, u64> =
+            self.replicas.read().keys().map(|shard| (*shard, logged(*shard))).collect();
+        let deadline = Instant::now() + SAVE_MAX;
+        while Instant::now() < deadline && self.no_quorum().is_none() {
+            let (_, (answers, _)) =
+                tokio::join!(timeout_at(deadline, self.host.checkpoint()), self.ask_all(&Question::Save));
             for (shard, index) in answers.into_iter().flat_map(|(_, answer)| answer.saved) {
-                let Some(replica) = self.replica(shard) else { continue };
-                let mut changed = replica.saved.changed.subscribe();
-                while replica.saved.get().0 < index && changed.changed().await.is_ok() {}
+                wanted.entry(shard).and_modify(|wanted| *wanted = index.max(*wanted));
             }
-        };
-        if timeout(LIMIT, taken).await.is_err() {
-            tracing::warn!(
-                "a backup has an older state of some shards: their last checkpoint did not arrive"
-            );
+            let arrived = async {
+                for (replica, index) in
+                    wanted.iter().filter_map(|(shard, index)| Some((self.replica(*shard)?, index)))
+                {
+                    let mut changed = replica.saved.changed.subscribe();
+                    while replica.saved.get().0 < *index && changed.changed().await.is_ok() {}
+                }
+            };
+            if timeout(LIMIT, arrived).await.is_ok() {
+                return;
+            }
         }
+        tracing::warn!("a backup has an older state of some shards: their last checkpoint did not arrive");
     }
 
     /// Asks the other replicas of a shard for the entries at which they died, before this one runs them. A majority

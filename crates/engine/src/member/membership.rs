@@ -23,6 +23,9 @@ use store::Position;
 /// Time without a majority after a start, after which people are let in with what this member knows.
 const LOST_MAX: Duration = Duration::from_secs(10);
 
+/// Longest wait for deliveries in flight before the member continues in isolation. Writes wait meanwhile.
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(2);
+
 impl Membership for Member {
     fn begin(self: Arc<Self>) -> Result<(), Error> {
         let host = &self.host;
@@ -112,8 +115,8 @@ impl Membership for Member {
         Member::ask_all(self, question).boxed()
     }
 
-    fn save_others(&self) -> BoxFuture<'_, ()> {
-        Member::save_others(self).boxed()
+    fn save_all(&self) -> BoxFuture<'_, ()> {
+        Member::save_all(self).boxed()
     }
 
     fn ask(&self, member: MemberId, order: Bytes, limit: Duration) -> BoxFuture<'_, Result<Bytes, String>> {
@@ -162,6 +165,15 @@ impl Membership for Member {
 
     fn set_way(&self, way: Way) {
         self.way.send_replace(way);
+    }
+
+    fn hold_deliveries(&self) -> BoxFuture<'_, ()> {
+        async {
+            self.agreed().set_delivering(false);
+            self.current.send_replace(false);
+            self.agreed().finish_deliveries(IN_FLIGHT_MAX).await;
+        }
+        .boxed()
     }
 
     fn set_apart(&self, apart: bool) {

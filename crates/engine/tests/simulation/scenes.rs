@@ -240,14 +240,18 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
     .await;
     net.heal();
     cut(&unheard);
+    // Time to find the majority after the start, before it would isolate itself again.
+    story.members[0].set_alone_after(Duration::from_secs(3));
     story.members[0].start().await.unwrap();
     story.list_clients();
     until_async("the attempt to bring the points", async || story.members[0].uses_alone_dir().then_some(()))
         .await;
     cut(heard);
-    until_async("its end", async || (!story.members[0].uses_alone_dir()).then_some(())).await;
-    net.heal();
     let member = story.members[0].client().expect("it runs");
+    let is_alone = async || member.ask(|engine| async move { engine.is_alone() }).await == Some(true);
+    until_async("its end", async || (!story.members[0].uses_alone_dir() || is_alone().await).then_some(()))
+        .await;
+    net.heal();
     until_async("a write", async || write(&member, 0, 20).await.ok()).await;
     story.write_all();
     end(story).await;

@@ -94,6 +94,10 @@ impl Lane {
         state.retired && !state.running
     }
 
+    pub(super) fn is_running(&self) -> bool {
+        self.state.lock().running
+    }
+
     pub(super) fn wake(&self) {
         self.changed.notify_one();
     }

@@ -26,7 +26,9 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: false,
-    create: |a| Ok(Box::new(Stats { interval: a.one::<Duration>()?.0, align: false })),
+    create: |a| {
+        Ok(Box::new(Stats { interval: a.one::<Duration>()?.0, align: false, isolated_from: Vec::new() }))
+    },
     properties: properties!(Stats {
         "align" => |d, a| d.align = a.flag()?,
         "interval" => |d, a| d.interval = a.set::<Duration>()?.0,
@@ -40,6 +42,8 @@ pub struct Stats {
     interval: i64,
     /// Emissions are at multiples of the interval.
     align: bool,
+    /// See [`crate::node::Server::isolated_from`].
+    isolated_from: Vec<u64>,
 }
 
 impl Definition for Stats {
@@ -53,11 +57,11 @@ impl Definition for Stats {
         true
     }
 
-    fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
+    fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         if self.interval <= 0 {
             return Err("stats node must have positive interval".into());
         }
-        Ok(Box::new(self.clone()))
+        Ok(Box::new(Stats { isolated_from: cx.server.isolated_from.clone(), ..self.clone() }))
     }
 }
 
@@ -65,20 +69,26 @@ impl Definition for Stats {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Sent {
     emitted: i64,
+    /// The index of the last entry with a point of the group. Only an isolated member looks at it.
+    #[serde(skip)]
+    entry: u64,
 }
 
 /// Counts points that reached the source of the task, which has neither groups nor an operator. `group` is
 /// the group of ungrouped points.
-pub fn count_arrived(states: &mut dyn AnyStates, group: u32, points: u64) {
+pub fn count_arrived(states: &mut dyn AnyStates, group: u32, points: u64, entry: u64) {
     let states: &mut dyn Any = states;
     if let Some(states) = states.downcast_mut::<States<Sent>>() {
-        add(states, group, points as i64);
+        add(states, group, points as i64, entry);
     }
 }
 
-fn add(states: &mut States<Sent>, group: u32, points: i64) {
+fn add(states: &mut States<Sent>, group: u32, points: i64, entry: u64) {
     let sent = states.get(group);
     sent.emitted = sent.emitted.wrapping_add(points);
+    if points > 0 {
+        sent.entry = entry;
+    }
 }
 
 impl Node for Stats {
@@ -91,12 +101,12 @@ impl Node for Stats {
             Message::None => {}
             Message::Stream(run) => {
                 for &group in run.groups.iter() {
-                    states.get(group).emitted += 1;
+                    add(states, group, 1, cx.identity.index);
                 }
             }
             Message::Batches(batches) => {
                 for batch in batches {
-                    add(states, batch.group, batch.rows.len() as i64);
+                    add(states, batch.group, batch.rows.len() as i64, cx.identity.index);
                 }
             }
         }
@@ -128,17 +138,24 @@ impl Node for Stats {
         let missed = now.saturating_sub(due) / self.interval;
         states.set_due(due.saturating_add(missed.saturating_add(1).saturating_mul(self.interval)));
         let time = if self.align { go_truncate(now, self.interval) } else { now };
-        vec![Flow::Data(Message::Stream(self.points(cx, states, time)))]
+        self.points(cx, states, time).map(|run| Flow::Data(Message::Stream(run))).into_iter().collect()
     }
 }
 
 impl Stats {
-    /// One point for each group, or a single zero if there are no groups.
-    fn points(&self, cx: &mut Cx<'_>, states: &States<Sent>, time: Time) -> Run {
+    /// One point for each group, or a single zero if there are no groups. An isolated member cannot tell a silent group from
+    /// one that writes to other members, so it reports only those that have written to it since.
+    fn points(&self, cx: &mut Cx<'_>, states: &States<Sent>, time: Time) -> Option<Run> {
+        let isolated_from = self.isolated_from.get(cx.identity.shard as usize);
+        let observed =
+            states.iter().filter(|(_, sent)| isolated_from.is_none_or(|first| sent.entry >= *first));
         let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: "stats".into() });
         // Sorted, so that the order does not depend on how the points came in.
         let mut sent: Vec<(Group, i64)> =
-            states.iter().map(|(group, sent)| (cx.group(group), sent.emitted)).collect();
+            observed.map(|(group, sent)| (cx.group(group), sent.emitted)).collect();
+        if sent.is_empty() && isolated_from.is_some() {
+            return None;
+        }
         sent.sort_by(|(a, _), (b, _)| (&a.name, a.tags.as_bytes()).cmp(&(&b.name, b.tags.as_bytes())));
         let (mut tags, mut groups, mut emitted) = (Vec::new(), Vec::new(), Vec::new());
         for (Group { tags: of_group, name }, count) in sent {
@@ -156,7 +173,7 @@ impl Stats {
         }
         let points = groups.len();
         let groups_end = groups.iter().max().map_or(0, |last| last + 1);
-        Run {
+        Some(Run {
             rows: Rows {
                 origins: OriginColumn::One(origin),
                 times: Arc::new(vec![time; points]),
@@ -166,6 +183,6 @@ impl Stats {
             },
             groups: Arc::new(groups),
             groups_end,
-        }
+        })
     }
 }

@@ -100,10 +100,15 @@ impl Memory {
         since(self.first, t)
     }
 
-    /// Continues from an earlier level.
-    pub fn restore(&mut self, level: Level, time: Time, flapping: Option<&Flapping>) {
+    /// Continues from a level that last triggered at `time`, and left OK at `begun`.
+    pub fn restore(&mut self, level: Level, time: Time, begun: Time, flapping: Option<&Flapping>) {
         self.add(level, flapping);
-        self.trigger(time, Level::Ok);
+        (self.first, self.last) = (Some(begun), Some(time));
+    }
+
+    /// Takes the level that the topics have. The history of flapping stays as it is.
+    pub fn reset(&mut self, level: Level, begun: Time) {
+        (self.level, self.first, self.last) = (level, Some(begun), (level != Level::Ok).then_some(begun));
     }
 }
 

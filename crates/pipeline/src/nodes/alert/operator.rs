@@ -11,6 +11,7 @@ use super::templates::{Subject, Templates};
 use super::{Alert, Inhibits};
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::node::{Build, Cx, Node};
+use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
 use crate::state::States;
 use model::{Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
@@ -68,6 +69,7 @@ struct About<'a> {
 struct FeedContext<'a> {
     /// Level and time of this node's events as the topics have them, by event id.
     remembered: Option<&'a BTreeMap<String, (Level, Time)>>,
+    resets: Option<Resets<'a>>,
     /// There is state of groups that are over.
     departed: bool,
     /// Buffer for rendering templates.
@@ -84,6 +86,13 @@ impl FeedContext<'_> {
     /// True if a new group may have an earlier state.
     fn remembers(&self) -> bool {
         self.departed || self.remembered.is_some()
+    }
+
+    /// The time of a group's last event, if a reset may apply to it.
+    #[inline]
+    fn may_reset(&self, memory: Option<&Memory>) -> Option<Time> {
+        let resets = self.resets?;
+        memory?.last().filter(|last| resets.any_after(*last))
     }
 }
 
@@ -119,7 +128,8 @@ impl Node for Operator {
         let remembered = restored.0.get(&**cx.name).filter(|events| !events.is_empty());
         let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
         let departed = departed.is_some_and(|departed| !departed.is_empty());
-        let mut context = FeedContext { remembered, departed, scratch: String::new() };
+        let mut context =
+            FeedContext { remembered, resets: restored.resets(cx.name), departed, scratch: String::new() };
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => self.run(cx, states, run, &mut context),
@@ -210,6 +220,7 @@ impl Operator {
         let series = cx.series;
         let tags = rows.tags.get(row, series);
         self.restore_earlier(cx, states, group, rows.name(row), tags, context);
+        self.reset(cx, states, group, rows.name(row), tags, context);
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
         let Some(turn) = self.turn(states, group, level, rows.times[row], Unit::Point) else { return false };
@@ -225,7 +236,10 @@ impl Operator {
     fn is_idle(&self, states: &States<Memory>, group: u32, context: &FeedContext<'_>) -> bool {
         let memory = states.peek(group);
         let not_looked_up = context.remembers() && !memory.is_some_and(|memory| memory.looked_up);
-        self.flapping.is_none() && !not_looked_up && memory.is_none_or(|memory| memory.level == Level::Ok)
+        self.flapping.is_none()
+            && !not_looked_up
+            && memory.is_none_or(|memory| memory.level == Level::Ok)
+            && context.may_reset(memory).is_none()
     }
 
     /// Returns true if the batch triggers an event, which is then written to the batch.
@@ -237,6 +251,7 @@ impl Operator {
         context: &mut FeedContext<'_>,
     ) -> bool {
         self.restore_earlier(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
+        self.reset(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
         // An empty batch has no level, not even OK.
         if batch.rows.is_empty() {
             return false;
@@ -315,6 +330,26 @@ impl Operator {
         }
     }
 
+    /// Takes the level that the topics have for a group, after a user resolved its alert or they ignored its last event.
+    fn reset(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        name: &Name,
+        tags: &TagSet,
+        context: &mut FeedContext<'_>,
+    ) {
+        let Some(last) = context.may_reset(states.peek(group)) else { return };
+        let group_id: Name = cx.group(group).id().into();
+        let id =
+            self.templates.id(Subject { name, task: cx.task, group: &group_id, tags }, &mut context.scratch);
+        let Some((level, begun)) = id.ok().and_then(|id| context.resets?.get(last, &id)) else { return };
+        states.get(group).reset(level, begun);
+        let inhibits = self.note(cx, states, group, &group_id, level);
+        self.tell_inhibitors(cx, &group_id, inhibits);
+    }
+
     /// Continues from an earlier level. `id` is the event id if the level comes from the topics.
     fn go_on(
         &self,
@@ -324,7 +359,8 @@ impl Operator {
         (level, time): (Level, Time),
         id: Option<String>,
     ) {
-        states.get(group).restore(level, time, self.flapping.as_ref());
+        let begun = id.as_ref().and_then(|id| cx.restored.begun(cx.name, id)).unwrap_or(time);
+        states.get(group).restore(level, time, begun, self.flapping.as_ref());
         let inhibits = self.note(cx, states, group, group_id, level);
         match id {
             Some(id) if self.topics.len() > 1 => self.tell(cx, Purpose::Restore, group_id, id, inhibits),

@@ -4,15 +4,14 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::outbox::New;
-use crate::{Catalog, Published, Task};
+use crate::{Catalog, Published};
 use alert::Topic;
-use model::{Event, EventState, Level, Name, Time};
-use std::collections::BTreeSet;
+use model::{Event, Level, Name};
 use std::sync::Arc;
 
 impl Catalog {
-    /// Keeps the script's handlers of a topic that is about to be closed, if alerts last there.
-    pub(crate) fn keep_former_handlers(&mut self, name: &Name) {
+    /// Takes the script's handlers off a topic that is about to be closed, and keeps them if alerts last there.
+    pub(crate) fn retire_handlers_v2(&mut self, name: &Name) {
         let topic = self.topics.get(name).filter(|topic| topic.level() != Level::Ok);
         let handlers = topic.map(Topic::handlers).unwrap_or_default();
         let own = handlers.iter().filter(|handler| !handler.defined);
@@ -20,6 +19,9 @@ impl Catalog {
         if !specs.is_empty() {
             self.former_handlers.insert(name.clone(), specs);
             self.dirty.insert(Key::FormerHandlers(name.clone()));
+        }
+        if let Some(topic) = self.topics.get_mut(name) {
+            topic.set_handlers(Vec::new());
         }
     }
 
@@ -54,24 +56,20 @@ impl Catalog {
             (event, new)
         });
         let made = made.collect();
-        let mut told = Published::default();
-        self.push_deliveries(made, terms, &mut told);
-        published.deliveries.append(&mut told.deliveries);
-        published.dropped.append(&mut told.dropped);
-        self.remove_left_topics();
+        self.push_deliveries(made, terms, published);
     }
 
     fn end_in_closed_topics(&mut self, event: &Event) -> Vec<New> {
         let id: Name = event.state.id.as_str().into();
         let has_alert = |topic: &Name| {
             let state = self.topics.get(topic).and_then(|topic| topic.event(&id));
-            state.is_some_and(|state| state.level != Level::Ok && begun(state) == begun(&event.state))
+            state.is_some_and(|state| state.level != Level::Ok && state.begun() == event.state.begun())
         };
         let former = self.former_handlers.iter().filter(|(topic, _)| has_alert(topic));
         let former: Vec<_> = former.map(|(topic, handlers)| (topic.clone(), handlers.clone())).collect();
         let mut new = Vec::new();
         for (topic, handlers) in former {
-            let suppressed = self.topics.suppressed.get(&topic, &id);
+            let suppressed = self.topics.v2.suppressed.get(&topic, &id);
             let previous_level = suppressed.map_or(event.previous_level, |one| one.known_level);
             if previous_level != Level::Ok {
                 let of_topic = |handler| New { topic: topic.clone(), handler, previous_level };
@@ -83,25 +81,15 @@ impl Catalog {
         new
     }
 
-    /// Removes the topics that deleted tasks have left, once their alerts last in no other topic.
-    pub(crate) fn remove_left_topics(&mut self) {
-        let is_left = |topic: &&Name| Task::of_topic(topic).is_none_or(|task| !self.tasks.contains_key(task));
-        let left: Vec<Name> = self.former_handlers.keys().filter(is_left).cloned().collect();
-        if left.is_empty() {
-            return;
+    /// Renames the topics that a deleted task has left, for a new one with its id.
+    pub(crate) fn free_topics_v2(&mut self, id: &str) {
+        for topic in self.topics_of(id) {
+            if self.former_handlers.contains_key(&topic) {
+                let left = Name::from(format!("deleted {topic}"));
+                self.move_former_handlers(&topic, &left);
+                self.move_topic(&topic, &left);
+                self.close_topic(&left);
+            }
         }
-        let alerts = |topic| Topic::events(topic, Level::Info).map(|state| (state.id.as_str(), begun(state)));
-        let named = self.topics().filter(|(name, _)| Task::of_topic(name).is_none());
-        let lasting: BTreeSet<(&str, Time)> = named.flat_map(|(_, topic)| alerts(topic)).collect();
-        let lasts = |name: &Name| {
-            self.topics.get(name).into_iter().flat_map(alerts).any(|one| lasting.contains(&one))
-        };
-        let over: Vec<Name> = left.into_iter().filter(|name| !lasts(name)).collect();
-        over.iter().for_each(|topic| self.remove_topic(topic));
     }
-}
-
-/// When an alert left OK.
-fn begun(state: &EventState) -> Time {
-    state.time.saturating_sub(state.duration)
 }

@@ -1,9 +1,10 @@
 //! The effect of silences on the handlers of a topic, while they last and when they are over.
 
+use super::decide::refusal;
+use super::{HEALING, Suppressed};
 use crate::aggregate::via;
-use crate::decide::refusal;
 use crate::role::Role;
-use crate::{HEALING, HandlerSpec, Labels, Suppressed, Topics};
+use crate::{HandlerSpec, Labels, Topics};
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,15 +37,16 @@ pub(crate) struct Silencing {
 
 impl Silencing {
     pub fn of(topics: &Topics, topic: &Name, event: &Event, now: Time) -> Silencing {
-        if topics.silences.is_empty() && topics.suppressed.is_empty() && topics.heard.is_empty() {
+        if topics.silences.is_empty() && topics.v2.suppressed.is_empty() && topics.v2.heard.is_empty() {
             return Silencing { silence: None, known_level: None, is_heard: false };
         }
         let id: Name = event.state.id.as_str().into();
         let silence = topics.silences.covering(&Labels::of(topic, event), now);
         // Without an event it is one that was restored during this silence, unless all know the alert as OK.
         let is_same = |one: &Suppressed| silence.is_some_and(|(id, _)| *id == one.silence);
-        let suppressed = topics.suppressed.get(topic, &id).filter(|one| one.event.is_some() || is_same(one));
-        let heard = topics.heard.get(topic, &id).filter(|heard| now < heard.until);
+        let suppressed =
+            topics.v2.suppressed.get(topic, &id).filter(|one| one.event.is_some() || is_same(one));
+        let heard = topics.v2.heard.get(topic, &id).filter(|heard| now < heard.until);
         let old = heard.filter(|heard| event.state.time <= heard.time);
         Silencing {
             silence: silence
@@ -85,18 +87,18 @@ impl Silencing {
         held_back: &[Name],
         now: Time,
     ) -> bool {
-        if self.silence.is_none() && topics.suppressed.is_empty() {
+        if self.silence.is_none() && topics.v2.suppressed.is_empty() {
             return false;
         }
         let id: Name = event.state.id.as_str().into();
         let holds_back = self.holds_back(event);
         if self.is_heard && self.known_level == Some(event.state.level) {
-            return topics.suppressed.remove(topic, &id).is_some();
+            return topics.v2.suppressed.remove(topic, &id).is_some();
         }
         if !holds_back || (self.known_level.is_none() && held_back.is_empty()) {
-            return !holds_back && topics.suppressed.remove(topic, &id).is_some();
+            return !holds_back && topics.v2.suppressed.remove(topic, &id).is_some();
         }
-        let earlier = self.known_level.and_then(|_| topics.suppressed.get(topic, &id).cloned());
+        let earlier = self.known_level.and_then(|_| topics.v2.suppressed.get(topic, &id).cloned());
         let mut suppressed = earlier.unwrap_or_else(|| Suppressed {
             silence: "".into(),
             until: now,
@@ -112,7 +114,7 @@ impl Silencing {
         }
         let nothing_to_tell = suppressed.known_level == Level::Ok && event.state.level == Level::Ok;
         suppressed.event = (!nothing_to_tell).then(|| Arc::new(event.clone()));
-        topics.suppressed.put(topic, &id, suppressed);
+        topics.v2.suppressed.put(topic, &id, suppressed);
         true
     }
 }
@@ -121,9 +123,10 @@ impl Topics {
     /// Topic and id of the events that [`resume`] would tell of. Those of closed topics, and those that another alert
     /// inhibits, wait.
     pub fn resumable(&self, now: Time) -> impl Iterator<Item = (&Name, &Name)> {
-        self.suppressed.due(now).filter(|(topic, id)| {
-            let event = self.suppressed.get(topic, id).and_then(|suppressed| suppressed.event.as_ref());
-            let inhibited = event.is_some_and(|event| self.inhibitors.hold(&event.category, &event.tags));
+        self.v2.suppressed.due(now).filter(|(topic, id)| {
+            let event = self.v2.suppressed.get(topic, id).and_then(|suppressed| suppressed.event.as_ref());
+            let inhibited =
+                event.is_some_and(|event| self.inhibitors.holding(&event.category, &event.tags).is_some());
             !inhibited && self.get(topic).is_some_and(|topic| topic.is_open())
         })
     }
@@ -138,7 +141,7 @@ pub fn note_restored(topics: &mut Topics, topic: &Name, state: &EventState, now:
     let silence = silence.clone();
     let (known_level, deliveries) = (Level::Ok, BTreeMap::new());
     let restored = Suppressed { silence, until, known_level, deliveries, event: None };
-    topics.suppressed.put(topic, &state.id.as_str().into(), restored);
+    topics.v2.suppressed.put(topic, &state.id.as_str().into(), restored);
     true
 }
 
@@ -151,11 +154,11 @@ pub fn resume(topics: &mut Topics, now: Time) -> Vec<Resumed> {
 }
 
 fn resume_one(topics: &mut Topics, topic: Name, id: Name, now: Time) -> Option<Resumed> {
-    let suppressed = topics.suppressed.remove(&topic, &id)?;
+    let suppressed = topics.v2.suppressed.remove(&topic, &id)?;
     let (previous_level, event) = (suppressed.known_level, suppressed.event.clone()?);
     let again = topics.silences.covering(&Labels::of(&topic, &event), now);
     if let Some((silence, until)) = again.map(|(silence, until)| (silence.clone(), until)) {
-        topics.suppressed.put(&topic, &id, Suppressed { silence, until, ..suppressed });
+        topics.v2.suppressed.put(&topic, &id, Suppressed { silence, until, ..suppressed });
         return Some(Resumed { topic, id, event: None, previous_level, handlers: Vec::new() });
     }
     let there = topics.get(&topic).filter(|topic| !topic.is_acknowledged(&id, event.state.level));
@@ -176,7 +179,8 @@ mod tests {
     use super::*;
     use crate::decide::tests::event;
     use crate::silence::tests::spec;
-    use crate::{Handler, Silence, Verdict, decide};
+    use crate::v2::decide;
+    use crate::{Handler, Silence, Verdict};
 
     /// A topic with a handler for everything, one for changes and one for critical events, and a silence from 10 to 20.
     fn silenced() -> Topics {
@@ -256,10 +260,10 @@ mod tests {
         publish(&mut topics, 10, Level::Critical);
         assert_eq!(publish(&mut topics, 20, Level::Ok).0.len(), 0);
         let id = ("t".into(), "e".into());
-        let suppressed = topics.suppressed.get(&id.0, &id.1).expect("it stays visible");
+        let suppressed = topics.v2.suppressed.get(&id.0, &id.1).expect("it stays visible");
         assert_eq!((suppressed.event.is_some(), suppressed.deliveries.get("all")), (false, Some(&2)));
         assert_eq!(publish(&mut topics, 21, Level::Critical).0.len(), 3);
-        assert!(topics.suppressed.get(&id.0, &id.1).is_none());
+        assert!(topics.v2.suppressed.get(&id.0, &id.1).is_none());
     }
 
     /// An alert of another server, which goes on telling people as long as the silence lasts.
@@ -295,10 +299,10 @@ mod tests {
         let mut topics = silenced();
         publish(&mut topics, 10, Level::Critical);
         topics.silences.put(Silence::new(spec("later", &["id=e"], 15, 40)).expect("valid"));
-        assert_eq!((told(&mut topics, 20), topics.suppressed.next()), (vec![], Some(40)));
+        assert_eq!((told(&mut topics, 20), topics.v2.suppressed.next()), (vec![], Some(40)));
         let handlers = topics.get("t").expect("a topic").handlers().to_vec();
         topics.entry(&"t".into()).close();
-        assert_eq!((told(&mut topics, 40), topics.suppressed.next()), (vec![], Some(40)));
+        assert_eq!((told(&mut topics, 40), topics.v2.suppressed.next()), (vec![], Some(40)));
         topics.entry(&"t".into()).set_handlers(handlers);
         assert_eq!(told(&mut topics, 50).len(), 1);
     }

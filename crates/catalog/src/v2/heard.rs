@@ -3,16 +3,16 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::{Catalog, MemberId, Outcome, received};
-use alert::{HEALING, Heard};
+use alert::v2::{HEALING, Heard};
 use model::{Event, EventState, Level, Name};
 
-/// Alerts that one [`crate::Command::Heal`] corrects.
+/// Alerts that one [`crate::Command::EndRejoin`] corrects.
 const CORRECTED_MAX: usize = 1000;
 
 impl Catalog {
     pub(crate) fn hear(&mut self, heard: &[(Name, Name, Heard)]) -> Outcome {
         for (topic, id, heard) in heard {
-            self.topics.heard.put(topic, id, heard.clone());
+            self.topics.v2.heard.put(topic, id, heard.clone());
             self.dirty.insert(Key::Heard(topic.clone(), id.clone()));
         }
         Outcome::Done
@@ -30,12 +30,11 @@ impl Catalog {
             match self.correction(topic, id, heard) {
                 // It replaces what was heard.
                 Some(event) => corrections.push(event),
-                None => drop(self.topics.heard.remove(topic, id)),
+                None => drop(self.topics.v2.heard.remove(topic, id)),
             }
         }
-        if self.topics.heard.iter().all(|(.., heard)| heard.member == member) {
-            let released = self.topics.suppressed.release(HEALING, terms.0);
-            self.dirty.extend(released.into_iter().map(|(topic, id)| Key::Suppressed(topic, id)));
+        if self.topics.v2.heard.iter().all(|(.., heard)| heard.member == member) {
+            self.release_suppressed(HEALING, terms.0);
         }
         self.publish_received(corrections.into_iter(), terms)
     }
@@ -43,7 +42,8 @@ impl Catalog {
     /// An event with the state that a topic has, if receivers heard another one and nothing else will tell them.
     fn correction(&self, name: &Name, id: &Name, heard: &Heard) -> Option<Event> {
         let topic = self.topics.get(name).filter(|topic| topic.is_open())?;
-        let waits = self.topics.suppressed.get(name, id).is_some_and(|suppressed| suppressed.event.is_some());
+        let waits =
+            self.topics.v2.suppressed.get(name, id).is_some_and(|suppressed| suppressed.event.is_some());
         let known = topic.event(id);
         if waits || !stands_otherwise(known, heard) {
             return None;
@@ -63,11 +63,11 @@ impl Catalog {
 
     /// Topic, event id and the last that receivers heard of it from a member that was alone.
     pub fn heard_from(&self, member: MemberId) -> impl Iterator<Item = (&Name, &Name, &Heard)> {
-        self.topics.heard.iter().filter(move |(.., heard)| heard.member == member)
+        self.topics.v2.heard.iter().filter(move |(.., heard)| heard.member == member)
     }
 
     /// Topic and event id of the alerts that stand otherwise than receivers heard from a member.
-    pub fn differing(&self, member: MemberId) -> impl Iterator<Item = (&Name, &Name)> {
+    pub(crate) fn differing_v2(&self, member: MemberId) -> impl Iterator<Item = (&Name, &Name)> {
         let heard = self.heard_from(member);
         let other = heard.filter(|(topic, id, heard)| {
             let topic = self.topics.get(topic).filter(|topic| topic.is_open());

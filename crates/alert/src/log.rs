@@ -1,0 +1,54 @@
+//! The notification log: what each receiver last got for an alert.
+
+use model::{Level, Name, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The last notification of an alert that a handler delivered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sent {
+    pub handler: Name,
+    pub level: Level,
+    /// The time of the event.
+    pub time: Time,
+    /// When the delivery was reported. 0 if a build without this log made it.
+    pub at: Time,
+    /// The index of the command that recorded it. Unlike clocks, this tells whether it came after a member's isolation.
+    pub index: u64,
+    /// The member that delivered it, whose clock `at` is from.
+    pub member: u64,
+    /// That member was isolated.
+    pub isolated: bool,
+}
+
+/// The log of one topic, by alert id.
+#[derive(Clone, Debug, Default)]
+pub struct NotificationLog {
+    entries: BTreeMap<Name, Box<[Sent]>>,
+    /// The highest [`Sent::index`] among the entries that were removed with their recovered alerts.
+    pub pruned: u64,
+}
+
+impl NotificationLog {
+    /// At most one entry for each handler.
+    pub fn of(&self, id: &str) -> &[Sent] {
+        self.entries.get(id).map(|entries| &**entries).unwrap_or_default()
+    }
+
+    pub fn get(&self, id: &str, handler: &str) -> Option<&Sent> {
+        self.of(id).iter().find(|sent| *sent.handler == *handler)
+    }
+
+    pub fn ids(&self) -> impl Iterator<Item = &Name> {
+        self.entries.keys()
+    }
+
+    /// Replaces all entries of an alert.
+    pub fn set(&mut self, id: Name, entries: Vec<Sent>) {
+        if entries.is_empty() {
+            self.entries.remove(&id);
+        } else {
+            self.entries.insert(id, entries.into());
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Connects the reconciler with the outbox: queues what it decides, and records what became of each delivery.
+
+use crate::handlers::Terms;
+use crate::key::Key;
+use crate::outbox::{Dropped, New, OutboxLimits};
+use crate::{Catalog, MemberId, Outcome, Published};
+use alert::{
+    AlertKey, Delivery, DeliveryId, DropReason, NO_SHARD, Offer, Sent, UnsettledAlerts, Verdict, Wake,
+};
+use model::{Event, Identity, Level, Name, Purpose, Time};
+use std::sync::Arc;
+
+/// Alerts that one command reconciles.
+const RECONCILED_MAX: usize = 1000;
+
+impl Catalog {
+    pub fn unsettled(&self) -> &UnsettledAlerts {
+        &self.topics.unsettled
+    }
+
+    /// True if [`Command::Reconcile`](crate::Command::Reconcile) has work to do.
+    pub fn needs_reconciling(&self, now: Time, limits: &OutboxLimits) -> bool {
+        let has_room = |topic: &Name, handler: &Name| self.outbox.has_room(topic, handler, limits);
+        self.topics.due(now, has_room).next().is_some()
+            || self.topics.rejoining.values().any(|until| *until <= now)
+            || self.topics.resumable(now).next().is_some()
+    }
+
+    /// When [`Self::needs_reconciling`] may become true by the clock alone.
+    pub fn next_reconciliation(&self) -> Option<Time> {
+        let rejoining = self.topics.rejoining.values().copied();
+        rejoining.chain(self.topics.unsettled.next()).chain(self.topics.v2.suppressed.next()).min()
+    }
+
+    pub(crate) fn reconcile_due(&mut self, terms: Terms<'_>) -> Outcome {
+        let lost = self.topics.rejoining.iter().find(|(_, until)| **until <= terms.0);
+        if let Some((&member, _)) = lost {
+            return self.end_rejoin(member, terms);
+        }
+        let has_room = |topic: &Name, handler: &Name| self.outbox.has_room(topic, handler, terms.1);
+        let due: Vec<AlertKey> = self.topics.due(terms.0, has_room).take(RECONCILED_MAX).cloned().collect();
+        let mut published = Published::default();
+        due.iter().for_each(|alert| self.reconcile(alert, terms, &mut published));
+        Outcome::Published(published)
+    }
+
+    /// Queues the current state of an unsettled alert for the receivers that lack it.
+    pub(crate) fn reconcile(&mut self, alert: &AlertKey, terms: Terms<'_>, published: &mut Published) {
+        let (topic, id) = alert;
+        self.reset_if_ignored(topic, id);
+        let outbox = &self.outbox;
+        let has_room = |topic: &Name, handler: &Name| outbox.has_room(topic, handler, terms.1);
+        if let Some((event, offer)) = alert::reconcile(&mut self.topics, alert, terms.0, &has_room) {
+            let new: Vec<New> = New::of(topic, &offer, &event).collect();
+            self.note_notified(topic, id, &offer);
+            self.push_deliveries(vec![(event.clone(), new)], terms, published);
+            self.end_escalation(&event, &offer, terms, published);
+        }
+        self.prune_log(topic, id);
+    }
+
+    /// Passes a recovery on to the topics that have the alert as escalated.
+    fn end_escalation(&mut self, event: &Event, offer: &Offer, terms: Terms<'_>, published: &mut Published) {
+        for (_, verdict) in &offer.handlers {
+            if let Verdict::Published { to, .. } = verdict {
+                let (topics, identity) = (to.clone(), self.next_identity());
+                let ended =
+                    Event { identity, topics, inhibits: None, purpose: Purpose::Alert, ..event.clone() };
+                published.append(self.publish(&[Arc::new(ended)], terms.0, terms.1));
+            }
+        }
+    }
+
+    /// The identity for the next event that the current command makes.
+    pub(crate) fn next_identity(&self) -> Identity {
+        let last = self.topics.taken_of(NO_SHARD).filter(|last| last.index == self.applied);
+        Identity { shard: NO_SHARD, index: self.applied, sequence: last.map_or(0, |last| last.sequence + 1) }
+    }
+
+    /// Removes deliveries from the outbox, and enters them in the notification log.
+    pub(crate) fn delivered(&mut self, ids: &[DeliveryId], member: MemberId, at: Time) -> Outcome {
+        for id in ids {
+            let Some(delivery) = self.outbox.delivery(id.0) else { continue };
+            self.outbox.remove(*id, &mut self.dirty);
+            if self.has_reconciler() {
+                let (handler, state) = (delivery.handler.id.clone(), &delivery.event.state);
+                let sent = Sent {
+                    handler,
+                    level: state.level,
+                    time: state.time,
+                    at,
+                    index: self.applied,
+                    member,
+                    isolated: false,
+                };
+                self.record(&delivery.topic, &state.id, sent);
+                self.touch_journal(&delivery.topic, &delivery.event);
+                self.prune_log(&delivery.topic, &state.id.as_str().into());
+            }
+        }
+        Outcome::Done
+    }
+
+    /// Enters a notification in the log, and drops the entries of handlers that no longer exist.
+    pub(crate) fn record(&mut self, name: &Name, id: &str, sent: Sent) {
+        let Some(topic) = self.topics.get_mut(name) else { return };
+        let others = topic.log.of(id).iter().filter(|other| other.handler != sent.handler);
+        let mut entries: Vec<Sent> =
+            others.filter(|other| topic.handler(&other.handler).is_some()).cloned().collect();
+        entries.push(sent);
+        let id = topic.shared_id(id);
+        topic.log.set(id.clone(), entries);
+        self.dirty.insert(Key::Sent(name.clone(), id));
+    }
+
+    /// Removes the log entries of an alert that its topic has forgotten, once no receiver waits for anything.
+    pub(crate) fn prune_log(&mut self, name: &Name, id: &Name) {
+        let Some(topic) = self.topics.get(name).filter(|topic| topic.event(id).is_none()) else { return };
+        let is_pending = |sent: &Sent| self.outbox.pending(name, &sent.handler, id).next().is_some();
+        let entries = topic.log.of(id);
+        if !entries.is_empty() && !entries.iter().any(is_pending) && self.unsettled().get(name, id).is_none()
+        {
+            let pruned = entries.iter().map(|sent| sent.index).fold(topic.log.pruned, u64::max);
+            let log = &mut self.topics.entry(name).log;
+            log.set(id.clone(), Vec::new());
+            log.pruned = pruned;
+            self.dirty.extend([Key::Sent(name.clone(), id.clone()), Key::Pruned(name.clone())]);
+        }
+    }
+
+    /// Lists an alert as unsettled if its last delivery to a receiver expired or had to make room. After any other reason
+    /// a further attempt would fail in the same way.
+    pub(crate) fn note_undelivered(&mut self, dropped: &Dropped) {
+        let Dropped { topic: name, handler, reason, event, .. } = dropped;
+        let id: Name = event.state.id.as_str().into();
+        let Some(topic) = self.topics.get(name).filter(|_| self.has_reconciler()) else { return };
+        let has = topic.log.get(&id, handler).map_or(Level::Ok, |sent| sent.level);
+        if matches!(reason, DropReason::Age | DropReason::Overflow)
+            && topic.handler(handler).is_some()
+            && (topic.event(&id).is_some() || event.state.level == Level::Ok)
+            && self.outbox.pending(name, handler, &id).next().is_none()
+            && has != event.state.level
+        {
+            self.topics.unsettle(name, event, |unsettled| {
+                unsettled.known.set(handler, [has; 2]);
+                unsettled.wakes.insert(Wake::Room(name.clone(), handler.clone()));
+            });
+        }
+        self.prune_log(name, &id);
+    }
+
+    pub fn is_pending(&self, delivery: &Delivery) -> bool {
+        self.outbox.deliveries.get(&delivery.id.0).is_some_and(|stored| stored.topic == delivery.topic)
+    }
+
+    /// Takes a delivery out of the outbox without counting it as lost.
+    pub(crate) fn withdraw(&mut self, id: DeliveryId) {
+        if let Some(stored) = self.outbox.remove(id, &mut self.dirty) {
+            self.withdrawn.push((stored.topic, stored.handler.id.clone(), id));
+        }
+    }
+
+    /// Topic, handler id and number of the deliveries that were superseded or moved to another topic since the last call.
+    /// The deliverer must forget them.
+    pub fn take_withdrawn(&mut self) -> Vec<(Name, Name, DeliveryId)> {
+        std::mem::take(&mut self.withdrawn)
+    }
+}

@@ -1,0 +1,252 @@
+//! Isolation and rejoining. An isolated member keeps a journal of the alerts that change in its copy of the catalog. When it
+//! rejoins, the cluster merges that journal and the member's notification log, takes its points, and then reconciles.
+
+use crate::handlers::Terms;
+use crate::key::Key;
+use crate::{Catalog, MemberId, Outcome, Published, Window, received};
+use alert::{AlertKey, Handler, NO_SHARD, Role, Sent, Wake};
+use model::{Event, EventState, Level, Name, TagSet, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The topic of the alerts that Farad raises about itself.
+pub const BUILT_IN: &str = "farad";
+
+/// Where the history of an isolated member leaves that of its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fork {
+    /// The last command that both have applied.
+    pub index: u64,
+    /// The number of the first delivery that they do not share.
+    pub delivery: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Journal {
+    /// `None` unless this is the catalog of an isolated member.
+    pub fork: Option<Fork>,
+    /// The index of the last change of each alert, and its latest event.
+    pub alerts: BTreeMap<AlertKey, (u64, Arc<Event>)>,
+}
+
+/// What an isolated member knows of one alert in one topic.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Merged {
+    pub topic: Name,
+    /// The latest event.
+    pub event: Arc<Event>,
+    /// What it has delivered.
+    pub sent: Vec<Sent>,
+    /// When a received alert ends unless it is renewed.
+    pub deadline: Option<Time>,
+}
+
+impl Catalog {
+    /// Starts the journal, and raises the alert about the isolation. That alert ends in the merge, because the cluster
+    /// does not have it.
+    pub(crate) fn isolate(&mut self, member: &Name, terms: Terms<'_>) -> Outcome {
+        self.journal.fork = Some(Fork { index: self.applied - 1, delivery: self.outbox.next_delivery });
+        self.topics.rejoining.clear();
+        self.dirty.extend([Key::Fork, Key::Rejoining]);
+        let state = EventState {
+            id: format!("isolated:member={member}"),
+            message: format!("Farad member {member} is isolated from its cluster"),
+            details: "It alerts only on the points that it receives itself. It raises no deadman alerts for groups that \
+                      have not written to it since it became isolated."
+                .to_owned(),
+            time: terms.0,
+            duration: 0,
+            level: Level::Critical,
+        };
+        let tags = TagSet::new([("alertname", "isolated"), ("member", &**member)]);
+        let event =
+            Event { topics: vec![BUILT_IN.into()], ..received::event(state, Level::Ok, tags, Vec::new()) };
+        self.publish_received([event].into_iter(), terms)
+    }
+
+    /// Ends the journal of a member that becomes a new cluster.
+    pub(crate) fn end_isolation(&mut self) {
+        let journal = std::mem::take(&mut self.journal);
+        self.dirty.insert(Key::Fork);
+        for ((topic, id), (_, event)) in journal.alerts {
+            if is_built_in(&event) && self.topics.level(&topic, &id) != Level::Ok {
+                self.topics.unsettle(&topic, &event, |unsettled| unsettled.wakes.extend([Wake::NOW]));
+                let (message, details) = (format!("{id} is OK"), String::new());
+                self.set_event_state(
+                    &topic,
+                    &EventState { message, details, level: Level::Ok, ..event.state.clone() },
+                );
+            }
+            self.dirty.insert(Key::Journal(topic, id));
+        }
+    }
+
+    /// Enters a new event in the journal, if there is one.
+    pub(crate) fn write_journal(&mut self, topic: &Name, event: &Arc<Event>) {
+        if self.journal.fork.is_none() {
+            return;
+        }
+        // The cluster makes the events of tasks again, from the points.
+        let is_whole = event.identity.shard == NO_SHARD && event.via.is_empty();
+        let event = if is_whole { event.clone() } else { Arc::new(alert::without_data(event)) };
+        let id: Name = event.state.id.as_str().into();
+        self.dirty.insert(Key::Journal(topic.clone(), id.clone()));
+        self.journal.alerts.insert((topic.clone(), id), (self.applied, event));
+    }
+
+    /// Notes that an event was passed on. A later event of the alert stays in the journal.
+    pub(crate) fn touch_journal(&mut self, topic: &Name, event: &Arc<Event>) {
+        if self.journal.fork.is_some() {
+            let latest = self.journal.alerts.get(&(topic.clone(), event.state.id.as_str().into()));
+            let latest = latest.map_or(event, |(_, latest)| latest).clone();
+            self.write_journal(topic, &latest);
+        }
+    }
+
+    /// `None` unless this is the catalog of an isolated member, from cluster version 3 on.
+    pub fn fork(&self) -> Option<Fork> {
+        self.journal.fork
+    }
+
+    /// The alerts that have changed, or were delivered, in this isolated member after the command at `index`.
+    pub fn journal_after(&self, index: u64) -> impl Iterator<Item = Merged> {
+        let fork = self.journal.fork.map_or(0, |fork| fork.index);
+        let changed = self.journal.alerts.iter().filter(move |(_, (changed, _))| *changed > index);
+        changed.map(move |((topic, id), (_, event))| {
+            let sent = self.topics.get(topic).map(|topic| topic.log.of(id)).unwrap_or_default();
+            Merged {
+                topic: topic.clone(),
+                event: event.clone(),
+                sent: sent.iter().filter(|sent| sent.index > index.max(fork)).cloned().collect(),
+                deadline: self.deadlines.get(id).filter(|_| **topic == *received::RECEIVED),
+            }
+        })
+    }
+
+    pub fn is_rejoining(&self, member: MemberId) -> bool {
+        self.topics.rejoining.contains_key(&member)
+    }
+
+    pub(crate) fn merge(&mut self, member: MemberId, fork: Fork, alerts: &[Merged], until: Time) -> Outcome {
+        self.topics.rejoining.insert(member, until);
+        self.dirty.insert(Key::Rejoining);
+        for Merged { topic, event, sent, deadline } in alerts {
+            // Backfilled points reproduce the events of tasks, but not those that the catalog made itself.
+            let is_derived = event.identity.shard == NO_SHARD && !is_built_in(event);
+            if !is_derived && self.topics.get(topic).is_none() {
+                continue;
+            }
+            self.topics.unsettle(topic, event, |unsettled| unsettled.wakes.extend([Wake::Rejoined]));
+            for sent in sent {
+                self.merge_sent(topic, event, Sent { member, isolated: true, ..sent.clone() }, fork);
+            }
+            if is_derived {
+                self.adopt(topic, event, *deadline);
+            }
+        }
+        Outcome::Done
+    }
+
+    /// Merges one log entry, and withdraws the pending deliveries that it supersedes.
+    fn merge_sent(&mut self, name: &Name, event: &Arc<Event>, mut sent: Sent, fork: Fork) {
+        let id = event.state.id.as_str();
+        let Some(topic) = self.topics.get(name) else { return };
+        let Some(handler) = topic.handler(&sent.handler) else { return };
+        let is_group = is_group(handler);
+        // If two members have notified the receiver since the fork, their clocks do not tell which was last.
+        let is_earlier =
+            |ours: &Sent| ours.index <= fork.index || ours.member == sent.member && ours.at <= sent.at;
+        let concurrent = topic.log.get(id, &sent.handler).filter(|ours| !is_earlier(ours));
+        let may_be_pruned = topic.log.pruned > fork.index && topic.log.get(id, &sent.handler).is_none();
+        let mut other =
+            concurrent.map_or(if may_be_pruned { Level::Ok } else { sent.level }, |ours| ours.level);
+        let time = concurrent.map_or(sent.time, |ours| ours.time.max(sent.time));
+        let pending = self.outbox.pending(name, &sent.handler, id);
+        let (superseded, later): (Vec<_>, Vec<_>) =
+            pending.partition(|one| one.event.state.time <= sent.time);
+        // The first may be in flight. One from before the fork would have been delivered or have failed long ago.
+        let in_flight = superseded.first().filter(|first| first.id.0 >= fork.delivery);
+        if let Some(first) = in_flight.filter(|_| other == sent.level) {
+            other = first.event.state.level;
+        }
+        superseded.iter().for_each(|delivery| self.withdraw(delivery.id));
+        if later.is_empty() {
+            // Each side has grouped only the alerts that it saw, so a group is always computed again.
+            let candidates = if is_group { [Level::Ok, Level::Critical] } else { [sent.level, other] };
+            self.topics.unsettle(name, event, |unsettled| unsettled.known.set(&sent.handler, candidates));
+        }
+        (sent.time, sent.index) = (time, self.applied);
+        self.record(name, id, sent);
+    }
+
+    /// Takes the state of a group, an escalation or a received alert, unless the topic has a later one.
+    fn adopt(&mut self, name: &Name, event: &Arc<Event>, deadline: Option<Time>) {
+        let id: Name = event.state.id.as_str().into();
+        let ours = self.topics.get(name).and_then(|topic| topic.event(&id));
+        if ours.is_some_and(|ours| ours.time >= event.state.time) {
+            return;
+        }
+        self.topics.unsettle(name, event, |unsettled| unsettled.event = Some(event.clone()));
+        self.set_event_state(name, &event.state);
+        if self.topics.entry(name).set_tags(&id, &event.tags) {
+            self.dirty.insert(Key::EventTags(name.clone(), id.clone()));
+        }
+        if **name == *received::RECEIVED {
+            self.set_deadline(&id, deadline);
+        }
+    }
+
+    /// The points of a member are processed, or it is given up on. Once no member is rejoining, the merged alerts are due.
+    /// Those that feed groups and escalations go first, so that these are current when their own receivers are compared.
+    pub(crate) fn end_rejoin(&mut self, member: MemberId, terms: Terms<'_>) -> Outcome {
+        let mut published = Published::default();
+        self.dirty.insert(Key::Rejoining);
+        if self.topics.rejoining.remove(&member).is_none() || !self.topics.rejoining.is_empty() {
+            return Outcome::Published(published);
+        }
+        let handlers = |name: &Name| self.topics.get(name).map(alert::Topic::handlers).unwrap_or_default();
+        let feeds = |(topic, _): &&AlertKey| {
+            handlers(topic)
+                .iter()
+                .any(|handler| is_group(handler) || matches!(handler.role, Role::Escalate(_)))
+        };
+        let feeding: Vec<AlertKey> =
+            self.unsettled().waiting_for(&Wake::Rejoined).filter(feeds).cloned().collect();
+        feeding.iter().for_each(|alert| self.reconcile(alert, terms, &mut published));
+        for Window { topic, handler, .. } in self.windows().collect::<Vec<_>>() {
+            let is_fed = feeding.binary_search_by(|(of, _)| of.cmp(&topic)).is_ok();
+            if is_fed
+                && self.topics.get(&topic).and_then(|topic| topic.handler(&handler)).is_some_and(is_group)
+            {
+                published.append(self.close_window(&topic, &handler, terms));
+            }
+        }
+        Outcome::Published(published)
+    }
+
+    /// The alerts for which a receiver has another level from an isolated member than the cluster has.
+    pub fn differing(&self, member: MemberId) -> impl Iterator<Item = (&Name, &Name)> {
+        let merged = self.unsettled().waiting_for(&Wake::Rejoined).filter(move |(name, id)| {
+            let (Some(topic), Some(unsettled)) = (self.topics.get(name), self.unsettled().get(name, id))
+            else {
+                return false;
+            };
+            let level = self.topics.level(name, id);
+            let mut sent = topic.log.of(id).iter().filter(|sent| sent.isolated && sent.member == member);
+            !unsettled.event.as_deref().is_some_and(is_built_in)
+                && sent.any(|sent| sent.level != level && unsettled.known.of(&sent.handler, level) != level)
+        });
+        merged.map(|(topic, id)| (topic, id)).chain(self.differing_v2(member))
+    }
+}
+
+fn is_built_in(event: &Event) -> bool {
+    event.task.is_empty()
+        && event.via.is_empty()
+        && event.topics.first().is_some_and(|topic| **topic == *BUILT_IN)
+}
+
+fn is_group(handler: &Handler) -> bool {
+    matches!(&handler.role, Role::Aggregate(aggregate) if aggregate.follows_alerts())
+}

@@ -1,0 +1,210 @@
+//! Random sequences of events, operations and faults. Afterwards every receiver must have the true level.
+//!
+//! `FARAD_SEQUENCES=100000` runs more than usual, and `FARAD_SEED` draws others.
+
+mod side;
+mod world;
+
+use catalog::OutboxLimits;
+use model::Level::{self, Critical, Ok, Warning};
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use side::SECOND;
+use world::{HOSTS, OF_HOSTS, Step, World};
+
+const HOUR: i64 = 3600 * SECOND;
+
+fn step() -> impl Strategy<Value = Step> {
+    let host = || select(&HOSTS);
+    let receiver = select([&OF_HOSTS[..], &["group", "received"]].concat());
+    prop_oneof![
+        16 => (host(), select(&[Ok, Ok, Warning, Critical]), any::<bool>())
+            .prop_map(|(host, level, isolated)| Step::Point { host, level, isolated }),
+        3 => any::<(bool, bool)>().prop_map(|(firing, isolated)| Step::Received { firing, isolated }),
+        2 => prop::option::of(host()).prop_map(Step::Silence),
+        1 => Just(Step::EndSilence),
+        2 => (host(), any::<bool>()).prop_map(|(host, is_on)| Step::Inhibit(host, is_on)),
+        1 => host().prop_map(Step::Acknowledge),
+        1 => host().prop_map(Step::Unacknowledge),
+        1 => host().prop_map(Step::Resolve),
+        1 => Just(Step::Disable),
+        3 => (2..4u8, any::<bool>()).prop_map(|(node, has_inserted)| Step::Enable { node, has_inserted }),
+        3 => (receiver, any::<bool>()).prop_map(|(name, is_up)| Step::Receiver(name, is_up)),
+        10 => Just(Step::Deliver),
+        4 => select(&[5 * SECOND, 30 * SECOND, 30 * SECOND, 25 * HOUR]).prop_map(Step::Wait),
+        1 => Just(Step::Restart),
+        3 => (any::<bool>(), select(&[0, 0, HOUR, -HOUR])).prop_map(|(outage, skew)| Step::Isolate { outage, skew }),
+        2 => Just(Step::Rejoin),
+    ]
+}
+
+fn play(limits: OutboxLimits, steps: &[Step]) -> World {
+    let mut world = World::new(limits);
+    steps.iter().for_each(|step| world.step(step));
+    world.settle();
+    world
+}
+
+fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
+    for host in HOSTS {
+        let level = world.cluster.node_level(host);
+        for receiver in OF_HOSTS {
+            prop_assert_eq!(world.last(receiver, host), level, "{} for {}: {:?}", receiver, host, world.got);
+        }
+        prop_assert!(
+            level != Critical || world.last("critical", host) == Critical,
+            "{host}: {:?}",
+            world.got
+        );
+        prop_assert!(world.story("critical", host).iter().all(|level| *level == Critical));
+    }
+    let worst = HOSTS.map(|host| world.cluster.node_level(host)).into_iter().max().unwrap();
+    prop_assert_eq!(world.last("group", "cpu dc=eu"), worst, "{:?}", world.got);
+    prop_assert_eq!(world.last("received", "down"), world.cluster.level("alertmanager", "down"));
+    prop_assert_eq!(world.last("farad", "isolated:member=m2"), Ok);
+    let catalog = &world.cluster.member.catalog;
+    prop_assert_eq!((catalog.unsettled().keys().count(), catalog.deliveries().count()), (0, 0));
+    Result::Ok(())
+}
+
+fn check_order(world: &World) -> Result<(), TestCaseError> {
+    for ((receiver, id), got) in world.got.iter().filter(|((receiver, _), _)| OF_HOSTS.contains(&&**receiver))
+    {
+        // Each side has an order of its own. Without a split there is one.
+        for member in [1, 2].into_iter().filter(|_| world.was_split) {
+            let times: Vec<_> =
+                got.iter().filter(|got| got.member == member).map(|got| (got.time, got.level)).collect();
+            let is_repeated = |at: usize| member == 1 && times[..at].contains(&times[at]);
+            prop_assert!(
+                !(0..times.len()).any(is_repeated),
+                "{receiver} got a change of {id} twice: {got:?}"
+            );
+        }
+        prop_assert!(world.was_split || got.is_sorted_by_key(|got| got.time), "{receiver} for {id}: {got:?}");
+    }
+    Result::Ok(())
+}
+
+/// Without dropped deliveries or a split, a receiver of changes gets nothing but changes.
+fn check_duplicates(world: &World) -> Result<(), TestCaseError> {
+    for (receiver, host) in OF_HOSTS.into_iter().flat_map(|receiver| HOSTS.map(|host| (receiver, host))) {
+        let levels: Vec<Level> = [Ok].into_iter().chain(world.story(receiver, host)).collect();
+        prop_assert!(levels.windows(2).all(|two| two[0] != two[1]), "{receiver} for {host}: {levels:?}");
+    }
+    Result::Ok(())
+}
+
+#[test]
+fn every_receiver_ends_with_the_true_level() {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u32>().unwrap());
+    let (cases, seed) = (number("FARAD_SEQUENCES").unwrap_or(600), number("FARAD_SEED").unwrap_or(0));
+    let config = Config {
+        cases,
+        rng_seed: RngSeed::Fixed(seed.into()),
+        failure_persistence: None,
+        max_shrink_iters: 20_000,
+        ..Config::default()
+    };
+    let sequences = (prop::bool::weighted(0.2), prop::collection::vec(step(), 1..60));
+    let result = TestRunner::new(config).run(&sequences, |(is_small, steps)| {
+        let entries_max = if is_small { 2 } else { 1000 };
+        let mut world = play(OutboxLimits { entries_max, ..OutboxLimits::default() }, &steps);
+        check_levels(&mut world)?;
+        check_order(&world)?;
+        let may_drop = is_small || steps.iter().any(|step| matches!(step, Step::Wait(time) if *time > HOUR));
+        if !world.was_split && !may_drop {
+            check_duplicates(&world)?;
+        }
+        let member = &world.cluster.member;
+        prop_assert_eq!(member.catalog.entries(), Vec::from_iter(member.store.clone()));
+        Result::Ok(())
+    });
+    if let Err(proptest::test_runner::TestError::Fail(why, (is_small, steps))) = &result {
+        panic!("{why}\nsmall queues: {is_small}\n{steps:?}");
+    }
+    result.unwrap();
+}
+
+fn point(level: Level) -> Step {
+    Step::Point { host: "a", level, isolated: true }
+}
+
+/// The levels that a receiver has of the host `a` right after the steps, and once nothing holds its alert back.
+fn stories(receiver: &str, steps: &[Step]) -> [Vec<Level>; 2] {
+    let mut world = World::new(OutboxLimits::default());
+    steps.iter().chain([&Step::Deliver]).for_each(|step| world.step(step));
+    let during = world.story(receiver, "a");
+    world.settle();
+    [during, world.story(receiver, "a")]
+}
+
+#[test]
+fn a_hold_keeps_back_failures_but_not_the_recovery_of_a_known_one() {
+    for hold in [Step::Silence(None), Step::Inhibit("a", true)] {
+        let hold = || hold.clone();
+        for (steps, expected) in [
+            (vec![hold(), point(Warning), point(Critical)], [vec![], vec![Critical]]),
+            (vec![hold(), point(Critical), point(Ok)], [vec![], vec![]]),
+            (vec![point(Critical), hold(), point(Ok)], [vec![Critical, Ok], vec![Critical, Ok]]),
+            (
+                vec![point(Critical), hold(), point(Warning), point(Critical)],
+                [vec![Critical], vec![Critical]],
+            ),
+        ] {
+            for receiver in ["script", "changes", "published"] {
+                assert_eq!(stories(receiver, &steps), expected, "{receiver}: {steps:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_alert_that_recovers_with_its_inhibitor_is_never_sent() {
+    let steps = [Step::Inhibit("a", true), point(Critical), Step::Inhibit("a", false), point(Ok)];
+    assert_eq!(stories("script", &steps), [vec![], vec![]]);
+}
+
+#[test]
+fn pending_deliveries_stay_with_their_receiver_when_the_script_changes() {
+    let edit = Step::Enable { node: 3, has_inserted: true };
+    let steps = [Step::Receiver("script", false), point(Critical), Step::Disable, edit, point(Warning)];
+    assert_eq!(stories("script", &steps), [vec![], vec![Critical, Warning]]);
+    assert_eq!(stories("inserted", &steps), [vec![Warning], vec![Warning]]);
+}
+
+#[test]
+fn a_resolved_alert_fires_again() {
+    assert_eq!(
+        stories("script", &[point(Critical), Step::Resolve("a"), point(Critical)])[1],
+        [Critical, Ok, Critical]
+    );
+}
+
+#[test]
+fn a_receiver_that_is_down_for_a_day_gets_the_current_level() {
+    let flapping = [Critical, Ok, Warning, Ok, Critical].map(point);
+    let steps = [&[Step::Receiver("script", false)], &flapping[..], &[Step::Wait(25 * HOUR)]].concat();
+    assert_eq!(stories("script", &steps), [vec![], vec![Critical]]);
+}
+
+#[test]
+fn what_an_isolated_member_has_sent_is_neither_repeated_nor_taken_back() {
+    let isolate = || Step::Isolate { outage: true, skew: 0 };
+    let pending = [point(Critical), isolate(), Step::Deliver, point(Ok), Step::Deliver, Step::Rejoin];
+    assert_eq!(stories("script", &pending)[1], [Critical, Ok]);
+    let derived = [isolate(), point(Critical), Step::Wait(30 * SECOND), Step::Deliver, Step::Rejoin];
+    let world = play(OutboxLimits::default(), &derived);
+    assert_eq!([world.story("boss", "a"), world.story("group", "cpu dc=eu")], [[Critical], [Critical]]);
+    assert_eq!(world.story("farad", "isolated:member=m2"), [Critical, Ok]);
+}
+
+#[test]
+fn backfilled_points_do_not_move_an_alert_to_an_older_level() {
+    let on_cluster = |level| Step::Point { host: "a", level, isolated: false };
+    let split = Step::Isolate { outage: false, skew: 0 };
+    let steps = [split, point(Warning), Step::Deliver, on_cluster(Critical), Step::Deliver, Step::Rejoin];
+    let mut world = play(OutboxLimits::default(), &steps);
+    assert_eq!((world.last("script", "a"), world.cluster.node_level("a")), (Critical, Critical));
+    assert_eq!(world.story("script", "a").iter().filter(|level| **level == Warning).count(), 1);
+}

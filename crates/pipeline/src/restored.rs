@@ -1,0 +1,83 @@
+//! What alert nodes learn from their topics beyond the level at the start of the task. [`Restored`] is a stored format, so
+//! these are further tables in its map, under names that no node has.
+
+use crate::task::Restored;
+use model::{Level, Time};
+use std::collections::BTreeMap;
+
+type Table = BTreeMap<String, (Level, Time)>;
+
+const BEGUN: &str = " begun";
+const RESETS: &str = " resets";
+
+/// The levels that a node is to take, and when the alerts left OK. A reset applies to an alert only while the node's last
+/// event for it has a certain time: a later event has brought the topic and the node into agreement again.
+#[derive(Clone, Copy)]
+pub(crate) struct Resets<'a>(&'a Table);
+
+impl Resets<'_> {
+    /// False if no alert whose last event has this time is reset, which saves rendering its id.
+    pub fn any_after(self, last: Time) -> bool {
+        let prefix = reset_key(last, "");
+        self.0.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(&prefix))
+    }
+
+    pub fn get(self, last: Time, id: &str) -> Option<(Level, Time)> {
+        self.0.get(&reset_key(last, id)).copied()
+    }
+}
+
+fn reset_key(after: Time, id: &str) -> String {
+    format!("{after} {id}")
+}
+
+impl Restored {
+    /// Notes when a restored alert left OK, if that was before its last event.
+    pub fn set_begun(&mut self, node: &str, id: &str, level: Level, begun: Time) {
+        self.0.entry(format!("{node}{BEGUN}")).or_default().insert(id.to_owned(), (level, begun));
+    }
+
+    pub(crate) fn begun(&self, node: &str, id: &str) -> Option<Time> {
+        self.0.get(&format!("{node}{BEGUN}"))?.get(id).map(|(_, begun)| *begun)
+    }
+
+    /// Has a node continue from `level`, if its last event for the alert has the time `after`.
+    pub fn add_reset(&mut self, node: &str, (after, id): (Time, &str), level: Level, begun: Time) {
+        self.0.entry(format!("{node}{RESETS}")).or_default().insert(reset_key(after, id), (level, begun));
+    }
+
+    pub(crate) fn resets(&self, node: &str) -> Option<Resets<'_>> {
+        let found = self.0.iter().find(|(name, _)| name.strip_suffix(RESETS) == Some(node));
+        found.map(|(_, table)| Resets(table))
+    }
+
+    /// Replaces all resets by those of `new`. Returns true if they differ.
+    pub(crate) fn replace_resets(&mut self, new: Restored) -> bool {
+        let old: BTreeMap<String, Table> = self.0.extract_if(.., |name, _| name.ends_with(RESETS)).collect();
+        let differs = old != new.0;
+        self.0.extend(new.0);
+        differs
+    }
+
+    /// Replaces the tables of the node `to` by those of the node `from` in the task's previous run.
+    pub(crate) fn take_over(&mut self, to: &str, old: &mut Restored, from: &str) {
+        for suffix in ["", BEGUN, RESETS] {
+            match old.0.remove(&format!("{from}{suffix}")) {
+                Some(table) => self.0.insert(format!("{to}{suffix}"), table),
+                None => self.0.remove(&format!("{to}{suffix}")),
+            };
+        }
+    }
+}
+
+impl crate::shard::Shard {
+    /// Replaces the resets of all tasks. Each takes effect with the next point of its group.
+    pub fn set_resets(&mut self, mut by_task: BTreeMap<String, Restored>) {
+        for running in &mut self.tasks {
+            let id = &running.task.id;
+            if running.restored.replace_resets(by_task.remove(&**id).unwrap_or_default()) {
+                self.saved.task_started(id);
+            }
+        }
+    }
+}
