@@ -227,6 +227,7 @@ pub struct Alert {
     /// IDs of the silences that match now.
     pub silences: Vec<String>,
     pub acknowledged: Option<Ack>,
+    pub inhibited: bool,
     pub suppressed: Vec<Suppressed>,
 }
 
@@ -235,6 +236,68 @@ pub struct Alert {
 pub struct Alerts {
     pub total: usize,
     pub alerts: Vec<Alert>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Explanation {
+    pub topics: Vec<ExplainedTopic>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ExplainedTopic {
+    pub topic: String,
+    pub level: String,
+    pub hold: Option<Hold>,
+    pub handlers: Vec<ExplainedHandler>,
+    pub dropped: Vec<Suppressed>,
+}
+
+/// What holds back an alert's notifications. The other fields depend on the reason.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Hold {
+    pub reason: String,
+    pub silence: String,
+    pub until: String,
+    pub author: Option<String>,
+    pub comment: Option<String>,
+    pub category: String,
+    pub tags: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ExplainedHandler {
+    pub id: String,
+    pub kind: String,
+    #[serde(rename = "match")]
+    pub matching: String,
+    /// The topics that it forwards to.
+    pub targets: Vec<String>,
+    pub sent: Option<SentNotification>,
+    pub pending: Option<PendingNotifications>,
+    pub withheld: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct SentNotification {
+    pub level: String,
+    /// `None` if the time is unknown.
+    pub delivered: Option<String>,
+}
+
+/// The number of queued notifications. The other fields describe the oldest.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct PendingNotifications {
+    pub count: u64,
+    pub level: String,
+    pub queued: String,
+    pub attempts: u32,
+    pub error: String,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -247,7 +310,7 @@ pub struct LevelChange {
     pub message: String,
     /// The silence that kept it from handlers.
     pub silence: String,
-    /// Another alert kept it from the topics.
+    /// Another alert kept it from handlers.
     pub inhibited: bool,
     /// Deliveries of this change that were given up.
     pub suppressed: Vec<Suppressed>,

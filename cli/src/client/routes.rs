@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::{BASE, Client, ClientError, escape};
 use crate::printable::{self, Lines};
 use crate::shapes::{
-    AlertHistory, Alerts, Checked, DebugVars, Job, Reloaded, ServiceTest, ServiceTestResult, ServiceTests,
-    Silence, Silences, Task, Template, TemplateChange, Topic, TopicEvent, TopicEvents, TopicHandler,
-    TopicHandlers, Topics,
+    AlertHistory, Alerts, Checked, DebugVars, Explanation, Job, Reloaded, ServiceTest, ServiceTestResult,
+    ServiceTests, Silence, Silences, Task, Template, TemplateChange, Topic, TopicEvent, TopicEvents,
+    TopicHandler, TopicHandlers, Topics,
 };
 
 /// Below the base.
@@ -241,6 +241,10 @@ impl Client {
 
     pub fn alert_history(&self, query: &[(&str, &str)]) -> Result<AlertHistory, ClientError> {
         self.get_lines(&format!("{BASE}/alerts/history"), query)
+    }
+
+    pub fn explain_alert(&self, id: &str) -> Result<Explanation, ClientError> {
+        self.get_lines(&format!("{BASE}/alerts/explain"), &[("id", id)])
     }
 
     /// Returns the alerts that were acknowledged.

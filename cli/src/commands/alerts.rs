@@ -1,5 +1,7 @@
 //! `kapacitor alerts`: the alerts of all topics, with who silenced or acknowledged them.
 
+mod explain;
+
 use super::list::widest;
 use super::{Command, JSON};
 use crate::client::BASE;
@@ -22,6 +24,10 @@ pub(super) const ALERTS: Command = Command {
 	List the alert history, most recent first:
 
 		$ kapacitor alerts -history -last 1d host=db1
+
+	Show what each receiver of an alert last got, what is pending, and why anything is held back:
+
+		$ kapacitor alerts -explain 'cpu db1'
 ",
     flags: FLAGS,
     run,
@@ -34,6 +40,11 @@ const FLAGS: &[Flag] = &[
         doc: "The lowest level to list: OK, INFO (default), WARNING or CRITICAL.",
     },
     Flag { name: "limit", kind: Kind::Text, doc: "How many alerts to list (default 100)." },
+    Flag {
+        name: "explain",
+        kind: Kind::Text,
+        doc: "Show the notifications of the alert with this ID instead.",
+    },
     Flag { name: "history", kind: Kind::Switch, doc: "List level changes instead." },
     Flag {
         name: "last",
@@ -51,6 +62,14 @@ const FLAGS: &[Flag] = &[
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
+    if let Some(id) = given.all("explain").last() {
+        if given.on("history") || !given.rest.is_empty() {
+            let text =
+                "-explain takes one alert ID, and neither matchers nor -history. Quote an ID with spaces";
+            return Err(Failure::Arguments(text.to_owned()));
+        }
+        return explain::run(session, id);
+    }
     if given.on("history") {
         return history(session, &given);
     }
@@ -126,6 +145,7 @@ fn state(alert: &Alert) -> &'static str {
     match (alert.silences.is_empty(), &alert.acknowledged) {
         (false, _) => "silenced",
         (true, Some(_)) => "acknowledged",
+        (true, None) if alert.inhibited => "inhibited",
         (true, None) => "",
     }
 }

@@ -9,6 +9,7 @@ mod check;
 mod cluster;
 mod config;
 mod console;
+mod explain;
 mod flux;
 mod history;
 mod influxdb;
@@ -124,6 +125,7 @@ static ROUTES: &[Route] = &[
     route!(GET "/kapacitor/v1/alerts" alerts::list),
     route!(POST "/kapacitor/v1/alerts/acknowledge" alerts::acknowledge),
     route!(POST "/kapacitor/v1/alerts/resolve" resolve::resolve),
+    route!(GET "/kapacitor/v1/alerts/explain" explain::show),
     route!(GET "/kapacitor/v1/alerts/history" history::list),
     route!(GET "/kapacitor/v1/alerts/silences" silences::list),
     route!(POST "/kapacitor/v1/alerts/silences" silences::create),

@@ -9,6 +9,7 @@ mod clients;
 mod cluster;
 mod console;
 mod enterprise;
+mod explain;
 mod fixture;
 mod flux;
 mod handlers;

@@ -45,6 +45,7 @@ pub struct Alert {
     pub silences: Vec<String>,
     /// By whom, and the comment.
     pub acknowledged: Option<(String, String)>,
+    pub inhibited: bool,
     /// Matches its id, as the API's matchers do.
     pub matcher: String,
     /// Matches its topics: another task may name an alert alike.
@@ -183,6 +184,7 @@ fn told(alert: &Alert) -> Markup {
             @for silence in &alert.silences {
                 " " a.badge href="/console/silences" { "Silenced by " (shown(silence)) }
             }
+            @if alert.inhibited { " " span.badge { "Inhibited" } }
             @if let Some((author, comment)) = &alert.acknowledged {
                 " " span.badge {
                     "Acknowledged" @if !author.is_empty() { " by " (shown(author)) }

@@ -56,6 +56,7 @@ fn alerts() -> Markup {
         told: Some(told.into_iter().map(|outcome| Told { handler: evil(), outcome }).collect()),
         silences: vec![evil()],
         acknowledged: Some((evil(), evil())),
+        inhibited: true,
         matcher: evil(),
         in_topics: evil(),
     };

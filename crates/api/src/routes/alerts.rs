@@ -61,6 +61,7 @@ struct Shown {
     topics: Vec<Name>,
     silences: Vec<Name>,
     acknowledged: Value,
+    inhibited: bool,
     suppressed: Vec<Value>,
 }
 
@@ -151,6 +152,15 @@ pub fn silences_of<'c>(catalog: &'c Catalog, alert: &Alert<'_>, now: Time) -> Ve
     silences
 }
 
+/// True if an inhibitor withholds a firing alert from a receiver in any of its topics.
+pub fn is_inhibited(catalog: &Catalog, alert: &Alert<'_>) -> bool {
+    let id: Name = alert.state.id.as_str().into();
+    let mut withheld =
+        alert.topics.iter().filter_map(|topic| catalog.unsettled().get(topic, &id)?.event.as_ref());
+    alert.state.level != Level::Ok
+        && withheld.any(|event| catalog.inhibitors().holding(&event.category, &event.tags).is_some())
+}
+
 fn show(catalog: &Catalog, alert: &Alert<'_>, failing: &FailingAlerts<'_>, now: Time) -> Shown {
     let Alert { state, topics, tags } = alert;
     let in_topics = || topics.iter().filter_map(|name| Some((*name, catalog.topic(name)?)));
@@ -175,6 +185,7 @@ fn show(catalog: &Catalog, alert: &Alert<'_>, failing: &FailingAlerts<'_>, now: 
             "comment": ack.comment,
             "time": time(Some(ack.time)),
         }))),
+        inhibited: is_inhibited(catalog, alert),
         suppressed: suppressed.collect(),
     }
 }
@@ -186,7 +197,7 @@ impl Shown {
     }
 
     fn json(self) -> Value {
-        let Shown { state, lasts, tags, topics, silences, acknowledged, suppressed } = self;
+        let Shown { state, lasts, tags, topics, silences, acknowledged, inhibited, suppressed } = self;
         let mut duration = String::new();
         format_duration(&mut duration, lasts);
         json!({
@@ -199,6 +210,7 @@ impl Shown {
             "topics": topics,
             "silences": silences,
             "acknowledged": acknowledged,
+            "inhibited": inhibited,
             "suppressed": suppressed,
         })
     }

@@ -2,7 +2,7 @@
 
 use super::{Asked, Page};
 use crate::reply::Reply;
-use crate::routes::alerts::{Alert, matchers, silences_of};
+use crate::routes::alerts::{Alert, is_inhibited, matchers, silences_of};
 use crate::server::Server;
 use alert::labels::{self, Matcher};
 use alert::{Change, Labels, Topic};
@@ -219,6 +219,7 @@ fn show(
         told: cause.map(|cause| cause.notified.iter().map(told).collect()),
         silences: silences_of(catalog, alert, now).into_iter().map(ToString::to_string).collect(),
         acknowledged: ack.map(|ack| (ack.author.clone(), ack.comment.clone())),
+        inhibited: is_inhibited(catalog, alert),
         matcher: matcher_of(&state.id),
         in_topics: labels::write("topic", &names.join("|"), true, false),
     }

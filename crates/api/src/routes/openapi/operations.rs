@@ -149,6 +149,7 @@ pub fn all() -> Vec<Operation> {
         get("/kapacitor/v1/alerts", "List the alerts of all topics").query("match min-level offset limit").gives::<Alerts>(),
         post("/kapacitor/v1/alerts/acknowledge", "Acknowledge alerts").takes::<Acknowledgement>().gives::<Selected>(),
         post("/kapacitor/v1/alerts/resolve", "Resolve alerts manually").takes::<Acknowledgement>().gives::<Selected>(),
+        get("/kapacitor/v1/alerts/explain", "Show what each receiver of an alert last got, and why").query("id").gives::<Explanation>(),
         get("/kapacitor/v1/alerts/history", "List the alert history").query("match last start stop offset limit").gives::<History>(),
         get("/kapacitor/v1/alerts/silences", "List silences").gives::<Silences>(),
         post("/kapacitor/v1/alerts/silences", "Silence alerts").takes::<NewSilence>().gives::<Silence>(),

@@ -76,6 +76,8 @@ words! {
     JobStatus "lowercase" { Running Finished Failed }
     Clock "lowercase" { Fast Real }
     SilenceState "lowercase" { Active Pending Expired }
+    HoldReason "lowercase" { Acknowledged Inhibited Silenced Stopped }
+    Withheld "kebab-case" { Held Rejoining QueueFull Due }
     UserKind "lowercase" { Normal Admin }
     Permission "snake_case" { None Api ConfigApi WritePoints ReadApi All }
     ServerLogLevel "UPPERCASE" { Debug Info Error }
@@ -121,6 +123,8 @@ objects! {
         q: String,
         /// Matchers that alerts must fulfil, such as `host=db1`
         r#match: Vec<String>,
+        /// The ID of an alert
+        id: String,
         /// Lowest level
         min_level: Level,
         /// Only changes within this time, such as `1d`
@@ -283,10 +287,56 @@ objects! {
         topics: Vec<String>,
         silences: Vec<String>,
         acknowledged: Option<Acknowledged>,
+        /// An inhibitor withholds its level from a receiver.
+        inhibited: bool,
         /// Deliveries that were not made, with the reasons.
         suppressed: Vec<Value>,
     }
     Alerts { total: u64, alerts: Vec<Alert>, }
+    /// An alert in every topic that has it.
+    Explanation { id: String, topics: Vec<ExplainedTopic>, }
+    ExplainedTopic {
+        topic: String,
+        level: Level,
+        hold: Option<Hold>,
+        handlers: Vec<ExplainedHandler>,
+        /// Notifications that were dropped since the level changed.
+        dropped: Vec<DroppedNotifications>,
+    }
+    /// What holds back an alert's notifications. The other fields depend on the reason.
+    Hold {
+        reason: HoldReason,
+        silence: Option<String>,
+        until: Option<Time>,
+        author: Option<String>,
+        comment: Option<String>,
+        category: Option<String>,
+        tags: Option<BTreeMap<String, String>>,
+    }
+    ExplainedHandler {
+        id: String,
+        kind: String,
+        r#match: String,
+        /// The topics of a `publish`, `aggregate` or `escalate` handler.
+        targets: Vec<String>,
+        sent: Option<SentNotification>,
+        pending: Option<PendingNotifications>,
+        /// Why the alert's level is neither delivered nor pending.
+        withheld: Option<Withheld>,
+    }
+    /// The last notification that a handler delivered.
+    SentNotification {
+        level: Level,
+        /// The time of the event.
+        time: Time,
+        /// Null if it was delivered before cluster version 3.
+        delivered: Option<Time>,
+        /// It was merged from the log of an isolated member.
+        isolated: bool,
+    }
+    /// The number of queued notifications. The other fields describe the oldest.
+    PendingNotifications { count: u64, level: Level, queued: Time, attempts: u32, error: String, }
+    DroppedNotifications { topic: String, reason: String, error: String, handlers: BTreeMap<String, u64>, }
     Change {
         id: String,
         time: Time,

@@ -1,0 +1,92 @@
+//! `kapacitor alerts -explain`: what each receiver of an alert last got, and why.
+
+use super::{not_sent, reason};
+use crate::client::BASE;
+use crate::commands::list::widest;
+use crate::go;
+use crate::session::{Failure, Session};
+use crate::shapes::{ExplainedHandler, ExplainedTopic, Hold, PendingNotifications};
+use jiff::tz::TimeZone;
+
+pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
+    if session.json {
+        let explanation = session.client.json(&format!("{BASE}/alerts/explain"), &[("id", id)])?;
+        return session.print(&explanation);
+    }
+    let explanation = session.client.explain_alert(id)?;
+    let handlers = || explanation.topics.iter().flat_map(|topic| &topic.handlers);
+    let name = 1 + widest(7, handlers().map(|handler| handler.id.as_str()));
+    let kind = 1 + widest(4, handlers().map(|handler| handler.kind.as_str()));
+    let (out, zone) = (&mut session.out, &session.surroundings.zone);
+    for topic in &explanation.topics {
+        let held = topic.hold.as_ref().map(|hold| format!(", {}", describe_hold(hold, zone)));
+        writeln!(out, "Topic {}: {}{}", topic.topic, topic.level, held.unwrap_or_default())?;
+        if topic.handlers.is_empty() {
+            writeln!(out, "  no handlers")?;
+        } else {
+            writeln!(out, "  {:<name$}{:<kind$}{:<10}{:<23}Status", "Handler", "Kind", "Last sent", "Date")?;
+        }
+        for handler in &topic.handlers {
+            let (level, date) = handler.sent.as_ref().map_or(("-", "-".to_owned()), |sent| {
+                let date = sent.delivered.as_ref().map(|time| go::rfc822_in(time, zone));
+                (sent.level.as_str(), date.unwrap_or_else(|| "unknown".to_owned()))
+            });
+            let status = status(topic, handler, zone);
+            writeln!(out, "  {:<name$}{:<kind$}{level:<10}{date:<23}{status}", handler.id, handler.kind)?;
+        }
+        for dropped in &topic.dropped {
+            writeln!(out, "  {}", not_sent(dropped))?;
+        }
+    }
+    Ok(())
+}
+
+fn describe_hold(hold: &Hold, zone: &TimeZone) -> String {
+    let by = reason(hold.author.as_deref().unwrap_or(""), hold.comment.as_deref().unwrap_or(""));
+    match hold.reason.as_str() {
+        "silenced" => format!("silence {} until {}{by}", hold.silence, go::rfc822_in(&hold.until, zone)),
+        "inhibited" => {
+            let tags: Vec<String> =
+                hold.tags.iter().map(|(name, value)| format!(", {name}={value}")).collect();
+            format!("inhibited (category {}{})", hold.category, tags.concat())
+        }
+        "stopped" => "its task is not running".to_owned(),
+        other => format!("{other}{by}"),
+    }
+}
+
+fn status(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -> String {
+    let pending = handler.pending.as_ref().map(|pending| describe_pending(pending, zone));
+    let withheld = handler.withheld.as_deref().map(|withheld| {
+        let why = match withheld {
+            "held" => "is held back",
+            "rejoining" => "waits for a member to rejoin",
+            "queue-full" => "waits for space in the queue",
+            "due" => "is about to be queued",
+            other => other,
+        };
+        format!("{} {why}", topic.level)
+    });
+    let outstanding: Vec<String> = pending.into_iter().chain(withheld).collect();
+    let condition =
+        if handler.matching.is_empty() { String::new() } else { format!(" (match: {})", handler.matching) };
+    if !outstanding.is_empty() {
+        outstanding.join("; ")
+    } else if !handler.targets.is_empty() {
+        format!("forwards to {}{condition}", handler.targets.join(", "))
+    } else if handler.sent.as_ref().map_or("OK", |sent| sent.level.as_str()) == topic.level {
+        "up to date".to_owned()
+    } else if topic.dropped.iter().any(|dropped| dropped.handlers.contains_key(&handler.id)) {
+        "dropped".to_owned()
+    } else {
+        format!("{} not sent{condition}", topic.level)
+    }
+}
+
+fn describe_pending(pending: &PendingNotifications, zone: &TimeZone) -> String {
+    let PendingNotifications { count, level, queued, attempts, error } = pending;
+    let more = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+    let failure =
+        if error.is_empty() { String::new() } else { format!(" (attempt {attempts} failed: {error})") };
+    format!("{level}{more} pending since {}{failure}", go::rfc822_in(queued, zone))
+}
