@@ -44,11 +44,26 @@ pub fn aggregate(
     }
     add_lasting(topics, handler, first, &mut groups, now);
     let groups = groups.into_iter().zip(0..).map(|((tags, group), sequence)| {
-        let mut states: Vec<EventState> = group.alerts.into_values().cloned().collect();
+        let mut states: Vec<EventState> = group
+            .alerts
+            .into_values()
+            .map(|state| {
+                let level = known_level(topics, first, &state.id).unwrap_or(state.level);
+                EventState { level, ..state.clone() }
+            })
+            .collect();
         states.sort_by_key(|state| Reverse(state.level));
         one(handler, (index, sequence), tags, states, &group.deliveries)
     });
     groups.collect()
+}
+
+/// The level that the handler of a delivery has for an unsettled alert. A group counts that one: it would not hear if a
+/// withheld level changed back.
+fn known_level(topics: &Topics, delivery: &Delivery, id: &str) -> Option<Level> {
+    let unsettled = topics.unsettled.get(&delivery.topic, &id.into()).filter(|one| one.event.is_some())?;
+    let [one, other] = unsettled.known.candidates(&delivery.handler.id);
+    (one == other).then_some(one)
 }
 
 /// Alerts with equal values of some tags.
@@ -71,11 +86,8 @@ fn add_lasting<'a>(
     let Some(topic) = topics.get(&first.topic) else { return };
     let Some(handler) = topic.handler(&first.handler.id) else { return };
     let is_unknown = |id: &str| {
-        let (topic, id) = (&first.topic, &id.into());
-        let unsettled = topics.unsettled.get(topic, id).filter(|one| one.event.is_some());
-        let suppressed = topics.v2.suppressed.get(topic, id).filter(|one| one.event.is_some());
-        unsettled.is_some_and(|one| one.known.candidates(&handler.spec.id) == [Level::Ok; 2])
-            || suppressed.is_some_and(|one| one.known_level == Level::Ok)
+        let suppressed = topics.v2.suppressed.get(&first.topic, &id.into()).filter(|one| one.event.is_some());
+        known_level(topics, first, id).or(suppressed.map(|one| one.known_level)) == Some(Level::Ok)
     };
     let none = TagSet::empty();
     for state in topic.events(Level::Info) {

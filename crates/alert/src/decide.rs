@@ -135,12 +135,14 @@ fn decide_topics(topics: &mut Topics, event: &Arc<Event>, reason: Reason, now: T
     let id: Name = event.state.id.as_str().into();
     // The topics share it.
     let state = Arc::new(event.state.clone());
+    // The topics of an alert node must agree, even if one has forgotten the later event.
+    let is_ignored = event.topics.iter().any(|name| is_outdated(topics, name, event, now));
     while let Some(name) = waiting.pop_front() {
         let is_unknown = || topics.get(&name).is_none_or(|topic| topic.event(&id).is_none());
         if event.purpose == Purpose::Recover && is_unknown() {
             continue;
         }
-        if is_outdated(topics, &name, event, now) {
+        if is_ignored || is_outdated(topics, &name, event, now) {
             topics.unsettle(&name, event, |unsettled| {
                 unsettled.wakes.insert(Wake::Rejoined);
                 // An alert node follows its first topic.

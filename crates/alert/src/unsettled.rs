@@ -42,6 +42,9 @@ pub struct Known {
 }
 
 impl Known {
+    /// Candidates that differ from every level.
+    pub const UNCERTAIN: [Level; 2] = [Level::Ok, Level::Critical];
+
     pub fn all(level: Level) -> Known {
         Known { default: level, exceptions: BTreeMap::new() }
     }

@@ -131,10 +131,10 @@ impl Catalog {
             if event.is_none_or(|event| event.state.level != Level::Ok) {
                 self.topics.unsettled.remove(topic, id);
             }
-            self.prune_log(topic, id);
             if self.journal.alerts.remove(&(topic.clone(), id.clone())).is_some() {
                 self.dirty.insert(Key::Journal(topic.clone(), id.clone()));
             }
+            self.prune_log(topic, id);
             let (name, id) = (topic.clone(), id.clone());
             self.dirty.extend([
                 Key::EventTags(name.clone(), id.clone()),

@@ -4,7 +4,7 @@ use crate::handlers::Terms;
 use crate::outbox::New;
 use crate::{Catalog, Outcome};
 use alert::{Delivery, Escalate, Labels};
-use model::{Event, Level, Name, Purpose, Time};
+use model::{Event, EventState, Level, Name, Purpose, Time};
 
 /// Alerts that are escalated at a time.
 const ESCALATED_MAX: usize = 1000;
@@ -80,9 +80,13 @@ impl Catalog {
         if known.is_some_and(|known| known.level == state.level) {
             return Fate::Nothing;
         }
+        // The other topic may have a later state from an isolated member, which this one corrects.
+        let later = known
+            .filter(|known| self.has_reconciler() && known.level != Level::Ok && known.time > state.time);
+        let time = later.map_or(state.time, |later| later.time.saturating_add(1));
         Fate::Escalated(Box::new(Event {
             topics: vec![to.topic.clone()],
-            state: state.clone(),
+            state: EventState { time, ..state.clone() },
             purpose: Purpose::Alert,
             inhibits: None,
             ..event.clone()

@@ -5,7 +5,7 @@ use crate::key::Key;
 use crate::outbox::{Dropped, New, OutboxLimits};
 use crate::{Catalog, MemberId, Outcome, Published};
 use alert::{
-    AlertKey, Delivery, DeliveryId, DropReason, NO_SHARD, Offer, Sent, UnsettledAlerts, Verdict, Wake,
+    AlertKey, Delivery, DeliveryId, DropReason, Known, NO_SHARD, Offer, Sent, UnsettledAlerts, Verdict, Wake,
 };
 use model::{Event, Identity, Level, Name, Purpose, Time};
 use std::sync::Arc;
@@ -116,6 +116,10 @@ impl Catalog {
     /// Removes the log entries of an alert that its topic has forgotten, once no receiver waits for anything.
     pub(crate) fn prune_log(&mut self, name: &Name, id: &Name) {
         let Some(topic) = self.topics.get(name).filter(|topic| topic.event(id).is_none()) else { return };
+        if self.journal.alerts.contains_key(&(name.clone(), id.clone())) {
+            // The merge needs them.
+            return;
+        }
         let is_pending = |sent: &Sent| self.outbox.pending(name, &sent.handler, id).next().is_some();
         let entries = topic.log.of(id);
         if !entries.is_empty() && !entries.iter().any(is_pending) && self.unsettled().get(name, id).is_none()
@@ -134,15 +138,19 @@ impl Catalog {
         let Dropped { topic: name, handler, reason, event, .. } = dropped;
         let id: Name = event.state.id.as_str().into();
         let Some(topic) = self.topics.get(name).filter(|_| self.has_reconciler()) else { return };
-        let has = topic.log.get(&id, handler).map_or(Level::Ok, |sent| sent.level);
+        let has = match topic.log.get(&id, handler) {
+            // Another member may have reached the receiver later.
+            Some(sent) if sent.isolated => Known::UNCERTAIN,
+            sent => [sent.map_or(Level::Ok, |sent| sent.level); 2],
+        };
         if matches!(reason, DropReason::Age | DropReason::Overflow)
             && topic.handler(handler).is_some()
             && (topic.event(&id).is_some() || event.state.level == Level::Ok)
             && self.outbox.pending(name, handler, &id).next().is_none()
-            && has != event.state.level
+            && has != [event.state.level; 2]
         {
             self.topics.unsettle(name, event, |unsettled| {
-                unsettled.known.set(handler, [has; 2]);
+                unsettled.known.set(handler, has);
                 unsettled.wakes.insert(Wake::Room(name.clone(), handler.clone()));
             });
         }

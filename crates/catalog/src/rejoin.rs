@@ -4,8 +4,8 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::{Catalog, MemberId, Outcome, Published, Window, received};
-use alert::{AlertKey, Handler, NO_SHARD, Role, Sent, Wake};
-use model::{Event, EventState, Level, Name, TagSet, Time};
+use alert::{AlertKey, Handler, Known, NO_SHARD, Role, Sent, Wake};
+use model::{Event, EventState, Identity, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,6 +78,7 @@ impl Catalog {
                     &EventState { message, details, level: Level::Ok, ..event.state.clone() },
                 );
             }
+            self.prune_log(&topic, &id);
             self.dirty.insert(Key::Journal(topic, id));
         }
     }
@@ -133,7 +134,8 @@ impl Catalog {
         self.dirty.insert(Key::Rejoining);
         for Merged { topic, event, sent, deadline } in alerts {
             // Backfilled points reproduce the events of tasks, but not those that the catalog made itself.
-            let is_derived = event.identity.shard == NO_SHARD && !is_built_in(event);
+            let Identity { shard, index, .. } = event.identity;
+            let is_derived = shard == NO_SHARD && index > fork.index && !is_built_in(event);
             if !is_derived && self.topics.get(topic).is_none() {
                 continue;
             }
@@ -173,7 +175,7 @@ impl Catalog {
         superseded.iter().for_each(|delivery| self.withdraw(delivery.id));
         if later.is_empty() {
             // Each side has grouped only the alerts that it saw, so a group is always computed again.
-            let candidates = if is_group { [Level::Ok, Level::Critical] } else { [sent.level, other] };
+            let candidates = if is_group { Known::UNCERTAIN } else { [sent.level, other] };
             self.topics.unsettle(name, event, |unsettled| unsettled.known.set(&sent.handler, candidates));
         }
         (sent.time, sent.index) = (time, self.applied);

@@ -42,7 +42,7 @@ impl Catalog {
     pub(crate) fn reset_if_ignored(&mut self, topic: &Name, id: &Name) {
         let ignored = self.unsettled().get(topic, id).and_then(|unsettled| unsettled.ignored);
         if let Some((level, time)) = ignored.filter(|_| self.topics.rejoining.is_empty())
-            && level != self.topics.level(topic, id)
+            && level.max(self.topics.level(topic, id)) != Level::Ok
         {
             self.reset_node(topic, id, time);
         }

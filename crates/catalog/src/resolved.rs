@@ -50,7 +50,8 @@ impl Catalog {
             let others = stopped.iter().chain(self.node_topics(&event));
             let firing = |name: &Name| {
                 let state = self.topics.get(name)?.event(&id).filter(|state| state.level != Level::Ok)?;
-                Some((name.clone(), state.time, state.begun()))
+                let reset = self.resets.get(&(name.clone(), id.clone()));
+                Some((name.clone(), reset.map_or(state.time, |reset| reset.after), state.begun()))
             };
             let others = others.filter_map(firing).filter(|(.., begun)| *begun == event.state.begun());
             let resolved: Vec<_> = event.topics.iter().filter_map(firing).chain(others).collect();

@@ -84,6 +84,10 @@ impl Catalog {
         for (topic, handlers) in topics {
             let before = continues.iter().find(|(_, to)| to == topic).map_or(topic, |(from, _)| from);
             self.open_topic(before, topic, handlers);
+            // Nodes that begin with empty state take their levels from the topics.
+            for alert in self.resets_of(topic).into_iter().filter(|_| since == revision) {
+                self.take_reset(topic, &alert);
+            }
         }
         for (from, to) in continues {
             self.copy_events(from, to);

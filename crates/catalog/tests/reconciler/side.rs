@@ -38,7 +38,8 @@ impl Side {
         let reset =
             self.topic.clone().and_then(|topic| self.member.catalog.resets().get(&(topic, host.into())));
         if let Some(reset) = reset.filter(|reset| reset.after == *last) {
-            (*level, *last, *begun) = (reset.level, Time::MIN, reset.begun);
+            (*level, *last, *begun) =
+                (reset.level, if reset.level == Level::Ok { Time::MIN } else { *last }, reset.begun);
         }
         *level
     }

@@ -106,9 +106,9 @@ impl Memory {
         (self.first, self.last) = (Some(begun), Some(time));
     }
 
-    /// Takes the level that the topics have. The history of flapping stays as it is.
+    /// Takes the level that the topics have. While it is not OK, the time of the last event stays for a further reset.
     pub fn reset(&mut self, level: Level, begun: Time) {
-        (self.level, self.first, self.last) = (level, Some(begun), (level != Level::Ok).then_some(begun));
+        (self.level, self.first, self.last) = (level, Some(begun), self.last.filter(|_| level != Level::Ok));
     }
 }
 
