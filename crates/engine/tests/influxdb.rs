@@ -7,6 +7,7 @@ use influx::{Cluster, Settings};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::UdpSocket;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use test_support::http::{Response, Server};
@@ -139,6 +140,34 @@ async fn a_write_that_is_refused_as_a_whole_loses_one_point() {
     let (points, last) = until_async("the node to report it", told).await;
     assert_eq!(points, 1);
     assert!(last.contains("413") && last.contains("it rejects the point m s=\"xxx"), "{last}");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn writes_that_queue_up_behind_a_slow_response_share_a_request() {
+    // InfluxDB 3 responds to a write when it next flushes its log. This one flushes when the test says so.
+    let flushed = Arc::new(AtomicBool::new(false));
+    let is_flushed = flushed.clone();
+    let influxdb = Server::start(move |request| {
+        if request.target().starts_with("/write") {
+            test_support::blocking::until("the flush", || is_flushed.load(Relaxed));
+        }
+        Response::new(204, &[("X-Influxdb-Version", "3.10.1")], "")
+    });
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open_with(dir.path(), with(&influxdb.url(), None)).await;
+    member.define("t", "stream|from()|influxDBOut().database('out').precision('m').buffer(10)").await;
+
+    member.write(&(1..=200).map(|at| format!("m v={at}i {}\n", at * 60 + 1)).collect::<String>()).await;
+    until("all points to be queued", || member.engine.influx_views()[0].points_waiting == 200).await;
+    flushed.store(true, Relaxed);
+    until("all points to be written", || member.engine.influx_views()[0].points_written == 200).await;
+    let mut writes = influxdb.requests();
+    writes.retain(|request| request.target().starts_with("/write"));
+    assert!(writes.len() <= 2, "{} requests", writes.len());
+    assert!(writes.iter().all(|request| request.target().ends_with("precision=s")), "{writes:?}");
+    let expected: String = (1..=200).map(|at| format!("m v={at}i {}\n", at * 60)).collect();
+    assert_eq!(writes.iter().map(|request| request.text()).collect::<String>(), expected);
     member.stop().await;
 }
 

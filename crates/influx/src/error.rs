@@ -98,14 +98,18 @@ fn refusal(status: StatusCode, body: &[u8]) -> (String, Option<u64>) {
         None => String::from_utf8_lossy(body).trim().to_owned(),
     };
     let lines = parsed["data"].as_array().map_or(&[][..], Vec::as_slice);
-    if let Some(first) = lines.first() {
+    // On `/write`, 3.x rejects the whole request and describes only the first bad line, as an object.
+    if let Some(first) = lines.first().or(parsed.get("data").filter(|data| data.is_object())) {
         let text = first["error_message"].as_str().unwrap_or_default();
         reason = format!("{reason}: line {}: {text}", first["line_number"]);
     }
     if reason.is_empty() {
         reason = status.canonical_reason().unwrap_or("no reason given").to_owned();
     }
-    let counted = reason.rsplit_once("dropped=").and_then(|(_, count)| count.parse().ok());
+    // From 1.12 and 2.7.12 on, the database follows the number.
+    let counted = reason
+        .rsplit_once("dropped=")
+        .and_then(|(_, rest)| rest.split(|char: char| !char.is_ascii_digit()).next()?.parse().ok());
     let dropped = counted.or((!lines.is_empty()).then_some(lines.len() as u64));
     (shorten(&reason), dropped)
 }
@@ -149,6 +153,17 @@ mod tests {
                     {"original_line":"m","line_number":4,"error_message":"No fields were provided"}]}"#,
                 "partial write of line protocol occurred: line 2: No fields were provided",
                 Some(2),
+            ),
+            (
+                r#"{"error":"partial write: field type conflict dropped=1 for database: d for retention policy: r"}"#,
+                "partial write: field type conflict dropped=1 for database: d for retention policy: r",
+                Some(1),
+            ),
+            (
+                r#"{"error":"line protocol parsing error","data":
+                    {"original_line":"m v","line_number":2,"error_message":"No fields were provided"}}"#,
+                "line protocol parsing error: line 2: No fields were provided",
+                None,
             ),
             ("404 page not found\n", "404 page not found", None),
             ("", "Bad Request", None),

@@ -9,6 +9,7 @@ mod bucket;
 mod cluster;
 mod credentials;
 mod error;
+mod field_types;
 mod flux;
 mod meta;
 mod query;

@@ -4,15 +4,15 @@ use crate::cluster::Request;
 use crate::results::{Results, Table};
 use crate::series::Decode;
 use crate::{Answer, Cluster, Error, Series, rows};
-use memchr::{memchr, memchr_iter};
+use memchr::{memchr, memchr_iter, memchr2, memchr3};
 use model::TagSet;
 use serde_json::value::RawValue;
 use std::collections::VecDeque;
 
 /// Rows in one part of a series.
 const PART_ROWS: &str = "10000";
-/// Bytes of one line of the answer, which holds one part of a series.
-const LINE_BYTES_MAX: usize = 64 << 20;
+/// Bytes of one JSON document of the response, which holds one part of a series.
+const CHUNK_BYTES_MAX: usize = 64 << 20;
 
 /// Memory that a value takes when it is read, beside its text, about.
 const VALUE_BYTES: usize = 16;
@@ -24,6 +24,16 @@ const SERIES_BYTES: usize = 200;
 impl Cluster {
     /// Runs one SELECT. `database` may be empty if the statement names it.
     pub async fn query(&self, statement: &str, database: &str) -> Result<Answer, Error> {
+        self.select(statement, database, Chunks::default()).await
+    }
+
+    /// Like [`Self::query`], but whole numbers become integers and keep all their digits. JSON does not tell them from
+    /// floats without a fraction, so the caller must know the types.
+    pub async fn query_exact(&self, statement: &str, database: &str) -> Result<Answer, Error> {
+        self.select(statement, database, Chunks { integers: true, ..Chunks::default() }).await
+    }
+
+    async fn select(&self, statement: &str, database: &str, chunks: Chunks) -> Result<Answer, Error> {
         let parameters = [
             ("q", statement),
             ("db", database),
@@ -32,74 +42,82 @@ impl Cluster {
             ("chunk_size", PART_ROWS),
         ];
         let request = Request { streamed: true, ..Request::post("/query", &parameters) };
-        Ok(Answer::new(self.send(&request).await?, Lines::new()))
+        Ok(Answer::new(self.send(&request).await?, chunks))
     }
 }
 
-/// Reads an answer whose lines hold the parts of the series.
-struct Lines {
-    /// The beginning of a line whose end has not arrived.
-    line: Vec<u8>,
-    /// The end has arrived. The line is read once there is room for what is in it.
+/// Reads a chunked response: a sequence of JSON documents, each with a part of the series. InfluxDB 3.7 and later send
+/// nothing between the documents, and no document at all for a query without rows.
+#[derive(Default)]
+struct Chunks {
+    /// The beginning of a document whose end has not arrived.
+    text: Vec<u8>,
+    scanner: ObjectScanner,
+    /// The end has arrived. The document is read once there is memory for its content.
     complete: bool,
-    /// Memory that reading the line takes, beside its text.
+    /// Memory that reading the document takes, beside its text.
     expected_bytes: usize,
     /// Held back until the next one shows whether it goes on with the same series: InfluxDB 3.x does not say.
     last: Option<Series>,
-    /// More lines must follow.
+    /// More documents must follow.
     partial: bool,
+    /// Whole numbers are read as integers.
+    integers: bool,
 }
 
-impl Lines {
-    fn new() -> Lines {
-        Lines { line: Vec::new(), complete: false, expected_bytes: 0, last: None, partial: true }
-    }
-
-    fn read_line(&mut self, series: &mut VecDeque<Series>) -> Result<(), Error> {
+impl Chunks {
+    fn read_chunk(&mut self, series: &mut VecDeque<Series>) -> Result<(), Error> {
         (self.complete, self.expected_bytes) = (false, 0);
-        if self.line.trim_ascii().is_empty() {
+        if self.text.is_empty() {
             return Ok(());
         }
-        let results = Results::read(&self.line)?;
+        let results = Results::read(&self.text)?;
         self.partial = results.is_partial();
         for table in results.into_tables() {
-            let next = of_table(table).map_err(Error::Answer)?;
+            let next = of_table(table, self.integers).map_err(Error::Answer)?;
             if let Some(mut last) = self.last.take() {
                 last.partial = last.name == next.name && last.tags == next.tags;
                 series.push_back(last);
             }
             self.last = Some(next);
         }
-        self.line.clear();
+        self.text.clear();
         Ok(())
     }
 }
 
-impl Decode for Lines {
+impl Decode for Chunks {
     fn feed(&mut self, bytes: &mut &[u8], series: &mut VecDeque<Series>) -> Result<(), Error> {
         if self.complete {
-            return self.read_line(series);
+            return self.read_chunk(series);
         }
-        let end = memchr(b'\n', bytes);
+        if self.text.is_empty() {
+            *bytes = bytes.trim_ascii_start();
+        }
+        let end = match self.text.first().or(bytes.first()) {
+            Some(b'{') => self.scanner.end(bytes),
+            // Not from InfluxDB. Its first line is enough for the error.
+            _ => memchr(b'\n', bytes),
+        };
         let (text, rest) = bytes.split_at(end.unwrap_or(bytes.len()));
-        if self.line.len() + text.len() > LINE_BYTES_MAX {
-            let limit = LINE_BYTES_MAX >> 20;
+        if self.text.len() + text.len() > CHUNK_BYTES_MAX {
+            let limit = CHUNK_BYTES_MAX >> 20;
             let advice = "query fewer fields or a shorter time";
             return Err(Error::Answer(format!("one part has more than {limit} MB; {advice}")));
         }
-        self.line.extend_from_slice(text);
+        self.text.extend_from_slice(text);
         self.expected_bytes += bytes_to_read(text);
         self.complete = end.is_some();
-        *bytes = &rest[usize::from(self.complete)..];
+        *bytes = rest;
         Ok(())
     }
 
     fn bytes(&self) -> usize {
-        self.line.capacity() + self.expected_bytes + self.last.as_ref().map_or(0, Series::bytes)
+        self.text.capacity() + self.expected_bytes + self.last.as_ref().map_or(0, Series::bytes)
     }
 
     fn finish(&mut self, series: &mut VecDeque<Series>) -> Result<(), Error> {
-        self.read_line(series)?;
+        self.read_chunk(series)?;
         if self.partial {
             return Err(Error::Answer("it ends in the middle".to_owned()));
         }
@@ -108,14 +126,51 @@ impl Decode for Lines {
     }
 }
 
-/// Memory that reading a part of a line takes, beside its text, about.
+/// Finds the end of a JSON object that arrives in pieces, without validating it.
+#[derive(Default)]
+struct ObjectScanner {
+    depth: usize,
+    in_string: bool,
+    /// The previous byte was a backslash in a string.
+    escaped: bool,
+}
+
+impl ObjectScanner {
+    /// The position after the closing brace, if it is in `bytes`. The first piece must begin with the opening brace.
+    fn end(&mut self, bytes: &[u8]) -> Option<usize> {
+        let mut at = 0;
+        while at < bytes.len() {
+            if std::mem::take(&mut self.escaped) {
+                at += 1;
+                continue;
+            }
+            at += match self.in_string {
+                true => memchr2(b'"', b'\\', &bytes[at..])?,
+                false => memchr3(b'"', b'{', b'}', &bytes[at..])?,
+            };
+            match bytes[at] {
+                b'"' => self.in_string = !self.in_string,
+                b'\\' => self.escaped = true,
+                b'{' => self.depth += 1,
+                _ => self.depth -= 1,
+            }
+            at += 1;
+            if self.depth == 0 {
+                return Some(at);
+            }
+        }
+        None
+    }
+}
+
+/// Memory that reading a part of a document takes, beside its text, about.
 fn bytes_to_read(text: &[u8]) -> usize {
     let count = |byte| memchr_iter(byte, text).count();
     count(b',') * VALUE_BYTES + count(b'"') * QUOTE_BYTES + count(b'{') * SERIES_BYTES
 }
 
-fn of_table(table: Table<'_>) -> Result<Series, String> {
-    let (times, fields) = rows::read(table.values.map_or("[]", RawValue::get), table.columns)?;
+fn of_table(table: Table<'_>, integers: bool) -> Result<Series, String> {
+    let (times, fields) = rows::read(table.values.map_or("[]", RawValue::get), table.columns, integers)?;
     let tags = TagSet::new(table.tags.unwrap_or_default());
     Ok(Series { name: table.name, tags, times, fields, partial: false })
 }
@@ -149,7 +204,23 @@ cpu {"host": "b"}
                  {\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\"],\"values\":[ [ 2 ] ]}]}]}\r\n",
                 Ok("m {} partial\n1\nm {}\n2"),
             ),
-            ("", Err("it ends in the middle")),
+            // InfluxDB 3.7 and later: no separators, and no bytes without rows.
+            (&ANSWER.replace('\n', ""), Ok(SERIES)),
+            ("", Ok("")),
+            (
+                r#"{"results":[{"series":[{"name":"}\"{\\","columns":["time"],"values":[[1]]}]}]}{"results":[]}"#,
+                Ok("}\"{\\ {}\n1"),
+            ),
+            ("{\n  \"results\": [\n    {\"statement_id\": 0}\n  ]\n}\n", Ok("")),
+            (
+                // Some compatible servers ignore `epoch=ns`.
+                r#"{"results":[{"series":[{"name":"m","columns":["time"],"values":[["1970-01-01T00:00:01.5Z"],["1970-01-01T01:00:02+01:00"]]}]}]}"#,
+                Ok("m {}\n1500000000\n2000000000"),
+            ),
+            (
+                r#"{"results":[{"series":[{"columns":["time"],"values":[["9000-01-01T00:00:00Z"]]}]}]}"#,
+                Err("is out of range"),
+            ),
             (&ANSWER[..ANSWER.len() - 2], Err("EOF while parsing an object")),
             (&ANSWER[..ANSWER.find('\n').unwrap_or(0) + 1], Err("it ends in the middle")),
             (r#"{"results":[{"error":"timeout"}]}"#, Err("cannot execute the query: timeout")),
@@ -170,7 +241,7 @@ cpu {"host": "b"}
             ),
             (r#"{"results":[{"series":[{"columns":["time","a"],"values":[[1,[]]]}]}]}"#, Err("is a list")),
         ] {
-            match (decode(Lines::new(), answer.as_bytes(), &[]), expected) {
+            match (decode(Chunks::default(), answer.as_bytes(), &[]), expected) {
                 (Ok(series), Ok(expected)) => assert_eq!(series, expected, "{answer}"),
                 (Err(error), Err(expected)) => {
                     assert!(error.to_string().contains(expected), "{answer}: {error}")
@@ -182,10 +253,10 @@ cpu {"host": "b"}
 
     #[test]
     fn a_line_has_a_limit() {
-        let mut lines = Lines::new();
+        let mut lines = Chunks::default();
         let piece = vec![b'x'; 1 << 20];
         let failed =
-            (0..=LINE_BYTES_MAX >> 20).find_map(|_| lines.feed(&mut &piece[..], &mut VecDeque::new()).err());
+            (0..=CHUNK_BYTES_MAX >> 20).find_map(|_| lines.feed(&mut &piece[..], &mut VecDeque::new()).err());
         assert!(failed.expect("an error").to_string().contains("one part has more than 64 MB"));
     }
 
@@ -194,10 +265,9 @@ cpu {"host": "b"}
         // The name of a column takes far more memory than its text.
         let (columns, values) = (",\"\"".repeat(10_000), ",1".repeat(10_000));
         let text = format!(
-            r#"{{"results":[{{"series":[{{"columns":["time"{columns}],"values":[[1{values}]]}}]}}]}}{}"#,
-            '\n'
+            r#"{{"results":[{{"series":[{{"columns":["time"{columns}],"values":[[1{values}]]}}]}}]}}"#
         );
-        let (mut lines, mut left, mut series) = (Lines::new(), text.as_bytes(), VecDeque::new());
+        let (mut lines, mut left, mut series) = (Chunks::default(), text.as_bytes(), VecDeque::new());
         lines.feed(&mut left, &mut series).expect("it has an end");
         assert!(left.is_empty() && lines.last.is_none(), "it waits for room");
         let expected = lines.bytes();
@@ -209,14 +279,16 @@ cpu {"host": "b"}
     proptest! {
         #[test]
         fn it_does_not_matter_where_the_answer_is_cut(cuts: Vec<usize>) {
-            prop_assert_eq!(decode(Lines::new(), ANSWER.as_bytes(), &cuts), Ok(SERIES.to_owned()));
+            prop_assert_eq!(decode(Chunks::default(), ANSWER.as_bytes(), &cuts), Ok(SERIES.to_owned()));
+            let unseparated = ANSWER.replace('\n', "");
+            prop_assert_eq!(decode(Chunks::default(), unseparated.as_bytes(), &cuts), Ok(SERIES.to_owned()));
         }
 
         /// serde_json has accepted the text when rows are read.
         #[test]
         fn any_json_is_read_or_refused(text in "[\\[\\]{},:\"a1.e\\-tfn \\\\ü]{0,30}") {
             let line = format!(r#"{{"results":[{{"series":[{{"columns":["time","a"],"values":{text}}}]}}]}}"#);
-            let _ = decode(Lines::new(), line.as_bytes(), &[]);
+            let _ = decode(Chunks::default(), line.as_bytes(), &[]);
         }
     }
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// A whole answer, or one line of an answer that comes in chunks.
+/// A whole answer, or one document of an answer that comes in chunks.
 #[derive(Deserialize)]
 pub(crate) struct Results<'a> {
     #[serde(default, borrow)]
@@ -18,7 +18,7 @@ pub(crate) struct Results<'a> {
 struct Statement<'a> {
     #[serde(default, borrow)]
     series: Vec<Table<'a>>,
-    /// More series follow in the next line.
+    /// More series follow in the next document.
     #[serde(default)]
     partial: bool,
     error: Option<String>,
@@ -50,7 +50,7 @@ impl<'a> Results<'a> {
         }
     }
 
-    /// True if another line must follow.
+    /// True if another document must follow.
     pub fn is_partial(&self) -> bool {
         self.results.iter().any(|statement| statement.partial)
     }

@@ -1,5 +1,7 @@
 //! Reads the rows of a SELECT from JSON into columns. Large queries spend most of their time here.
 
+use crate::error::shorten;
+use jiff::Timestamp;
 use memchr::memchr2;
 use model::Column;
 use std::borrow::Cow;
@@ -9,10 +11,10 @@ const SHAPE: &str = "the values are not rows with a value for each column";
 type Rows = (Vec<i64>, Vec<(String, Column)>);
 
 /// The times of the rows, and every other column with its name. Numbers become floats, as in Kapacitor: JSON
-/// does not tell integers from floats. A column may hold values of several types.
+/// does not tell integers from floats. With `integers`, whole numbers become integers. A column may hold values of several types.
 ///
 /// `text` must be valid JSON, which makes reading it simple.
-pub(crate) fn read(text: &str, names: Vec<String>) -> Result<Rows, String> {
+pub(crate) fn read(text: &str, names: Vec<String>, integers: bool) -> Result<Rows, String> {
     let time = names.iter().position(|name| name == "time").ok_or("there is no column \"time\"")?;
     let mut columns: Vec<_> = names.into_iter().map(|name| (name, Column::default())).collect();
     let mut times = Vec::new();
@@ -22,7 +24,18 @@ pub(crate) fn read(text: &str, names: Vec<String>) -> Result<Rows, String> {
         for (at, (name, column)) in columns.iter_mut().enumerate() {
             match text.next() {
                 b'0'..=b'9' | b'-' if at == time => times.push(text.number()?),
-                _ if at == time => return Err("a time is not a number".to_owned()),
+                b'"' if at == time => times.push(rfc3339_nanos(&text.string()?)?),
+                _ if at == time => return Err("a time is not a number or a string".to_owned()),
+                b'0'..=b'9' | b'-' if integers => {
+                    let start = text.at;
+                    match text.number() {
+                        Ok(integer) => column.push_int(integer),
+                        Err(_) => {
+                            text.at = start;
+                            column.push_float(text.number()?);
+                        }
+                    }
+                }
                 b'0'..=b'9' | b'-' => column.push_float(text.number()?),
                 b'"' => column.push_str(&text.string()?),
                 b't' => {
@@ -45,6 +58,13 @@ pub(crate) fn read(text: &str, names: Vec<String>) -> Result<Rows, String> {
     }
     columns.remove(time);
     Ok((times, columns))
+}
+
+/// Some servers that implement InfluxDB's API ignore `epoch=ns`.
+fn rfc3339_nanos(text: &str) -> Result<i64, String> {
+    let invalid = |why: &str| format!("the time {:?} is {why}", shorten(text));
+    let time: Timestamp = text.parse().map_err(|_| invalid("not a number or in RFC 3339 format"))?;
+    i64::try_from(time.as_nanosecond()).map_err(|_| invalid("out of range"))
 }
 
 struct Text<'a> {

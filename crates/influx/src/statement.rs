@@ -28,13 +28,21 @@ impl Listing {
 }
 
 impl Cluster {
-    /// Creates a database unless it exists. A retention policy, if named, becomes its default.
+    /// Creates a database unless it exists. A retention policy, if named, becomes its default. InfluxDB 3 has no such
+    /// statement and needs none: the first write creates the database.
     pub async fn create_database(&self, database: &str, retention_policy: &str) -> Result<(), Error> {
         let mut statement = format!("CREATE DATABASE {}", name(database));
         if !retention_policy.is_empty() {
             statement += &format!(" WITH NAME {}", name(retention_policy));
         }
-        self.execute(&statement).await.map(drop)
+        match self.execute(&statement).await {
+            Err(Error::Refused { .. } | Error::Query(_)) if self.creates_on_write().await => Ok(()),
+            outcome => outcome.map(drop),
+        }
+    }
+
+    async fn creates_on_write(&self) -> bool {
+        self.ping().await.is_ok_and(|version| version.major() >= Some(3))
     }
 
     pub(crate) async fn execute(&self, statement: &str) -> Result<Vec<Listing>, Error> {

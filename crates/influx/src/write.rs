@@ -19,7 +19,7 @@ pub struct Write<'a> {
     pub retention_policy: &'a str,
     /// `any`, `one`, `quorum` or `all` nodes of an InfluxDB Enterprise must have the points.
     pub consistency: &'a str,
-    /// Unit of the times in the lines: `ns`, `u`, `ms`, `s`, `m` or `h`.
+    /// Unit of the times in the lines: `ns`, `ms` or `s`. Only InfluxDB 1.x knows others.
     pub precision: &'a str,
 }
 

@@ -271,3 +271,32 @@ async fn rows_with_much_text_come_in_small_parts() {
     assert_eq!(times, Vec::from_iter(0..10));
     assert_eq!(partial, [true, true, true, false]);
 }
+
+#[tokio::test]
+async fn only_influxdb_3_needs_no_create_database() {
+    let error = r#"{"results":[{"statement_id":0,"error":"not implemented: CREATE DATABASE"}]}"#;
+    for (version, succeeds) in [("3.10.1", true), ("v2.7.1", false)] {
+        let (url, _) =
+            serve(&response("200 OK", &format!("X-Influxdb-Version: {version}\r\n"), error, 0), false);
+        assert_eq!(cluster(&[&url]).create_database("d", "").await.is_ok(), succeeds, "{version}");
+    }
+}
+
+#[tokio::test]
+async fn responses_of_influxdb_3_7_are_read() {
+    let document = |host: &str| {
+        let series =
+            format!(r#"{{"name":"m","tags":{{"host":"{host}"}},"columns":["time"],"values":[[1]]}}"#);
+        format!(r#"{{"results":[{{"statement_id":0,"series":[{series}]}}]}}"#)
+    };
+    for hosts in [&[][..], &["a"], &["a", "b", "c"]] {
+        let body: String = hosts.iter().map(|host| document(host)).collect();
+        let (url, _) = serve(&ok(&body), false);
+        let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("a response");
+        let mut found = Vec::new();
+        while let Some(series) = answer.next().await.expect("valid") {
+            found.push(series.tags.get("host").expect("the tag").to_owned());
+        }
+        assert_eq!(found, hosts);
+    }
+}

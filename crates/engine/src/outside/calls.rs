@@ -72,18 +72,18 @@ impl Outside {
         }
     }
 
-    fn next(&self, key: &(Name, Name)) -> Option<Arc<Call>> {
+    /// The calls of the next request: one, or several writes to InfluxDB.
+    fn next(&self, key: &(Name, Name)) -> Option<Vec<Arc<Call>>> {
         let mut waiting = self.calls.waiting.lock();
         let lane = waiting.lanes.get_mut(key)?;
-        let call = lane.calls.pop_front();
-        lane.making = call.clone().map(|call| (call, Instant::now()));
-        match &call {
-            Some(call) => waiting.bytes -= bytes(call),
-            None => {
-                waiting.lanes.remove(key);
-            }
+        let calls = influx::merge::take_next(&mut lane.calls);
+        if calls.is_empty() {
+            waiting.lanes.remove(key);
+            return None;
         }
-        call
+        lane.making = Some((calls.clone(), Instant::now()));
+        waiting.bytes -= calls.iter().map(|call| bytes(call)).sum::<usize>();
+        Some(calls)
     }
 
     /// Answers a call that is not made.
@@ -124,7 +124,8 @@ impl Outside {
 /// Makes the calls of one node until none waits.
 async fn make(outside: Arc<Outside>, key: (Name, Name)) {
     let mut ended: Option<Instant> = None;
-    while let Some(call) = outside.next(&key) {
+    while let Some(calls) = outside.next(&key) {
+        let call = &calls[0];
         let Some(home) = outside.home() else { return };
         let runs = home.running(&call.task).is_some();
         if runs {
@@ -133,7 +134,7 @@ async fn make(outside: Arc<Outside>, key: (Name, Name)) {
         let is_over = !runs && ended.get_or_insert_with(Instant::now).elapsed() > ENDED;
         drop(home);
         match &call.request {
-            Request::Influx { cluster, what } => outside.call_influx(&call, cluster, what).await,
+            Request::Influx { cluster, what } => outside.call_influx(&calls, cluster, what).await,
             Request::Post { url, .. } if is_over => {
                 // Nobody can look at its errors any more.
                 tracing::warn!(
@@ -146,11 +147,11 @@ async fn make(outside: Arc<Outside>, key: (Name, Name)) {
             Request::Post { .. } => {
                 // Only an engine that is gone closes it.
                 let Ok(_permit) = outside.calls.posts.acquire().await else { return };
-                outside.post(&call).await;
+                outside.post(call).await;
             }
             // Who stops a task does not want to be scaled by it any more.
-            Request::Scale { .. } if !runs => outside.refuse(&call, "the task does not run").await,
-            Request::Scale { resource, change } => outside.scale(&call, resource, *change).await,
+            Request::Scale { .. } if !runs => outside.refuse(call, "the task does not run").await,
+            Request::Scale { resource, change } => outside.scale(call, resource, *change).await,
             // They have no lane.
             Request::Agent { .. } => {}
         }

@@ -1,9 +1,11 @@
 //! Requests of tasks to InfluxDB: queries, and writes that are tried until InfluxDB takes or refuses them.
 
+pub mod merge;
 pub mod parts;
 
 use super::Outside;
 use super::clusters::{Clusters, Named, QUERIES_MAX};
+use futures::future::join_all;
 use influx::{Answer, Error};
 use parts::Parts;
 use pipeline::node::{Call, Influx};
@@ -11,8 +13,8 @@ use pipeline::nodes::influxdb_out::{Refused, answer_bytes};
 use pipeline::nodes::query::answer::{End, Part};
 use replay::past::of_series;
 use shard::entry::POINTS_BYTES_MAX;
-use std::sync::Weak;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Queries that are due together are spread over this time.
@@ -65,14 +67,16 @@ pub async fn watch(outside: Weak<Outside>, clusters: Weak<Clusters>, name: Strin
 }
 
 impl Outside {
-    pub(super) async fn call_influx(&self, call: &Call, cluster: &str, what: &Influx) {
+    /// `calls` are from [`merge::take_next`], and `what` is the request of the first.
+    pub(super) async fn call_influx(&self, calls: &[Arc<Call>], cluster: &str, what: &Influx) {
+        let call = &calls[0];
         let clusters = self.influx.load_full();
         match what {
             Influx::Select { .. } | Influx::Flux { .. } => match clusters.find(cluster) {
                 Ok(named) => self.query(call, named, what).await,
                 Err(why) => drop(self.answer(call, true, refusal(what, &why)).await),
             },
-            Influx::Write { .. } | Influx::CreateDatabase { .. } => self.write(call, cluster, what).await,
+            Influx::Write { .. } | Influx::CreateDatabase { .. } => self.write(calls, cluster).await,
             // Only counted, when it was asked for.
             Influx::Dropped { .. } => {}
         }
@@ -120,11 +124,42 @@ impl Outside {
         Ok(())
     }
 
-    async fn write(&self, call: &Call, cluster: &str, what: &Influx) {
-        let shard = call.identity.shard;
-        let term = self.term(shard);
+    async fn write(&self, calls: &[Arc<Call>], cluster: &str) {
+        let term = |call: &Call| self.term(call.identity.shard);
+        let mut pending: Vec<(Arc<Call>, u64)> =
+            calls.iter().map(|call| (call.clone(), term(call))).collect();
+        while !pending.is_empty() {
+            let calls: Vec<Arc<Call>> = pending.iter().map(|(call, _)| call.clone()).collect();
+            let has_moved = || pending.iter().any(|(call, before)| term(call) != *before);
+            let written = match merge::request(&calls).await {
+                Ok(what) => self.write_merged(&calls, cluster, &what, has_moved).await,
+                Err(why) => Written::Done(Err(Refused::all(why))),
+            };
+            match written {
+                Written::Done(outcome) => {
+                    let outcomes = calls.iter().zip(merge::outcomes(&calls, outcome));
+                    join_all(outcomes.map(|(call, outcome)| self.answer(call, true, answer_bytes(&outcome))))
+                        .await;
+                    return;
+                }
+                // The new leader of a shard repeats that shard's writes. The others remain this member's job.
+                Written::ShardMoved => pending.retain(|(call, before)| term(call) == *before),
+                Written::Postponed => return,
+            }
+        }
+    }
+
+    /// Retries the request for `calls` until InfluxDB accepts or rejects it.
+    async fn write_merged(
+        &self,
+        calls: &[Arc<Call>],
+        cluster: &str,
+        what: &Influx,
+        has_moved: impl Fn() -> bool,
+    ) -> Written {
+        let call = &calls[0];
         let mut wait = RETRY.0;
-        let mut parts = Parts::new(what);
+        let mut parts = Parts::new(what, calls.len());
         while let Some(part) = parts.current() {
             // Its settings may have changed since the last attempt.
             let clusters = self.influx.load_full();
@@ -138,12 +173,9 @@ impl Outside {
                         why,
                         "points are queued for an unknown InfluxDB"
                     );
-                    return;
+                    return Written::Postponed;
                 }
-                Err(why) => {
-                    self.answer(call, true, refusal(what, &why)).await;
-                    return;
-                }
+                Err(why) => return Written::Done(Err(Refused::all(why))),
             };
             match named.write(part).await {
                 Err(error) if may_be_taken(what, &error) => {
@@ -158,16 +190,27 @@ impl Outside {
                     )
                     .await;
                     wait = (wait * 2).min(RETRY.1);
-                    // Whoever runs the shard now writes the same.
-                    if self.term(shard) != term || self.home().is_none_or(|home| home.is_stopping()) {
-                        return;
+                    if self.home().is_none_or(|home| home.is_stopping()) {
+                        return Written::Postponed;
+                    }
+                    if has_moved() {
+                        return Written::ShardMoved;
                     }
                 }
                 outcome => parts.settle(named, &outcome),
             }
         }
-        self.answer(call, true, answer_bytes(&parts.outcome())).await;
+        Written::Done(parts.outcome())
     }
+}
+
+/// How the attempts at a write ended.
+enum Written {
+    Done(Result<(), Refused>),
+    /// The shard of one of the calls was started or stopped on this member in the meantime.
+    ShardMoved,
+    /// The points stay in their node's state, for the next process.
+    Postponed,
 }
 
 /// The same request may succeed later.

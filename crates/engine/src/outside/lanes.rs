@@ -28,8 +28,8 @@ pub struct Lane {
     pub calls: VecDeque<Arc<Call>>,
     /// Somebody makes them.
     pub running: bool,
-    /// The call that is being made, and since when.
-    pub making: Option<(Arc<Call>, Instant)>,
+    /// The calls of the request in flight, and since when.
+    pub making: Option<(Vec<Arc<Call>>, Instant)>,
 }
 
 /// Points that wait for an InfluxDB.
@@ -88,7 +88,9 @@ impl Lanes {
             }
         };
         for lane in self.waiting.lock().lanes.values() {
-            lane.making.iter().for_each(|(call, since)| add(call, since.elapsed()));
+            if let Some((calls, since)) = &lane.making {
+                calls.iter().for_each(|call| add(call, since.elapsed()));
+            }
             lane.calls.iter().for_each(|call| add(call, Duration::ZERO));
         }
         found

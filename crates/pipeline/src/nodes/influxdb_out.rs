@@ -94,7 +94,7 @@ impl Default for InfluxDbOut {
 fn unit(precision: &str) -> Result<i64, String> {
     Ok(match precision {
         "" | "n" | "ns" => 1,
-        "u" => 1_000,
+        "u" | "us" => 1_000,
         "ms" => 1_000_000,
         "s" => 1_000_000_000,
         "m" => 60_000_000_000,
@@ -131,7 +131,9 @@ impl Definition for InfluxDbOut {
     }
 
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
-        Ok(Box::new(Operator { unit: unit(&self.precision)?, node: self.clone() }))
+        // Calls spell microseconds as InfluxDB 1.x does.
+        let node = InfluxDbOut { precision: self.precision.replace("us", "u"), ..self.clone() };
+        Ok(Box::new(Operator { unit: unit(&self.precision)?, node }))
     }
 }
 

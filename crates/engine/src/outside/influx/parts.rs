@@ -21,15 +21,17 @@ const POINT_CHARS_MAX: usize = 200;
 
 pub struct Parts<'w> {
     waiting: VecDeque<Cow<'w, Influx>>,
-    halvings: usize,
+    halvings_left: usize,
     refused: u64,
     /// The reason for the first point that was refused.
     why: Option<String>,
 }
 
 impl<'w> Parts<'w> {
-    pub fn new(what: &'w Influx) -> Parts<'w> {
-        Parts { waiting: VecDeque::from([Cow::Borrowed(what)]), halvings: 0, refused: 0, why: None }
+    /// `what` was merged from `writes` writes, each of which may be halved as often as it could alone.
+    pub fn new(what: &'w Influx, writes: usize) -> Parts<'w> {
+        let halvings_left = writes * HALVINGS_MAX + writes.saturating_sub(1);
+        Parts { waiting: VecDeque::from([Cow::Borrowed(what)]), halvings_left, refused: 0, why: None }
     }
 
     /// The part that is to be written next.
@@ -43,8 +45,8 @@ impl<'w> Parts<'w> {
         let mut point = None;
         if outcome.as_ref().is_err_and(Error::is_about_whole_write) {
             match halves(&part) {
-                Halves::Two(halves) if self.halvings < HALVINGS_MAX => {
-                    self.halvings += 1;
+                Halves::Two(halves) if self.halvings_left > 0 => {
+                    self.halvings_left -= 1;
                     self.waiting.extend(halves.into_iter().map(Cow::Owned));
                     return;
                 }
@@ -104,7 +106,7 @@ fn halves(what: &Influx) -> Halves {
     Halves::Two(vec![half(&text[..middle], first), half(&text[middle..], points - first)])
 }
 
-fn compress(text: &[u8]) -> Vec<u8> {
+pub fn compress(text: &[u8]) -> Vec<u8> {
     let mut compressed = Vec::new();
     GzEncoder::new(text, Compression::fast()).read_to_end(&mut compressed).expect("memory can be read");
     compressed
@@ -135,7 +137,7 @@ mod tests {
             points,
         };
         let (mut stored, mut requests) = (BTreeSet::new(), 0);
-        let mut parts = Parts::new(&all);
+        let mut parts = Parts::new(&all, 1);
         while let Some(part) = parts.current() {
             let Influx::Write { lines, points, .. } = part else { panic!("no write: {part:?}") };
             let mut text = String::new();
