@@ -2,11 +2,12 @@
 
 use crate::settings::DockerAddress;
 use http_client::Tls;
-use reqwest::{Client, StatusCode};
+use reqwest::{Client, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// An engine needs some two seconds for statistics if it does not know `one-shot`.
@@ -20,6 +21,8 @@ pub struct Docker {
     url: String,
     /// The address as people write it.
     address: String,
+    /// Such as `/v1.52`. Forgotten after a failure, because the engine may have been replaced.
+    version_prefix: Mutex<Option<String>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -44,11 +47,13 @@ impl Docker {
                 client: http_client::socket_client(path)?,
                 url: "http://docker".to_owned(),
                 address: format!("unix://{}", path.display()),
+                version_prefix: Mutex::default(),
             }),
             DockerAddress::Http { url, certificates } => Ok(Docker {
                 client: http_client::client(&certificates.as_deref().map(tls).unwrap_or_default(), None)?,
                 url: url.clone(),
                 address: url.clone(),
+                version_prefix: Mutex::default(),
             }),
         }
     }
@@ -76,16 +81,40 @@ impl Docker {
         self.get(&format!("/containers/{id}/stats?stream=false&one-shot=true"), bytes_max).await
     }
 
+    fn version_prefix(&self) -> MutexGuard<'_, Option<String>> {
+        self.version_prefix.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The prefix for the engine's API version, or nothing if it names none. Docker has deprecated paths without one.
+    async fn negotiate(&self) -> Result<String, String> {
+        if let Some(known) = self.version_prefix().clone() {
+            return Ok(known);
+        }
+        let pong = self.send("/_ping").await?;
+        let version = pong.headers().get("api-version").and_then(|version| version.to_str().ok());
+        let version = version.filter(|version| version.split('.').all(is_id));
+        let prefix = version.map(|version| format!("/v{version}")).unwrap_or_default();
+        *self.version_prefix() = Some(prefix.clone());
+        Ok(prefix)
+    }
+
+    async fn send(&self, path: &str) -> Result<Response, String> {
+        let answer = self.client.get(format!("{}{path}", self.url)).send().await;
+        answer.map_err(|error| http_client::root_cause(&error))
+    }
+
     async fn get<T: DeserializeOwned>(&self, path: &str, bytes_max: usize) -> Result<T, Error> {
         let answered = async {
-            let answer = self.client.get(format!("{}{path}", self.url)).send().await;
-            let answer = answer.map_err(|error| http_client::root_cause(&error))?;
+            let answer = self.send(&format!("{}{path}", self.negotiate().await?)).await?;
             let status = answer.status();
             Ok((status, http_client::beginning(answer, bytes_max + 1).await))
         };
         let answered = tokio::time::timeout(LIMIT, answered).await;
         let answered = answered.unwrap_or_else(|_| Err(format!("no response within {} s", LIMIT.as_secs())));
-        let failed = |why: String| Error::Failed(format!("Docker at {}: GET {path}: {why}", self.address));
+        let failed = |why: String| {
+            *self.version_prefix() = None;
+            Error::Failed(format!("Docker at {}: GET {path}: {why}", self.address))
+        };
         match answered {
             Ok((StatusCode::NOT_FOUND, _)) => Err(Error::Gone),
             Ok((_, body)) if body.len() > bytes_max => Err(Error::TooLarge),

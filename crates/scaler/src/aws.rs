@@ -1,6 +1,7 @@
 //! Requests to the query APIs of AWS, such as that of EC2. They are signed with the keys that AWS' own tools would use.
 
 mod credentials;
+mod profile;
 mod signature;
 
 use crate::servers::{Answer, send};
@@ -30,6 +31,23 @@ pub struct Api {
     pub url_variable: &'static str,
 }
 
+impl Api {
+    fn url(&self, region: &str, environment: &Environment) -> Result<Url, String> {
+        let suffix = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+        let url = [self.url_variable, "AWS_ENDPOINT_URL"].iter().find_map(|name| environment(name));
+        let url = url.unwrap_or_else(|| format!("https://{}.{region}.{suffix}/", self.service));
+        Url::parse(&url).map_err(|error| format!("{url:?} is not a URL: {error}"))
+    }
+
+    /// The body of a request to `url`.
+    fn form(&self, url: &Url, action: &str, parameters: &[(&str, &str)]) -> String {
+        let mut form = url.clone();
+        form.query_pairs_mut().clear().append_pair("Action", action).append_pair("Version", self.version);
+        form.query_pairs_mut().extend_pairs(parameters);
+        form.query().unwrap_or_default().to_owned()
+    }
+}
+
 /// An API in one region.
 pub struct Aws {
     api: Api,
@@ -42,12 +60,9 @@ pub struct Aws {
 impl Aws {
     pub fn new(api: Api, settings: Settings, environment: Box<Environment>) -> Result<Aws, String> {
         let region = settings.region.clone();
-        let suffix = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-        let url = [api.url_variable, "AWS_ENDPOINT_URL"].iter().find_map(|name| environment(name));
-        let url = url.unwrap_or_else(|| format!("https://{}.{region}.{suffix}/", api.service));
         Ok(Aws {
             api,
-            url: Url::parse(&url).map_err(|error| format!("{url:?} is not a URL: {error}"))?,
+            url: api.url(&region, &*environment)?,
             region,
             client: http_client::client(&Tls::default(), None)?,
             credentials: Credentials::new(settings, environment),
@@ -57,10 +72,7 @@ impl Aws {
     /// The XML of the answer.
     pub async fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
         let keys = self.credentials.get(&self.client).await.map_err(Failure::Lasting)?;
-        let mut form = self.url.clone();
-        form.query_pairs_mut().clear().append_pair("Action", action).append_pair("Version", self.api.version);
-        form.query_pairs_mut().extend_pairs(parameters);
-        let body = form.query().unwrap_or_default().to_owned();
+        let body = self.api.form(&self.url, action, parameters);
         let mut request = self.client.post(self.url.clone());
         let to = signature::Scope { region: &self.region, service: self.api.service };
         for (name, value) in signature::headers(&self.url, &body, &keys, to, Timestamp::now()) {

@@ -38,14 +38,10 @@ impl Kubernetes {
 
     /// The cluster of the pod in which this process runs. `account` is the folder of its service account.
     pub fn in_cluster(account: &Path, environment: &Environment) -> Kubernetes {
-        let host =
-            environment("KUBERNETES_SERVICE_HOST").unwrap_or_else(|| "kubernetes.default.svc".to_owned());
-        let host = if host.contains(':') { format!("[{host}]") } else { host };
-        let port = environment("KUBERNETES_SERVICE_PORT").unwrap_or_else(|| "443".to_owned());
         Kubernetes {
             token: Token::In(account.join("token")),
             ..Kubernetes::new(
-                &[format!("https://{host}:{port}")],
+                &[in_cluster_url(environment)],
                 String::new(),
                 account.join("ca.crt").to_string_lossy().into_owned(),
             )
@@ -115,8 +111,16 @@ impl Kubernetes {
     }
 }
 
+/// The URL of the API server of the cluster in which this process runs.
+pub fn in_cluster_url(environment: &Environment) -> String {
+    let host = environment("KUBERNETES_SERVICE_HOST").unwrap_or_else(|| "kubernetes.default.svc".to_owned());
+    let host = if host.contains(':') { format!("[{host}]") } else { host };
+    let port = environment("KUBERNETES_SERVICE_PORT").unwrap_or_else(|| "443".to_owned());
+    format!("https://{host}:{port}")
+}
+
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    files::read(path, files::BYTES_MAX).map_err(|error| format!("cannot read {}: {error}", path.display()))
+    files::read_pem(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 
 /// The path of the scale subresource. A kind with dots has its version and group behind it.

@@ -2,6 +2,7 @@
 
 use crate::Failure;
 use reqwest::RequestBuilder;
+use reqwest::header::HeaderMap;
 use serde_json::Value;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -21,6 +22,7 @@ pub struct Servers {
 
 pub struct Answer {
     pub status: u16,
+    pub headers: HeaderMap,
     pub body: Vec<u8>,
 }
 
@@ -53,8 +55,8 @@ impl Servers {
 pub async fn send(request: RequestBuilder) -> Result<Answer, String> {
     let answer =
         http_client::send(request.timeout(TIMEOUT)).await.map_err(|error| http_client::root_cause(&error))?;
-    let status = answer.status().as_u16();
-    Ok(Answer { status, body: http_client::body(answer, BODY_BYTES_MAX).await? })
+    let (status, headers) = (answer.status().as_u16(), answer.headers().clone());
+    Ok(Answer { status, headers, body: http_client::body(answer, BODY_BYTES_MAX).await? })
 }
 
 impl Answer {

@@ -23,7 +23,7 @@ impl Swarm {
     }
 
     pub(crate) async fn read(&self, name: &str) -> Result<Found, Failure> {
-        let path = format!("/services/{}", plain(name)?);
+        let path = self.versioned(&format!("/services/{}", plain(name)?)).await?;
         let service = self.servers.send(|url| self.client.get(format!("{url}{path}"))).await?.json()?;
         let mode = &service["Spec"]["Mode"];
         match mode["Replicated"]["Replicas"].as_i64() {
@@ -40,12 +40,20 @@ impl Swarm {
         definition["Mode"]["Replicated"]["Replicas"] = new.into();
         let (id, version) =
             (found.state["ID"].as_str().unwrap_or_default(), &found.state["Version"]["Index"]);
-        let path = format!("/services/{}/update?version={version}", plain(id)?);
+        let path = self.versioned(&format!("/services/{}/update?version={version}", plain(id)?)).await?;
         let update = |url: &str| self.client.post(format!("{url}{path}")).json(&definition);
         self.servers.send(update).await?.json().map(drop)
     }
 
     pub(crate) async fn ping(&self) -> Result<(), Failure> {
-        self.servers.send(|url| self.client.get(format!("{url}/version"))).await?.json().map(drop)
+        let path = self.versioned("/version").await?;
+        self.servers.send(|url| self.client.get(format!("{url}{path}"))).await?.json().map(drop)
+    }
+
+    /// Prefixes a path with the manager's API version. Docker has deprecated paths without one.
+    async fn versioned(&self, path: &str) -> Result<String, Failure> {
+        let pong = self.servers.send(|url| self.client.get(format!("{url}/_ping"))).await?;
+        let version = pong.headers.get("api-version").and_then(|version| plain(version.to_str().ok()?).ok());
+        Ok(version.map_or_else(|| path.to_owned(), |version| format!("/v{version}{path}")))
     }
 }

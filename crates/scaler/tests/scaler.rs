@@ -10,13 +10,20 @@ type Step = (&'static str, u16, &'static str);
 /// A conversation, the change that is asked for, and the outcome.
 type Case<'a> = (&'a [Step], Option<(i64, i64)>, Result<i64, &'static str>);
 
+/// Docker names its API version in a header of this response.
+const PING: Step = ("GET /_ping HTTP", 200, "OK");
+
 /// Has a client go through a conversation.
 async fn talk(
     steps: &[Step],
     client: impl FnOnce(String) -> Scaler,
     change: Option<(i64, i64)>,
 ) -> Result<i64, String> {
-    let responses: Vec<_> = steps.iter().map(|(_, status, body)| Response::closing(*status, body)).collect();
+    let respond = |(request, status, body): &Step| match *request == PING.0 {
+        true => Response::new(*status, &[("Api-Version", "1.52")], body),
+        false => Response::closing(*status, body),
+    };
+    let responses: Vec<_> = steps.iter().map(respond).collect();
     let responses = Mutex::new(responses.into_iter());
     let server = Server::start(move |_| {
         responses.lock().expect("no panic").next().unwrap_or_else(|| Response::status(500))
@@ -49,11 +56,17 @@ fn swarm(url: String) -> Scaler {
 }
 
 fn ec2(url: String) -> Scaler {
+    ec2_with(url, &[])
+}
+
+/// All endpoints, including the metadata service, are the server at `url`.
+fn ec2_with(url: String, variables: &[(&'static str, &str)]) -> Scaler {
     let settings = aws::Settings { region: "eu-west-1".to_owned(), ..aws::Settings::default() };
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
     let environment = move |name: &str| match name {
         "AWS_ENDPOINT_URL" | "AWS_EC2_METADATA_SERVICE_ENDPOINT" => Some(url.clone()),
         "HOME" => Some("/nowhere".to_owned()),
-        _ => None,
+        _ => variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone()),
     };
     Scaler::Ec2(Box::new(Ec2::new(settings, Box::new(environment)).expect("a client")))
 }
@@ -98,8 +111,8 @@ async fn kubernetes_scales() {
 
 #[tokio::test]
 async fn swarm_scales() {
-    let get = "GET /services/app HTTP";
-    let update = "POST /services/x1/update?version=9 HTTP … {\"Name\":\"app\",\"Mode\":{\"Replicated\":{\"Replicas\":2}},\"Labels\":{}}";
+    let get = "GET /v1.52/services/app HTTP";
+    let update = "POST /v1.52/services/x1/update?version=9 HTTP … {\"Name\":\"app\",\"Mode\":{\"Replicated\":{\"Replicas\":2}},\"Labels\":{}}";
     let one = r#"{"ID":"x1","Version":{"Index":9},"Spec":{"Name":"app","Mode":{"Replicated":{"Replicas":1}},"Labels":{}}}"#;
     let late = r#"{"message":"rpc error: code = Unknown desc = update out of sequence"}"#;
     let cases: &[Case<'_>] = &[
@@ -114,7 +127,8 @@ async fn swarm_scales() {
         ),
     ];
     for (steps, change, expected) in cases {
-        let outcome = talk(steps, swarm, *change).await;
+        let steps: Vec<Step> = steps.iter().flat_map(|step| [PING, *step]).collect();
+        let outcome = talk(&steps, swarm, *change).await;
         assert_eq!(outcome, expected.map_err(str::to_owned), "{steps:?}");
     }
 }
@@ -154,5 +168,50 @@ async fn ec2_scales_with_the_keys_of_its_role() {
         let steps = [&role[..], steps].concat();
         let outcome = talk(&steps, ec2, *change).await;
         assert_eq!(outcome, expected.map_err(str::to_owned), "{steps:?}");
+    }
+}
+
+#[tokio::test]
+async fn aws_credentials_come_from_the_source_that_the_environment_names() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = |name: &str, text: &str| {
+        let path = directory.path().join(name);
+        std::fs::write(&path, text).expect("written");
+        path.display().to_string()
+    };
+    let token = file("token", "a.b.c\n");
+    let config = file("config", "[profile sso]\nsso_session = x\n[profile plain]\nregion = eu-west-1\n");
+    let identity = [("AWS_WEB_IDENTITY_TOKEN_FILE", &*token), ("AWS_ROLE_ARN", "arn:role")];
+    let profile = |name| [("AWS_CONFIG_FILE", &*config), ("AWS_PROFILE", name)];
+    let assume = "POST / HTTP … Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=arn%3Arole&RoleSessionName=farad&WebIdentityToken=a.b.c";
+    let assumed = "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>\
+        <SessionToken>ST</SessionToken><SecretAccessKey>SK</SecretAccessKey><Expiration>2999-01-01T00:00:00Z</Expiration>\
+        <AccessKeyId>AK</AccessKeyId></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>";
+    let denied =
+        "<ErrorResponse><Error><Code>AccessDenied</Code><Message>no trust</Message></Error></ErrorResponse>";
+    let describe = ("Credential=AK/ … Security-Token: ST", 200, "<DesiredCapacity>2</DesiredCapacity>");
+    let keys =
+        r#"{"AccessKeyId":"AK","SecretAccessKey":"SK","Token":"ST","Expiration":"2999-01-01T00:00:00Z"}"#;
+    let version_1 = [
+        ("PUT /latest/api/token HTTP", 404, ""),
+        ("GET /latest/meta-data/iam/security-credentials/ HTTP", 200, "node"),
+        ("GET /latest/meta-data/iam/security-credentials/node HTTP", 200, keys),
+        describe,
+    ];
+    for (variables, steps, error) in [
+        (&identity[..], &[(assume, 200, assumed), describe][..], None),
+        (&identity, &[(assume, 403, denied)], Some("web identity: 403 AccessDenied: no trust")),
+        (&identity[..1], &[], Some("AWS_ROLE_ARN is not set")),
+        (&[("AWS_EC2_METADATA_DISABLED", "TRUE")], &[], Some("AWS_EC2_METADATA_DISABLED is set")),
+        (&[], &version_1, None),
+        (&[("AWS_EC2_METADATA_V1_DISABLED", "true")], &version_1[..1], Some("returned 404")),
+        (&profile("plain"), &version_1, None),
+        (&profile("sso"), &[], Some("AWS_PROFILE: the profile \"sso\" uses sso_session")),
+        (&profile("typo"), &[], Some("AWS_PROFILE: there is no profile \"typo\"")),
+    ] {
+        match (talk(steps, |url| ec2_with(url, variables), None).await, error) {
+            (Err(why), Some(part)) => assert!(why.contains(part), "{why}"),
+            (outcome, _) => assert_eq!((outcome, error), (Ok(2), None), "{variables:?}"),
+        }
     }
 }

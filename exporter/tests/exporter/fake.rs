@@ -61,7 +61,15 @@ impl Fake {
     fn spawn(self: &Arc<Self>, mut stream: impl Read + Write + Send + 'static) {
         let fake = self.clone();
         thread::spawn(move || {
-            let Some(request) = read(&mut stream) else { return };
+            let Some(mut request) = read(&mut stream) else { return };
+            // Docker names its API version in response to a ping, and will require it in paths.
+            if request.path == "/_ping" || request.path.starts_with("/containers/") {
+                let status = if request.path == "/_ping" { 200 } else { 400 };
+                let headers = "Api-Version: 1.52\r\nContent-Length: 0\r\nConnection: close";
+                let _ = stream.write_all(format!("HTTP/1.1 {status} X\r\n{headers}\r\n\r\n").as_bytes());
+                return;
+            }
+            request.path = request.path.trim_start_matches("/v1.52").to_owned();
             fake.running_max.fetch_max(fake.running.fetch_add(1, SeqCst) + 1, SeqCst);
             fake.requests.lock().expect("no panic").push(request.clone());
             match (fake.answer)(&request) {

@@ -1,8 +1,9 @@
 //! The keys for AWS: those of the configuration, or else those that the tools of AWS would find.
 
-use super::Settings;
-use crate::Environment;
+use super::profile::Profile;
+use super::{Api, Settings, element, signature};
 use crate::servers::send;
+use crate::{Environment, Failure};
 use jiff::{Timestamp, ToSpan};
 use reqwest::{Client, RequestBuilder};
 use serde::Deserialize;
@@ -10,6 +11,8 @@ use tokio::sync::Mutex;
 
 const METADATA: &str = "http://169.254.169.254";
 const CONTAINER_METADATA: &str = "http://169.254.170.2";
+
+const STS: Api = Api { service: "sts", version: "2011-06-15", url_variable: "AWS_ENDPOINT_URL_STS" };
 
 /// Minutes before their end in which keys are replaced.
 const RENEWED_BEFORE: i64 = 5;
@@ -29,7 +32,7 @@ pub struct Credentials {
     of_role: Mutex<Option<(Keys, Timestamp)>>,
 }
 
-/// The keys of a role, as its instance or container is told.
+/// The keys of a role, from STS or from the metadata service of an instance or container.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct OfRole {
@@ -49,6 +52,10 @@ impl Credentials {
         (self.environment)(name).filter(|value| !value.is_empty())
     }
 
+    fn is_true(&self, variable: &str) -> bool {
+        self.variable(variable).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
     pub async fn get(&self, client: &Client) -> Result<Keys, String> {
         let Settings { access_key, secret_key, profile, .. } = &self.settings;
         if !access_key.is_empty() {
@@ -65,8 +72,12 @@ impl Credentials {
             let session_token = self.variable("AWS_SESSION_TOKEN").unwrap_or_default();
             return Ok(Keys { access_key, secret_key, session_token });
         }
-        let profile = self.variable("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
-        if let Some(keys) = self.of_profile(&profile).ok().flatten() {
+        let of_profile = match self.variable("AWS_PROFILE").filter(|name| name != "default") {
+            Some(name) => self.of_profile(&name).map_err(|why| format!("AWS_PROFILE: {why}"))?,
+            // Nobody asked for it, so it need not exist.
+            None => self.of_profile("default").ok().flatten(),
+        };
+        if let Some(keys) = of_profile {
             return Ok(keys);
         }
         let mut known = self.of_role.lock().await;
@@ -75,9 +86,16 @@ impl Credentials {
         {
             return Ok(keys.clone());
         }
-        let of_role = self.of_role(client).await.map_err(|why| {
-            format!("there are no keys for AWS in [[ec2]], in AWS_ACCESS_KEY_ID or in ~/.aws/credentials, and no role has any: {why}")
-        })?;
+        let of_role = match self.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
+            // A failure must not fall through to the node's role, which is another identity.
+            Some(path) => {
+                let assumed = self.assume_role(client, &path).await;
+                assumed.map_err(|why| format!("cannot assume the role of the web identity: {why}"))?
+            }
+            None => self.of_role(client).await.map_err(|why| {
+                format!("there are no keys for AWS in [[ec2]], in AWS_ACCESS_KEY_ID or in ~/.aws/credentials, and no role has any: {why}")
+            })?,
+        };
         let (access_key, secret_key) = (of_role.access_key_id, of_role.secret_access_key);
         let keys = Keys { access_key, secret_key, session_token: of_role.token };
         // Without an end that can be read they are used once.
@@ -85,14 +103,50 @@ impl Credentials {
         Ok(keys)
     }
 
-    /// The keys of a profile in the file that the tools of AWS share.
-    fn of_profile(&self, profile: &str) -> Result<Option<Keys>, String> {
-        let home = || Some(format!("{}/.aws/credentials", self.variable("HOME")?));
-        let path = self.variable("AWS_SHARED_CREDENTIALS_FILE").or_else(home);
-        let path = path.unwrap_or_else(|| "/root/.aws/credentials".to_owned());
-        let text = files::read_text(&path, files::BYTES_MAX);
-        let text = text.map_err(|error| format!("cannot read {path}: {error}"))?;
-        Ok(profile_keys(&text, profile))
+    /// The keys of a profile. `None` if it leaves the credentials to a role of the environment.
+    fn of_profile(&self, name: &str) -> Result<Option<Keys>, String> {
+        let home = self.variable("HOME").unwrap_or_else(|| "/root".to_owned());
+        let read = |path: Option<String>, file: &str| {
+            let path = path.unwrap_or_else(|| format!("{home}/.aws/{file}"));
+            files::read_text(&path, files::BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))
+        };
+        let credentials = read(self.variable("AWS_SHARED_CREDENTIALS_FILE"), "credentials");
+        let config = read(self.variable("AWS_CONFIG_FILE"), "config").unwrap_or_default();
+        let Some(profile) = Profile::find(name, credentials.as_deref().unwrap_or_default(), &config) else {
+            let cause = credentials.err().map(|why| format!(": {why}")).unwrap_or_default();
+            return Err(format!("there is no profile {name:?}{cause}"));
+        };
+        match (profile.keys(), profile.unsupported()) {
+            (None, Some(setting)) => Err(format!(
+                "the profile {name:?} uses {setting}, which is not supported: use access keys, a web identity, or the role of a container or instance"
+            )),
+            (keys, _) => Ok(keys),
+        }
+    }
+
+    /// Exchanges the token in a file, which Kubernetes rotates, for the keys of a role. The request is not signed.
+    async fn assume_role(&self, client: &Client, path: &str) -> Result<OfRole, String> {
+        let role = self.variable("AWS_ROLE_ARN").ok_or("AWS_ROLE_ARN is not set")?;
+        let session = self.variable("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "farad".to_owned());
+        let token = files::read_text(path, files::BYTES_MAX);
+        let token = token.map_err(|error| format!("cannot read {path}: {error}"))?;
+        let url = STS.url(&self.settings.region, &*self.environment)?;
+        let parameters =
+            [("RoleArn", &*role), ("RoleSessionName", &*session), ("WebIdentityToken", token.trim())];
+        let form = STS.form(&url, "AssumeRoleWithWebIdentity", &parameters);
+        let answer =
+            send(client.post(url).header("Content-Type", signature::CONTENT_TYPE).body(form)).await?;
+        let xml = super::text(&answer).map_err(|(Failure::Passing(why) | Failure::Lasting(why))| why)?;
+        let get = |name: &str| {
+            let value = element(&xml, name).ok_or_else(|| format!("the response from STS has no {name}"));
+            value.map(|value| value.trim().to_owned())
+        };
+        Ok(OfRole {
+            access_key_id: get("AccessKeyId")?,
+            secret_access_key: get("SecretAccessKey")?,
+            token: get("SessionToken")?,
+            expiration: get("Expiration")?,
+        })
     }
 
     async fn of_role(&self, client: &Client) -> Result<OfRole, String> {
@@ -105,13 +159,23 @@ impl Credentials {
                 token.or_else(|| self.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN")).unwrap_or_default();
             return parse(&ask(client.get(url).header("Authorization", token.trim())).await?);
         }
+        if self.is_true("AWS_EC2_METADATA_DISABLED") {
+            return Err("AWS_EC2_METADATA_DISABLED is set".to_owned());
+        }
         let server =
             self.variable("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or_else(|| METADATA.to_owned());
         let server = server.trim_end_matches('/');
         let token = client.put(format!("{server}/latest/api/token"));
-        let token = ask(token.header("X-aws-ec2-metadata-token-ttl-seconds", "60")).await?;
+        let token = match ask(token.header("X-aws-ec2-metadata-token-ttl-seconds", "60")).await {
+            Err(why) if self.is_true("AWS_EC2_METADATA_V1_DISABLED") => return Err(why),
+            // Version 1 needs no token. In a container, the hop limit may drop the response that has one.
+            token => token.ok(),
+        };
         let roles = format!("{server}/latest/meta-data/iam/security-credentials/");
-        let get = |url: &str| ask(client.get(url).header("X-aws-ec2-metadata-token", &token));
+        let get = |url: &str| match &token {
+            Some(token) => ask(client.get(url).header("X-aws-ec2-metadata-token", token)),
+            None => ask(client.get(url)),
+        };
         let role = get(&roles).await?;
         parse(&get(&format!("{roles}{}", role.trim())).await?)
     }
@@ -126,42 +190,5 @@ async fn ask(request: RequestBuilder) -> Result<String, String> {
     match answer.status {
         200 => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
         status => Err(format!("the metadata service returned {status}")),
-    }
-}
-
-/// The keys in the section of a profile.
-fn profile_keys(text: &str, profile: &str) -> Option<Keys> {
-    let mut keys = Keys::default();
-    let mut inside = false;
-    for line in text.lines().map(str::trim) {
-        if let Some(section) = line.strip_prefix('[') {
-            inside = section.trim_end_matches(']').trim() == profile;
-        } else if let Some((name, value)) = line.split_once('=').filter(|_| inside) {
-            let value = value.trim().to_owned();
-            match name.trim() {
-                "aws_access_key_id" => keys.access_key = value,
-                "aws_secret_access_key" => keys.secret_key = value,
-                "aws_session_token" => keys.session_token = value,
-                _ => {}
-            }
-        }
-    }
-    (!keys.access_key.is_empty() && !keys.secret_key.is_empty()).then_some(keys)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn profiles() {
-        let text = "[default]\naws_access_key_id = A\naws_secret_access_key = B=\n# x\n\n[ other ]\naws_access_key_id=C\naws_secret_access_key=D\naws_session_token=E\n[half]\naws_access_key_id=F";
-        let keys = |access: &str, secret: &str, token: &str| {
-            Some(Keys { access_key: access.into(), secret_key: secret.into(), session_token: token.into() })
-        };
-        assert_eq!(profile_keys(text, "default"), keys("A", "B=", ""));
-        assert_eq!(profile_keys(text, "other"), keys("C", "D", "E"));
-        assert_eq!(profile_keys(text, "half"), None);
-        assert_eq!(profile_keys(text, "none"), None);
     }
 }

@@ -1,11 +1,11 @@
-//! Signs requests to AWS (version 4 of its signatures): forms that are posted to the root of a service.
+//! Signs requests to AWS (version 4 of its signatures): forms that are posted to a service.
 
 use super::credentials::Keys;
 use jiff::Timestamp;
 use reqwest::Url;
 use ring::{digest, hmac};
 
-const CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
+pub const CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
 /// The region and the service for which a signature is valid.
 #[derive(Clone, Copy)]
@@ -35,7 +35,7 @@ pub fn headers(
     let names: Vec<&str> = headers.iter().map(|(name, _)| *name).collect();
     let names = names.join(";");
     let lines: String = headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
-    let request = format!("POST\n/\n\n{lines}\n{names}\n{}", sha256(body));
+    let request = format!("POST\n{}\n\n{lines}\n{names}\n{}", canonical_path(url), sha256(body));
     let scope_text = format!("{date}/{}/{}/aws4_request", scope.region, scope.service);
     let to_sign = format!("AWS4-HMAC-SHA256\n{time}\n{scope_text}\n{}", sha256(&request));
     let secret = format!("AWS4{}", keys.secret_key).into_bytes();
@@ -50,6 +50,19 @@ pub fn headers(
         ),
     ));
     headers
+}
+
+/// The path without empty segments, percent-encoded a second time.
+fn canonical_path(url: &Url) -> String {
+    let mut path = String::new();
+    for byte in url.path().bytes() {
+        match byte {
+            b'/' if path.ends_with('/') => {}
+            _ if byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte) => path.push(char::from(byte)),
+            _ => path += &format!("%{byte:02X}"),
+        }
+    }
+    path
 }
 
 fn sign(key: &[u8], text: &str) -> Vec<u8> {
@@ -83,6 +96,11 @@ mod tests {
                 "http://127.0.0.1:8080/",
                 "token",
                 "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/autoscaling/aws4_request, SignedHeaders=content-type;host;x-amz-date;x-amz-security-token, Signature=620f16c2f3d141e098ff162a1fb35048be7d35150364656fd5d0bec9548a9bb7",
+            ),
+            (
+                "http://127.0.0.1:8080/aws//auto%20scaling/",
+                "",
+                "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/autoscaling/aws4_request, SignedHeaders=content-type;host;x-amz-date, Signature=ac8264e9c235dc355430ebd2363ae1dd7710b8c6c9e37adb85435ff052397d91",
             ),
         ] {
             let keys = Keys {
