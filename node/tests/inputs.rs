@@ -220,7 +220,7 @@ fn folders_of_types_may_hold_other_things() {
     drop(site.start());
     let log = site.log();
     for part in [
-        "java/api.jar error=\"it is not text in UTF-8\"",
+        "java/api.jar error=\"it is a ZIP archive, such as an Excel workbook, not text\"",
         "README error=\"it has no types\"",
         "typesdb has no types",
     ] {
@@ -457,6 +457,23 @@ id = "here"
 targets = ["127.0.0.1:{port}", "127.0.0.1:{down}", "127.0.0.1:{odd}", "127.0.0.1:1"]
 [static-discovery.labels]
 zone = "a"
+[[scraper]]
+enabled = true
+name = "relabelled"
+db = "d"
+rp = "autogen"
+job = "own"
+metrics-path = "/nothing"
+scrape-interval = "100ms"
+discoverer-service = "static-discovery"
+discoverer-id = "path"
+relabel-configs = "- {{source_labels: [__metrics_path__], target_label: path}}"
+[[static-discovery]]
+enabled = true
+id = "path"
+targets = ["127.0.0.1:{port}"]
+[static-discovery.labels]
+__metrics_path__ = "/metrics"
 "#
         ),
     );
@@ -464,6 +481,7 @@ zone = "a"
         format!("farad_tasks __name__=farad_tasks instance=127.0.0.1:{port} zone=a value=1"),
         format!("good __name__=good exported_job=batch instance=127.0.0.1:{odd} zone=a value=1"),
         format!("last __name__=last instance=127.0.0.1:{odd} zone=a value=1"),
+        format!("up __name__=up instance=127.0.0.1:{port} job=own path=/metrics value=1"),
         format!("up __name__=up instance=127.0.0.1:{down} zone=a value=0"),
         format!("up __name__=up instance=127.0.0.1:{port} zone=a value=1"),
     ];

@@ -61,6 +61,24 @@ impl From<String> for Target {
     }
 }
 
+impl AsRef<str> for Target {
+    fn as_ref(&self) -> &str {
+        &self.address
+    }
+}
+
+/// The metadata that a scraper needs of Kubernetes targets. Each includes those before it, and takes more memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Detail {
+    Addresses,
+    /// Of namespaces, pods, services and nodes.
+    Names,
+    /// For relabelling.
+    Labels,
+    /// Also for endpoints, which needs the permission to list services.
+    ServiceAnnotations,
+}
+
 pub type Found = BoxFuture<'static, Result<Vec<Target>, String>>;
 
 /// A way to find targets, and how often to look.
@@ -102,7 +120,7 @@ impl From<String> for Missing {
 }
 
 /// The discoverer that a scraper names by the kind of its table and by its id.
-pub fn find(config: &Config, service: &str, id: &str) -> Result<Discoverer, Missing> {
+pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<Discoverer, Missing> {
     macro_rules! table {
         ($name:ident) => {
             chosen(&config.$name, |table| (&table.id, table.enabled), service, id)?
@@ -116,7 +134,7 @@ pub fn find(config: &Config, service: &str, id: &str) -> Result<Discoverer, Miss
         "ec2" => ec2::discoverer(table!(ec2))?,
         "gce" => gce::discoverer(table!(gce))?,
         "consul" => consul::discoverer(table!(consul))?,
-        "kubernetes" => kubernetes::discoverer(table!(kubernetes))?,
+        "kubernetes" => kubernetes::discoverer(table!(kubernetes), detail)?,
         "marathon" => marathon::discoverer(table!(marathon))?,
         "nerve" => nerve::discoverer(table!(nerve))?,
         "serverset" => serverset::discoverer(table!(serverset))?,
@@ -149,8 +167,9 @@ fn address(host: &str, port: impl Display) -> String {
 }
 
 /// Adds addresses, or names of what leads to some. A short answer can stand for a lot of them.
-fn add(found: &mut Vec<String>, more: impl IntoIterator<Item = String>) -> Result<(), String> {
-    for name in more {
+fn add<T: AsRef<str>>(found: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> Result<(), String> {
+    for item in more {
+        let name = item.as_ref();
         if name.len() > NAME_BYTES_MAX {
             return Err(format!("{}… is too long for a name", &name[..name.floor_char_boundary(100)]));
         }
@@ -159,7 +178,7 @@ fn add(found: &mut Vec<String>, more: impl IntoIterator<Item = String>) -> Resul
                 "there are more than {TARGETS_MAX} targets: narrow the selection in the configuration"
             ));
         }
-        found.push(name);
+        found.push(item);
     }
     Ok(())
 }
@@ -209,7 +228,7 @@ fn reason(body: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Missing, NAME_BYTES_MAX, TARGETS_MAX, add, fake, find};
+    use super::{Detail, Missing, NAME_BYTES_MAX, TARGETS_MAX, add, fake, find};
     use config::Config;
     use config::tables::{Consul, Dns, Gce, Kubernetes, Marathon, Nerve, Triton};
 
@@ -308,7 +327,7 @@ mod tests {
             ("kubernetes", "service", "s.shop.svc:80"),
             ("kubernetes", "endpoints", "10.2.0.1:8080 10.2.0.2:8080"),
         ] {
-            let discoverer = find(&config, service, id).expect("a discoverer");
+            let discoverer = find(&config, service, id, Detail::Addresses).expect("a discoverer");
             let found = (discoverer.find)().await.expect("targets");
             let found: Vec<String> = found.into_iter().map(|target| target.address).collect();
             assert_eq!(found.join(" "), expected, "{service} {id}");
@@ -321,9 +340,9 @@ mod tests {
             ("gopher", "x", "is unknown"),
             ("", "", "discoverer-service"),
         ] {
-            let refused = find(&config, service, id).err();
+            let refused = find(&config, service, id, Detail::Addresses).err();
             assert!(matches!(refused, Some(Missing::Invalid(error)) if error.contains(message)), "{service}");
         }
-        assert!(matches!(find(&config, "dns", "off"), Err(Missing::Disabled)));
+        assert!(matches!(find(&config, "dns", "off", Detail::Addresses), Err(Missing::Disabled)));
     }
 }

@@ -1,8 +1,10 @@
 //! One `[[scraper]]`: keeps a task for each of its targets, which scrapes it at intervals.
 
 use crate::discovery::{Discoverer, Target};
+use crate::endpoint::Endpoint;
 use crate::memory::{Memory, Share};
 use crate::owner::is_own;
+use crate::relabel::Rules;
 use config::tables::Scraper;
 use engine::Engine;
 use http_client::Tls;
@@ -10,8 +12,8 @@ use inputs::prometheus::{Format, scrape};
 use inputs::{Lines, Series, Value};
 use jiff::Timestamp;
 use line::Precision;
-use reqwest::header::{ACCEPT, CONTENT_TYPE};
-use reqwest::{Client, Url};
+use reqwest::Client;
+use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -33,6 +35,7 @@ const FORMATS: &str = "text/plain;version=0.0.4,application/openmetrics-text;ver
 pub struct Job {
     table: Scraper,
     client: Client,
+    rules: Rules,
     engine: Weak<Engine>,
     memory: Arc<Memory>,
 }
@@ -50,8 +53,14 @@ pub fn client(table: &Scraper) -> Result<Client, String> {
 }
 
 impl Job {
-    pub fn new(table: Scraper, client: Client, engine: &Weak<Engine>, memory: &Arc<Memory>) -> Job {
-        Job { table, client, engine: engine.clone(), memory: memory.clone() }
+    pub fn new(
+        table: Scraper,
+        client: Client,
+        rules: Rules,
+        engine: &Weak<Engine>,
+        memory: &Arc<Memory>,
+    ) -> Job {
+        Job { table, client, rules, engine: engine.clone(), memory: memory.clone() }
     }
 }
 
@@ -71,25 +80,15 @@ pub async fn run(job: Arc<Job>, discoverer: Discoverer) {
 /// The targets of a scraper, each with its task and its place among all targets.
 #[derive(Default)]
 struct Scraped {
-    targets: BTreeMap<Target, (AbortHandle, OwnedSemaphorePermit)>,
+    targets: BTreeMap<Endpoint, (AbortHandle, OwnedSemaphorePermit)>,
     /// Dropping it ends all tasks.
     tasks: JoinSet<()>,
 }
 
 impl Scraped {
-    fn update(&mut self, job: &Arc<Job>, mut targets: Vec<Target>) {
-        let Scraper { name, target_limit, blacklist, scheme, .. } = &job.table;
-        // Discovery's own labels are no tags of points, and a target stays the same when they change.
-        for target in &mut targets {
-            target.labels.retain(|name, _| !name.starts_with("__"));
-        }
-        targets.sort();
-        targets.dedup();
-        if !blacklist.is_empty() {
-            targets.retain(|target| {
-                ![&target.address, &instance(target, scheme)].iter().any(|name| blacklist.contains(name))
-            });
-        }
+    fn update(&mut self, job: &Arc<Job>, targets: Vec<Target>) {
+        let Scraper { name, target_limit, .. } = &job.table;
+        let mut targets = job.endpoints(targets);
         let found = targets.len();
         // All members of a cluster leave out the same targets.
         targets
@@ -136,18 +135,15 @@ impl Scraped {
 }
 
 /// Scrapes a target at intervals, as long as no other member does it.
-async fn scrape_regularly(job: Arc<Job>, target: Target) {
-    let interval = job.table.scrape_interval.max(Duration::from_millis(1));
-    let instance = instance(&target, &job.table.scheme);
+async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
+    let interval = endpoint.interval.max(Duration::from_millis(1));
+    let key = endpoint.key(&job.table);
     // Targets are spread over the interval, each always at the same place.
-    let share = xxh3_64(instance.as_bytes()) as f64 / u64::MAX as f64;
+    let share = xxh3_64(key.as_bytes()) as f64 / u64::MAX as f64;
     let mut ticks = interval_at(Instant::now() + interval.mul_f64(share), interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut labels: Vec<(String, String)> = target.labels.clone().into_iter().collect();
-    if !target.labels.contains_key("instance") {
-        labels.push(("instance".to_owned(), instance.clone()));
-    }
-    if !target.labels.contains_key("job") {
+    let mut labels: Vec<(String, String)> = endpoint.tags.clone().into_iter().collect();
+    if !endpoint.tags.contains_key("job") {
         // Points have no tag `job`, but as in Kapacitor that of a metric becomes `exported_job`.
         labels.push(("job".to_owned(), String::new()));
     }
@@ -155,33 +151,48 @@ async fn scrape_regularly(job: Arc<Job>, target: Target) {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };
         // A member that does not know its cluster yet cannot tell whose target it is.
-        let is_own = engine.ready().await.is_ok() && is_own(&engine.local_status(), &instance);
+        let is_own = engine.ready().await.is_ok() && is_own(&engine.local_status(), &key);
         // A slow target must not keep the engine from ending.
         drop(engine);
-        if is_own && let Err(error) = job.scrape(&instance, &labels).await {
+        if is_own && let Err(error) = job.scrape(&endpoint, &labels).await {
+            let instance = endpoint.tags.get("instance");
             tracing::warn!(scraper = job.table.name, instance, error, "cannot scrape a target");
         }
     }
 }
 
-/// The address of a target with its port.
-fn instance(target: &Target, scheme: &str) -> String {
-    let address = &target.address;
-    let has_port = address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    match (has_port, scheme) {
-        (true, _) => address.clone(),
-        (false, "https") => format!("{address}:443"),
-        (false, _) => format!("{address}:80"),
-    }
-}
-
 impl Job {
+    /// The endpoints of the targets that are to be scraped, sorted and without duplicates.
+    fn endpoints(&self, targets: Vec<Target>) -> Vec<Endpoint> {
+        let (scraper, found) = (&self.table.name, targets.len());
+        let (mut endpoints, mut errors) = (Vec::new(), Vec::new());
+        for target in targets {
+            match Endpoint::new(&self.table, &self.rules, target) {
+                Ok(endpoint) => endpoints.extend(endpoint),
+                Err(error) => errors.push(error),
+            }
+        }
+        if let Some(example) = errors.first() {
+            tracing::warn!(
+                scraper,
+                count = errors.len(),
+                example,
+                "targets with invalid labels are not scraped"
+            );
+        } else if endpoints.is_empty() && found > 0 && !self.rules.is_empty() {
+            tracing::warn!(scraper, found, "relabel-configs drops all targets");
+        }
+        endpoints.sort();
+        endpoints.dedup();
+        endpoints
+    }
+
     /// Scrapes a target, and writes what it says and how it went.
-    async fn scrape(&self, instance: &str, labels: &[(String, String)]) -> Result<(), String> {
+    async fn scrape(&self, endpoint: &Endpoint, labels: &[(String, String)]) -> Result<(), String> {
         let begun = Instant::now();
         let now = i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
-        let (limit, mut is_short) = (self.table.scrape_timeout, false);
-        let answer = tokio::time::timeout(limit, self.get(instance, &mut is_short)).await;
+        let (limit, mut is_short) = (endpoint.timeout, false);
+        let answer = tokio::time::timeout(limit, self.get(endpoint, &mut is_short)).await;
         let took = begun.elapsed().as_secs_f64();
         let Some(engine) = self.engine.upgrade() else { return Ok(()) };
         let answer = answer.unwrap_or_else(|_| {
@@ -197,7 +208,7 @@ impl Job {
         }
         let written = match &answer {
             Ok((format, body, _)) => {
-                let text = self.without_long_lines(String::from_utf8_lossy(body), instance, &engine);
+                let text = self.without_long_lines(String::from_utf8_lossy(body), &endpoint.address, &engine);
                 self.write(&engine, labels, now, took, Some((*format, &text))).await
             }
             Err(_) => Ok(()),
@@ -210,13 +221,26 @@ impl Job {
     }
 
     /// Asks a target. `is_short` is true while there is no memory for the answer.
-    async fn get(&self, instance: &str, is_short: &mut bool) -> Result<(Format, Vec<u8>, Share<'_>), String> {
-        let Scraper { username, password, bearer_token, .. } = &self.table;
-        let mut request = self.client.get(self.url(instance)?).header(ACCEPT, FORMATS);
+    async fn get(
+        &self,
+        endpoint: &Endpoint,
+        is_short: &mut bool,
+    ) -> Result<(Format, Vec<u8>, Share<'_>), String> {
+        let Scraper { username, password, bearer_token, bearer_token_file, .. } = &self.table;
+        let mut request = self
+            .client
+            .get(endpoint.url()?)
+            .header(ACCEPT, FORMATS)
+            .header(ACCEPT_ENCODING, "gzip")
+            .header("X-Prometheus-Scrape-Timeout-Seconds", endpoint.timeout.as_secs_f64().to_string());
         if !username.is_empty() {
             request = request.basic_auth(username, Some(password));
         }
-        if !bearer_token.is_empty() {
+        if !bearer_token_file.is_empty() {
+            let token = files::read_text(bearer_token_file, files::BYTES_MAX);
+            let token = token.map_err(|error| format!("cannot read {bearer_token_file}: {error}"))?;
+            request = request.bearer_auth(token.trim());
+        } else if !bearer_token.is_empty() {
             request = request.bearer_auth(bearer_token);
         }
         let answer = http_client::send(request).await.map_err(|error| http_client::root_cause(&error))?;
@@ -227,20 +251,6 @@ impl Job {
         let format = Format::of(content_type.unwrap_or_default());
         let (body, share) = self.memory.body(answer, is_short).await?;
         Ok((format, body, share))
-    }
-
-    fn url(&self, instance: &str) -> Result<Url, String> {
-        let Scraper { scheme, metrics_path, params, .. } = &self.table;
-        if instance.contains(['/', '?', '#', '@']) {
-            return Err("the address is not HOST:PORT".to_owned());
-        }
-        let mut url = Url::parse(&format!("{scheme}://{instance}")).map_err(|error| error.to_string())?;
-        // Adds the slash at the beginning where it is missing.
-        url.set_path(metrics_path);
-        for (name, values) in params {
-            url.query_pairs_mut().extend_pairs(values.iter().map(|value| (name, value)));
-        }
-        Ok(url)
     }
 
     /// Leaves out samples that are longer than the names of a series can be. One of them would fail the whole scrape.
@@ -310,30 +320,52 @@ impl Job {
 mod tests {
     use super::*;
     use crate::discovery::fake;
-
-    #[test]
-    fn ports() {
-        for (address, scheme, expected) in [
-            ("web01:9100", "http", "web01:9100"),
-            ("web01", "http", "web01:80"),
-            ("web01", "https", "web01:443"),
-            ("[::1]:9100", "http", "[::1]:9100"),
-            ("[::1]", "http", "[::1]:80"),
-        ] {
-            assert_eq!(instance(&Target::from(address.to_owned()), scheme), expected);
-        }
-    }
+    use test_support::http::{Response, Server};
 
     fn job(table: Scraper, places: usize) -> Arc<Job> {
         let client = http_client::get_client(&Tls::default(), "").expect("a client");
         let memory = Arc::new(Memory::new(1 << 20, places));
-        Arc::new(Job { table, client, engine: Weak::new(), memory })
+        Arc::new(Job { table, client, rules: Rules::default(), engine: Weak::new(), memory })
+    }
+
+    async fn get(job: &Job, address: &str) -> Result<Vec<u8>, String> {
+        let endpoint = job.endpoints(vec![Target::from(address.to_owned())]).remove(0);
+        job.get(&endpoint, &mut false).await.map(|(_, body, _)| body)
+    }
+
+    #[tokio::test]
+    async fn requests_have_the_timeout_and_the_current_token() {
+        let server = Server::start(|_| Response::status(200));
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("token");
+        let table = Scraper {
+            bearer_token_file: path.display().to_string(),
+            scrape_timeout: Duration::from_millis(2500),
+            ..Scraper::default()
+        };
+        let (job, address) = (job(table, 1), server.address().to_string());
+        assert!(get(&job, &address).await.is_err_and(|error| error.starts_with("cannot read")));
+        for token in ["first", "rotated"] {
+            std::fs::write(&path, format!("{token}\n")).expect("written");
+            get(&job, &address).await.expect("a response");
+            let request = server.requests().pop().expect("a request");
+            let headers = ["authorization", "x-prometheus-scrape-timeout-seconds", "accept-encoding"];
+            assert_eq!(
+                headers.map(|name| request.header(name)),
+                [&*format!("Bearer {token}"), "2.5", "gzip"].map(Some)
+            );
+        }
     }
 
     #[tokio::test]
     async fn targets_are_bounded() {
         let addresses = |scraped: &Scraped| {
-            scraped.targets.keys().map(|target| target.address.clone()).collect::<Vec<_>>().join(" ")
+            scraped
+                .targets
+                .keys()
+                .map(|target| target.address.replace(":80", ""))
+                .collect::<Vec<_>>()
+                .join(" ")
         };
         let targets = |names: &str| names.split(' ').map(|name| Target::from(name.to_owned())).collect();
         let table =
@@ -360,12 +392,12 @@ mod tests {
         let instance = url.replace("http://", "");
         let params = BTreeMap::from([("a".to_owned(), vec!["1".to_owned()])]);
         let found = job(Scraper { metrics_path: "metrics".into(), params, ..Scraper::default() }, 1);
-        let (_, body, _) = found.get(&instance, &mut false).await.expect("metrics");
+        let body = get(&found, &instance).await.expect("metrics");
         assert_eq!(body, b"m 1\n");
         let circle = job(Scraper { metrics_path: "/circle".into(), ..Scraper::default() }, 1);
         let mut refused = Vec::new();
         for instance in [&*instance, "user@host:80", "host:80/path"] {
-            refused.push(circle.get(instance, &mut false).await.err().expect("no metrics"));
+            refused.push(get(&circle, instance).await.expect_err("no metrics"));
         }
         let bad = "the address is not HOST:PORT";
         assert_eq!(refused, ["too many redirects", bad, bad]);

@@ -3,16 +3,19 @@
 //! In a cluster every member looks for targets, and each target is scraped by one member ([`owner`]).
 
 mod discovery;
+mod endpoint;
 mod job;
 mod memory;
 mod owner;
+mod relabel;
 
 use config::Config;
 use config::tables::Scraper;
-use discovery::{Discoverer, Missing};
+use discovery::{Detail, Discoverer, Missing};
 use engine::{Engine, process};
 use job::Job;
 use memory::Memory;
+use relabel::Rules;
 use reqwest::Client;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -23,6 +26,7 @@ use tokio::task::{AbortHandle, JoinSet};
 struct Prepared {
     table: Scraper,
     client: Client,
+    rules: Rules,
     /// `None` if its table is switched off.
     discoverer: Option<Discoverer>,
 }
@@ -38,12 +42,19 @@ fn enabled(config: &Config) -> impl Iterator<Item = &Scraper> {
 
 fn prepare(config: &Config, table: &Scraper) -> Result<Prepared, String> {
     let wrong = |error| format!("scraper {:?}: {error}", table.name);
-    let discoverer = match discovery::find(config, &table.discoverer_service, &table.discoverer_id) {
+    let rules = Rules::parse(&table.relabel_configs).map_err(wrong)?;
+    let detail = match rules.is_empty() {
+        true if table.kubernetes_tags => Detail::Names,
+        true => Detail::Addresses,
+        false if rules.mention("__meta_kubernetes_service_annotation") => Detail::ServiceAnnotations,
+        false => Detail::Labels,
+    };
+    let discoverer = match discovery::find(config, &table.discoverer_service, &table.discoverer_id, detail) {
         Ok(discoverer) => Some(discoverer),
         Err(Missing::Disabled) => None,
         Err(Missing::Invalid(error)) => return Err(wrong(error)),
     };
-    Ok(Prepared { table: table.clone(), client: job::client(table).map_err(wrong)?, discoverer })
+    Ok(Prepared { table: table.clone(), client: job::client(table).map_err(wrong)?, rules, discoverer })
 }
 
 /// Runs the scrapers of the configuration in force, which must have passed [`check`], until the engine is gone.
@@ -75,8 +86,8 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
             }
             let (name, service) = (&table.name, &table.discoverer_service);
             match prepare(&config, table) {
-                Ok(Prepared { table, client, discoverer: Some(discoverer) }) => {
-                    let job = Job::new(table, client, &engine, &memory);
+                Ok(Prepared { table, client, rules, discoverer: Some(discoverer) }) => {
+                    let job = Job::new(table, client, rules, &engine, &memory);
                     running.insert(settings, tasks.spawn(job::run(Arc::new(job), discoverer)));
                 }
                 Ok(_) => tracing::warn!(scraper = name, "scrapes nothing: its [[{service}]] is disabled"),

@@ -243,7 +243,7 @@ tables! {
         /// Default namespace for scripts, and the namespace of scrape targets; if empty, targets are
         /// discovered in all namespaces.
         namespace "namespace": String = "";
-        /// Resource type to scrape: node, pod, service or endpoints (also if empty).
+        /// Resource type to scrape: node, pod, service, endpointslice or endpoints (also if empty).
         resource "resource": String = "";
     }
 

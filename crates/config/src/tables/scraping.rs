@@ -55,5 +55,13 @@ tables! {
         target_limit "target-limit": i64 = 0;
         /// Targets to exclude, as host:port.
         blacklist "blacklist": Vec<String> = Vec::new();
+        /// Value of the job tag of all points; if empty, there is no such tag.
+        job "job": String = "", own;
+        /// Tags the points of Kubernetes targets with their namespace, pod, service or node.
+        kubernetes_tags "kubernetes-tags": bool = false, own;
+        /// Rules that select targets and change their labels: the YAML list of Prometheus' relabel_configs.
+        relabel_configs "relabel-configs": String = "", own;
+        /// Path of a file with the bearer token, read for each scrape; replaces bearer-token.
+        bearer_token_file "bearer-token-file": String = "", own;
     }
 }

@@ -5,7 +5,7 @@ use super::addresses::url;
 use crate::tables::{Config, Kubernetes};
 
 /// Resources that Kubernetes can discover. Kapacitor's check has the singular, its manual the plural.
-const RESOURCES: [&str; 6] = ["", "node", "pod", "service", "endpoint", "endpoints"];
+const RESOURCES: [&str; 7] = ["", "node", "pod", "service", "endpoint", "endpoints", "endpointslice"];
 
 const SCHEMES: [&str; 2] = ["http", "https"];
 

@@ -22,9 +22,9 @@ pub fn require(table: &str, settings: &[(&str, &str)]) -> Result<(), String> {
 }
 
 /// Reads all pages. `read` returns the addresses on a page and the name of the next one, which is empty after the last.
-pub async fn pages<F>(first: String, read: impl Fn(String) -> F) -> Result<Vec<String>, String>
+pub async fn pages<T: AsRef<str>, F>(first: String, read: impl Fn(String) -> F) -> Result<Vec<T>, String>
 where
-    F: Future<Output = Result<(Vec<String>, String), String>>,
+    F: Future<Output = Result<(Vec<T>, String), String>>,
 {
     let (mut all, mut page) = (Vec::new(), first);
     for _ in 0..PAGES_MAX {

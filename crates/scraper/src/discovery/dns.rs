@@ -2,11 +2,14 @@
 
 use super::{Discoverer, address};
 use config::tables::Dns;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::{UdpSocket, lookup_host};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpStream, UdpSocket, lookup_host};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 /// Time for one name server to answer.
@@ -15,43 +18,133 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The type of SRV records.
 const SRV: u16 = 33;
 
-pub fn discoverer(table: &Dns) -> Discoverer {
-    Discoverer::new(table.refresh_interval, table.clone(), find)
+/// The flag of a response that did not fit into a datagram, in the third byte.
+const TRUNCATED: u8 = 2;
+
+/// What glibc, musl and the BSDs say of a name without addresses. The standard library reports no error code.
+const NOT_FOUND: [&str; 4] = ["not known", "No address associated", "does not resolve", "no usable address"];
+
+struct Names {
+    table: Dns,
+    /// The last successful result for each name.
+    known: Mutex<BTreeMap<String, Vec<String>>>,
 }
 
-async fn find(table: Arc<Dns>) -> Result<Vec<String>, String> {
-    let mut targets = Vec::new();
-    for name in &table.record_names {
-        let found = match table.kind.to_uppercase().as_str() {
-            "SRV" => services(name).await,
-            kind => addresses(name, table.port, kind == "A").await,
-        };
-        targets.extend(found.map_err(|error| format!("cannot look up {name}: {error}"))?);
+pub fn discoverer(table: &Dns) -> Discoverer {
+    Discoverer::new(table.refresh_interval, Names { table: table.clone(), known: Mutex::default() }, find)
+}
+
+async fn find(names: Arc<Names>) -> Result<Vec<String>, String> {
+    let table = &names.table;
+    let look_up = |name: String| async move {
+        match table.kind.to_uppercase().as_str() {
+            "SRV" => {
+                Resolver::parse(&files::read_text("/etc/resolv.conf", files::BYTES_MAX)?)
+                    .services(&name)
+                    .await
+            }
+            kind => addresses(&name, table.port, kind == "A").await,
+        }
+    };
+    Ok(names.refresh(look_up).await)
+}
+
+impl Names {
+    /// Looks up each name by itself. One whose lookup fails keeps its targets.
+    async fn refresh<F>(&self, look_up: impl Fn(String) -> F) -> Vec<String>
+    where
+        F: Future<Output = io::Result<Vec<String>>>,
+    {
+        let mut known = self.known.lock().await;
+        for name in &self.table.record_names {
+            match look_up(name.clone()).await {
+                Ok(found) => {
+                    if found.is_empty() {
+                        tracing::warn!(name, "a DNS name has no targets");
+                    }
+                    known.insert(name.clone(), found);
+                }
+                Err(error) => tracing::warn!(name, %error, "cannot look up a DNS name; its targets are kept"),
+            }
+        }
+        known.values().flatten().cloned().collect()
     }
-    Ok(targets)
 }
 
 async fn addresses(name: &str, port: i64, is_v4: bool) -> io::Result<Vec<String>> {
     let port = u16::try_from(port).unwrap_or_default();
-    let found = lookup_host((name, port)).await?.filter(|address| address.is_ipv4() == is_v4);
-    Ok(found.map(|address| address.to_string()).collect())
-}
-
-async fn services(name: &str) -> io::Result<Vec<String>> {
-    let mut last = io::Error::other("/etc/resolv.conf names no server");
-    for server in servers(&std::fs::read_to_string("/etc/resolv.conf")?) {
-        match ask(server, name).await {
-            Ok(found) => return Ok(found),
-            Err(error) => last = error,
-        }
+    match lookup_host((name, port)).await {
+        Ok(found) => Ok(found
+            .filter(|address| address.is_ipv4() == is_v4)
+            .map(|address| address.to_string())
+            .collect()),
+        Err(error) if NOT_FOUND.iter().any(|text| error.to_string().contains(text)) => Ok(Vec::new()),
+        Err(error) => Err(error),
     }
-    Err(last)
 }
 
-fn servers(configuration: &str) -> Vec<SocketAddr> {
-    let server =
-        |line: &str| Some(SocketAddr::new(line.strip_prefix("nameserver")?.trim().parse().ok()?, 53));
-    configuration.lines().filter_map(server).collect()
+/// The settings of `resolv.conf`.
+struct Resolver {
+    servers: Vec<SocketAddr>,
+    search: Vec<String>,
+    /// A name with fewer dots is first tried in the search domains.
+    ndots: usize,
+}
+
+impl Resolver {
+    fn parse(text: &str) -> Resolver {
+        let mut resolver = Resolver { servers: Vec::new(), search: Vec::new(), ndots: 1 };
+        for line in text.lines() {
+            let mut words = line.split(['#', ';']).next().unwrap_or_default().split_whitespace();
+            match words.next() {
+                Some("nameserver") => {
+                    resolver
+                        .servers
+                        .extend(words.next().and_then(|ip| Some(SocketAddr::new(ip.parse().ok()?, 53))));
+                }
+                Some("search" | "domain") => resolver.search = words.map(str::to_owned).collect(),
+                Some("options") => {
+                    let ndots = words.find_map(|option| option.strip_prefix("ndots:")?.parse().ok());
+                    resolver.ndots = ndots.unwrap_or(resolver.ndots);
+                }
+                _ => {}
+            }
+        }
+        resolver
+    }
+
+    /// The fully qualified names to try, in order.
+    fn candidates(&self, name: &str) -> Vec<String> {
+        let domains = self.search.iter().filter(|_| !name.ends_with('.'));
+        let mut names: Vec<String> = domains.map(|domain| format!("{name}.{domain}")).collect();
+        let place = if name.matches('.').count() >= self.ndots { 0 } else { names.len() };
+        names.insert(place, name.to_owned());
+        names
+    }
+
+    /// The targets of the first candidate that has some. The list is empty only if the servers say so of all.
+    async fn services(&self, name: &str) -> io::Result<Vec<String>> {
+        let mut outcome = Ok(Vec::new());
+        for candidate in self.candidates(name) {
+            match self.ask_servers(&candidate).await {
+                Ok(found) if found.is_empty() => {}
+                Ok(found) => return Ok(found),
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome
+    }
+
+    async fn ask_servers(&self, name: &str) -> io::Result<Vec<String>> {
+        let mut last = io::Error::other("/etc/resolv.conf names no server");
+        for server in &self.servers {
+            match ask(*server, name).await {
+                Ok(found) => return Ok(found),
+                Err(error) => last = error,
+            }
+        }
+        Err(last)
+    }
 }
 
 async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
@@ -60,14 +153,28 @@ async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
     socket.connect(server).await?;
     // The system chose the port at random, which is all that protects a query over UDP.
     let id = socket.local_addr()?.port().to_be_bytes();
-    socket.send(&query(id, name)).await?;
-    let mut answer = [0; 4096];
-    loop {
-        let bytes = timeout(TIMEOUT, socket.recv(&mut answer)).await??;
-        if answer[..bytes].starts_with(&id) {
-            return read(&answer[..bytes]).ok_or_else(|| io::Error::other("the response cannot be read"))?;
+    let query = query(id, name);
+    socket.send(&query).await?;
+    let mut datagram = [0; 4096];
+    let mut answer = loop {
+        let bytes = timeout(TIMEOUT, socket.recv(&mut datagram)).await??;
+        if datagram[..bytes].starts_with(&id) {
+            break datagram[..bytes].to_vec();
         }
+    };
+    if answer.get(2).is_some_and(|flags| flags & TRUNCATED != 0) {
+        answer = timeout(TIMEOUT, ask_over_tcp(server, &query)).await??;
     }
+    read(&answer).ok_or_else(|| io::Error::other("the response cannot be read"))?
+}
+
+async fn ask_over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+    let mut stream = TcpStream::connect(server).await?;
+    let length = u16::try_from(query.len()).map_err(io::Error::other)?;
+    stream.write_all(&[&length.to_be_bytes()[..], query].concat()).await?;
+    let mut answer = vec![0; usize::from(stream.read_u16().await?)];
+    stream.read_exact(&mut answer).await?;
+    Ok(answer)
 }
 
 /// A question for the SRV records of a name. Answers may have up to 4096 bytes.
@@ -89,7 +196,8 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
     let number = |at: usize| Some(u16::from_be_bytes([*answer.get(at)?, *answer.get(at + 1)?]));
     match answer.get(3)? & 15 {
         0 => {}
-        3 => return Some(Err(io::Error::other("there is no such name"))),
+        // There is no such name.
+        3 => return Some(Ok(Vec::new())),
         code => return Some(Err(io::Error::other(format!("the name server returned error {code}")))),
     }
     let (questions, records) = (number(4)?, number(6)?);
@@ -152,6 +260,8 @@ mod tests {
         assert!(read(&circle).is_none());
         let mut missing = ANSWER.to_vec();
         missing[3] = 3;
+        assert_eq!(read(&missing).expect("an answer").expect("no error"), [""; 0]);
+        missing[3] = 2;
         assert!(read(&missing).expect("an answer").is_err());
     }
 
@@ -159,8 +269,72 @@ mod tests {
     fn name_servers() {
         let text = "# comment\nsearch a\nnameserver 10.0.0.2\nnameserver fd00::1\nnameserver x\n";
         assert_eq!(
-            servers(text).iter().map(ToString::to_string).collect::<Vec<_>>(),
+            Resolver::parse(text).servers.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["10.0.0.2:53", "[fd00::1]:53"]
         );
+    }
+
+    #[test]
+    fn search_domains() {
+        for (options, name, expected) in [
+            ("", "a", "a.x a.y a"),
+            ("", "a.b", "a.b a.b.x a.b.y"),
+            ("options edns0 ndots:5", "a.b", "a.b.x a.b.y a.b"),
+            ("options ndots:5", "a.b.", "a.b."),
+        ] {
+            let resolver = Resolver::parse(&format!("domain old\nsearch x y # comment\n{options}"));
+            assert_eq!(resolver.candidates(name).join(" "), expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn each_name_is_looked_up_by_itself() {
+        let table =
+            Dns { record_names: ["failing", "gone", "moving"].map(str::to_owned).into(), ..Dns::default() };
+        let names = Names { table, known: Mutex::default() };
+        assert_eq!(names.refresh(|name| async { Ok(vec![name]) }).await, ["failing", "gone", "moving"]);
+        let later = |name: String| async move {
+            match &*name {
+                "failing" => Err(io::Error::other("timed out")),
+                "gone" => Ok(Vec::new()),
+                _ => Ok(vec!["moved".to_owned()]),
+            }
+        };
+        assert_eq!(names.refresh(later).await, ["failing", "moved"]);
+    }
+
+    /// A name server that knows only `_http._tcp.a`, whose records do not fit into a datagram.
+    async fn name_server() -> SocketAddr {
+        let (udp, tcp) = test_support::until_async("a port that is free for UDP and TCP", async || {
+            let tcp = tokio::net::TcpListener::bind("127.0.0.1:0").await.ok()?;
+            Some((UdpSocket::bind(tcp.local_addr().ok()?).await.ok()?, tcp))
+        })
+        .await;
+        let server = udp.local_addr().expect("an address");
+        tokio::spawn(async move {
+            let mut query = [0; 512];
+            while let Ok((_, client)) = udp.recv_from(&mut query).await {
+                let flags =
+                    if query[12..26] == ANSWER[12..26] { [0x81 | TRUNCATED, 0x80] } else { [0x81, 0x83] };
+                udp.send_to(&[&query[..2], &flags[..], &[0; 8]].concat(), client).await.expect("sent");
+            }
+        });
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = tcp.accept().await {
+                let mut query = vec![0; usize::from(stream.read_u16().await.expect("a length"))];
+                stream.read_exact(&mut query).await.expect("a query");
+                let framed = [&[0, ANSWER.len() as u8], &query[..2], &ANSWER[2..]].concat();
+                stream.write_all(&framed).await.expect("sent");
+            }
+        });
+        server
+    }
+
+    #[tokio::test]
+    async fn a_truncated_response_is_requested_again_over_tcp() {
+        let resolver =
+            Resolver { servers: vec![name_server().await], search: vec!["a".to_owned()], ndots: 1 };
+        assert_eq!(resolver.services("_http._tcp").await.expect("records"), ["web01.a:9100"]);
+        assert_eq!(resolver.services("_other._tcp").await.expect("no such name"), [""; 0]);
     }
 }

@@ -84,8 +84,8 @@ fn read(path: &Path, room: &mut usize) -> io::Result<Vec<Target>> {
 
 fn parse(path: &Path, text: &str) -> Result<Vec<Group>, String> {
     match path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
-        true => serde_json::from_str(text).map_err(|error| error.to_string()),
-        false => serde_saphyr::from_str(text).map_err(|error| error.to_string()),
+        true => files::json::parse(text).map_err(|error| error.to_string()),
+        false => files::yaml::parse(text).map_err(|error| error.to_string()),
     }
 }
 

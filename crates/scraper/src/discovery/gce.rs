@@ -92,9 +92,9 @@ impl Zone {
             });
         };
         let unusable = |why: String| format!("{path} is not a service account key: {why}");
-        let file =
-            files::read(path, files::BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))?;
-        let account: Account = serde_json::from_slice(&file).map_err(|error| unusable(error.to_string()))?;
+        let file = files::read_text(path, files::BYTES_MAX)
+            .map_err(|error| format!("cannot read {path}: {error}"))?;
+        let account: Account = serde_json::from_str(&file).map_err(|error| unusable(error.to_string()))?;
         let assertion = account.assertion(Timestamp::now().as_second()).map_err(unusable)?;
         let grant = "urn:ietf:params:oauth:grant-type:jwt-bearer";
         let form = [("grant_type", grant), ("assertion", &*assertion)];
