@@ -8,6 +8,9 @@ pub enum Error {
     /// A point or a series that cannot be taken. Others beside it can.
     #[error("{0}")]
     Rejected(String),
+    /// A compression or a message type that is not implemented.
+    #[error("{0}")]
+    Unsupported(String),
     #[error("the input takes more than {0} bytes when it is unpacked: send smaller batches")]
     TooLarge(usize),
     #[error("there is no memory for {0} bytes more: try again, or send smaller batches")]

@@ -1,4 +1,4 @@
-//! Graphite's plaintext protocol: `metric.path value [timestamp]`.
+//! Graphite's plaintext protocol: `metric.path[;tag=value...] value [timestamp]`.
 
 mod template;
 
@@ -59,6 +59,7 @@ impl Templates {
                 Some(seconds(time).ok_or_else(invalid)?).filter(|time| *time != NOW)
             }
         };
+        let (path, own_tags) = split_tags(path);
         let parts = self.tree.find(path).unwrap_or(&self.fallback).apply(path);
         let measurement = parts.measurement.join(&self.separator);
         let mut series = Series::new(if measurement.is_empty() { path } else { &measurement });
@@ -69,8 +70,22 @@ impl Templates {
         for (key, values) in &parts.tags {
             series.tag(*key, values.join(&self.separator))?;
         }
+        for (key, value) in own_tags {
+            series.tag(key, value)?;
+        }
         let field = parts.field.join(&self.separator);
         let field = if field.is_empty() { "value" } else { &field };
         lines.try_point(&mut series, &[(field, Value::Float(number))], time)
     }
+}
+
+/// Splits `name;tag=value;...` of Graphite 1.1. A path with a semicolon that is not of this form is all name.
+fn split_tags(path: &str) -> (&str, Vec<(&str, &str)>) {
+    let split = || {
+        let (name, tags) = path.split_once(';').filter(|(name, _)| !name.is_empty())?;
+        let tags =
+            tags.split_terminator(';').map(|tag| tag.split_once('=').filter(|(key, _)| !key.is_empty()));
+        Some((name, tags.collect::<Option<_>>()?))
+    };
+    split().unwrap_or((path, Vec::new()))
 }

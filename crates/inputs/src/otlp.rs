@@ -1,7 +1,7 @@
 //! OpenTelemetry metrics (OTLP): the bodies of `POST /v1/metrics`, in protobuf and in JSON.
 //!
 //! Points are those of Telegraf with its default `metrics_schema = "prometheus-v1"`: the metric's name is the measurement,
-//! attributes of the resource, the scope and the data point are tags, and the kind of the metric decides the fields:
+//! attributes of the resource, the data point and optionally the scope are tags, and the kind of the metric decides the fields:
 //!
 //! | kind | fields |
 //! |---|---|
@@ -21,9 +21,24 @@ mod protobuf;
 use crate::lines::Tags;
 use crate::{Error, Lines, Series, Value};
 pub use answer::{json_answer, protobuf_answer, protobuf_error};
-pub use json::json;
-pub use protobuf::protobuf;
 use std::borrow::Cow;
+
+/// Reads requests.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Reader {
+    /// Makes tags of the attributes of the instrumentation scope.
+    pub scope_attributes: bool,
+}
+
+impl Reader {
+    pub fn json(self, body: &[u8], lines: &mut Lines<'_>) -> Result<(), Error> {
+        json::request(body, self, lines)
+    }
+
+    pub fn protobuf(self, body: &[u8], lines: &mut Lines<'_>) -> Result<(), Error> {
+        protobuf::request(body, self, lines)
+    }
+}
 
 /// Most buckets, bounds or quantiles of a data point.
 const PARTS_MAX: usize = 10_000;
@@ -74,7 +89,6 @@ impl DataPoint<'_> {
     /// Writes the point. Its own tags replace those above it.
     fn write(&self, kind: Kind, metric: &str, above: &Above<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
         if self.flags & NO_VALUE != 0 {
-            lines.drop_values(1);
             return Ok(());
         }
         let mut series = Series::new(metric);

@@ -12,14 +12,20 @@ const NAME: &str = "__name__";
 /// Most symbols in a request of version 2.
 const SYMBOLS_MAX: usize = 1_000_000;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Version {
+    V1,
+    V2,
+}
+
 /// Reads an unpacked request of version 1 (`prometheus.WriteRequest`). Points are those of InfluxDB 1.8's
 /// `/api/v1/prom/write`: the metric's name is the measurement, all labels are tags (`__name__` too), the field is `value`.
-/// Returns the number of samples, with those that are rejected; native histograms are left out.
+/// Returns the number of samples, with those that are rejected; native histograms and infinite samples are dropped.
 pub fn v1(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
     let mut count = 0;
     for field in Message(body) {
         if let (1, Wire::Bytes(timeseries)) = field? {
-            count += samples(timeseries, [2, 4], series(timeseries), lines)?;
+            count += samples(timeseries, Version::V1, series(timeseries), lines)?;
         }
     }
     Ok(count)
@@ -36,7 +42,8 @@ fn series(timeseries: &[u8]) -> Result<Series<'_>, Error> {
     Ok(series)
 }
 
-/// Reads an unpacked request of version 2 (`io.prometheus.write.v2.Request`). Points are those of version 1.
+/// Reads an unpacked request of version 2 (`io.prometheus.write.v2.Request`). Points are those of version 1, but native
+/// histograms and infinite samples are rejected and count as samples: this version forbids dropping data silently.
 pub fn v2(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
     let mut symbols = Vec::new();
     for field in Message(body) {
@@ -53,7 +60,7 @@ pub fn v2(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
     let mut count = 0;
     for field in Message(body) {
         if let (5, Wire::Bytes(timeseries)) = field? {
-            count += samples(timeseries, [2, 3], Labels::series(timeseries, &symbols), lines)?;
+            count += samples(timeseries, Version::V2, Labels::series(timeseries, &symbols), lines)?;
         }
     }
     Ok(count)
@@ -112,17 +119,16 @@ fn pair(message: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Error> {
 }
 
 /// Writes the samples of a series and returns their number. A series that is rejected takes only its own samples along.
-/// The versions differ in the numbers of these fields.
 fn samples(
     timeseries: &[u8],
-    [sample, histogram]: [u64; 2],
+    version: Version,
     mut series: Result<Series<'_>, Error>,
     lines: &mut Lines<'_>,
 ) -> Result<u64, Error> {
     let mut count = 0;
     for field in Message(timeseries) {
         match field? {
-            (number, Wire::Bytes(message)) if number == sample => {
+            (2, Wire::Bytes(message)) => {
                 let (mut value, mut time) = (0.0, 0);
                 for field in Message(message) {
                     match field? {
@@ -133,8 +139,9 @@ fn samples(
                 }
                 count += 1;
                 let written = match &mut series {
-                    // The usual mark of a series that has ended.
-                    Ok(_) if !value.is_finite() => {
+                    // A stale marker, or a quantile without observations. There is no value to lose.
+                    Ok(_) if value.is_nan() => Ok(()),
+                    Ok(_) if value.is_infinite() && version == Version::V1 => {
                         lines.drop_values(1);
                         Ok(())
                     }
@@ -147,7 +154,11 @@ fn samples(
                 };
                 lines.or_reject(written)?;
             }
-            (number, _) if number == histogram => lines.drop_values(1),
+            (4, _) if version == Version::V1 => lines.drop_values(1),
+            (3, _) if version == Version::V2 => {
+                count += 1;
+                lines.or_reject(Err(Error::Rejected("native histograms are not supported".to_owned())))?;
+            }
             _ => {}
         }
     }

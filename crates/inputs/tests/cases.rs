@@ -82,6 +82,7 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect();
     let scraped = |format| lines(|lines| scrape(input, format, &target, NOW, lines).map(drop));
+    let reader = otlp::Reader { scope_attributes: !setting(settings, "scope-attributes").is_empty() };
     match kind {
         "graphite" => graphite(settings, input),
         "collectd" => collectd(settings, input),
@@ -108,12 +109,12 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
             lines(|lines| remote_write::v2(&body, lines).map(drop))
         }
         "otlp" => {
-            let of_json = lines(|lines| otlp::json(input.as_bytes(), lines));
+            let of_json = lines(|lines| reader.json(input.as_bytes(), lines));
             let body = encode::message("ExportMetricsServiceRequest", input);
-            assert_eq!(lines(|lines| otlp::protobuf(&body, lines)), of_json, "protobuf and JSON of {input}");
+            assert_eq!(lines(|lines| reader.protobuf(&body, lines)), of_json, "protobuf and JSON of {input}");
             of_json
         }
-        "otlp json" => lines(|lines| otlp::json(input.as_bytes(), lines)),
+        "otlp json" => lines(|lines| reader.json(input.as_bytes(), lines)),
         other => panic!("there is no kind {other}"),
     }
 }

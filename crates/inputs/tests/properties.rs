@@ -69,8 +69,8 @@ const PACKET: &[u8] =
 
 /// Gives the bytes to all parsers.
 fn try_all(bytes: &[u8]) {
-    accepted(|lines| otlp::protobuf(bytes, lines));
-    accepted(|lines| otlp::json(bytes, lines));
+    accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(bytes, lines));
+    accepted(|lines| otlp::Reader { scope_attributes: true }.json(bytes, lines));
     accepted(|lines| opentsdb::points(bytes, lines).map(drop));
     accepted(|lines| remote_write::v1(bytes, lines).map(drop));
     accepted(|lines| remote_write::v2(bytes, lines).map(drop));
@@ -147,7 +147,7 @@ proptest! {
 fn undamaged_requests_have_points() {
     let points = |seen: Seen| seen.0.len();
     let otlp = encode::message("ExportMetricsServiceRequest", OTLP);
-    assert_eq!(points(accepted(|lines| otlp::protobuf(&otlp, lines))), 3);
+    assert_eq!(points(accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines))), 3);
     let remote = encode::message("WriteRequest", REMOTE);
     assert_eq!(points(accepted(|lines| remote_write::v1(&remote, lines).map(drop))), 1);
     let mut types = Types::default();
@@ -192,7 +192,7 @@ fn points_are_measured_without_writing_them() {
     let (mut nothing, mut measured) = (|_: &[u8]| (), Lines::measure(1 << 20));
     let mut written = Lines::new(1 << 20, &mut nothing);
     for lines in [&mut measured, &mut written] {
-        assert_eq!(otlp::protobuf(&otlp, lines), Ok(()));
+        assert_eq!(otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines), Ok(()));
     }
     let (measured, written) = (measured.finish(), written.finish());
     assert_eq!((measured.points, measured.bytes), (0, written.bytes));
@@ -232,7 +232,7 @@ fn a_nested_attribute_costs_its_own_data_point() {
     let request = OTLP.replace("\"asInt\": \"1\", ", &format!("\"asInt\": \"1\"}}, {{\"asInt\": \"2\", \"attributes\": [{{\"key\": \"a\", \"value\": {deep}}}]}}, {{\"asInt\": \"3\", "));
     let mut sink = |_: &[u8]| {};
     let mut lines = Lines::new(1 << 20, &mut sink);
-    assert_eq!(otlp::json(request.as_bytes(), &mut lines), Ok(()));
+    assert_eq!(otlp::Reader { scope_attributes: true }.json(request.as_bytes(), &mut lines), Ok(()));
     let written = lines.finish();
     assert_eq!((written.points, written.rejected), (4, 1), "{}", written.rejection);
 }

@@ -14,6 +14,7 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use inputs::{Error, Lines, Packed, Written, opentsdb, otlp, remote_write};
 use line::Precision;
 use serde_json::{Value, json};
+use std::borrow::Cow;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Longest body, before and after it is unpacked.
@@ -25,7 +26,8 @@ const POINTS_BYTES_MAX: usize = 256 << 20;
 /// Longest body that does not wait for long ones, after it is unpacked, and most memory of its points.
 const SHORT_BYTES: usize = 1 << 20;
 
-/// The message of Prometheus remote write 2.0.
+/// The messages of Prometheus remote write 1.0 and 2.0.
+const REMOTE_WRITE_1: &str = "prometheus.WriteRequest";
 const REMOTE_WRITE_2: &str = "io.prometheus.write.v2.Request";
 
 /// The destination of points, and the name under which they are counted.
@@ -57,9 +59,18 @@ async fn remote_write(mut call: Call) -> Reply {
     if destination.db.is_empty() {
         return Reply::bad_request("database is required: add ?db=NAME to the URL of remote_write").closing();
     }
-    let is_v2 = call.header(CONTENT_TYPE).contains(REMOTE_WRITE_2);
-    let parse = if is_v2 { remote_write::v2 } else { remote_write::v1 };
-    let taken = take(&mut call, destination, |body| Ok(Packed::Snappy(body)), parse);
+    let message = remote_write_message(call.header(CONTENT_TYPE)).to_owned();
+    let is_v2 = message == REMOTE_WRITE_2;
+    let parse = |body: &[u8], lines: &mut Lines<'_>| match &*message {
+        REMOTE_WRITE_1 => remote_write::v1(body, lines),
+        REMOTE_WRITE_2 => remote_write::v2(body, lines),
+        other => Err(Error::Unsupported(format!(
+            "unsupported message {}: use {REMOTE_WRITE_1} or {REMOTE_WRITE_2}",
+            tick::quote(other)
+        ))),
+    };
+    let encoding = encoding(&call);
+    let taken = take(&mut call, destination, |body| snappy(body, &encoding), parse);
     let (written, samples) = match taken.await {
         Ok(taken) => taken,
         Err(reply) => return reply,
@@ -75,6 +86,13 @@ async fn remote_write(mut call: Call) -> Reply {
     if is_v2 { reply.samples_written(samples - written.rejected) } else { reply }
 }
 
+/// The `proto` parameter of a content type.
+fn remote_write_message(content_type: &str) -> &str {
+    let mut parameters = content_type.split(';').filter_map(|parameter| parameter.split_once('='));
+    let proto = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("proto"));
+    proto.map_or(REMOTE_WRITE_1, |(_, value)| value.trim().trim_matches('"'))
+}
+
 /// POST /v1/metrics
 pub async fn otlp(mut call: Call) -> Reply {
     let mut destination = Destination::of(&call, "opentelemetry");
@@ -83,9 +101,12 @@ pub async fn otlp(mut call: Call) -> Reply {
         (destination.db, destination.rp) = call.server.settings.opentelemetry.clone();
     }
     let is_json = call.header(CONTENT_TYPE).starts_with("application/json");
-    let is_gzip = is_gzip(&call);
-    let parse = if is_json { otlp::json } else { otlp::protobuf };
-    match take(&mut call, destination, |body| Ok(packed(body, is_gzip)), parse).await {
+    let (encoding, reader) = (encoding(&call), otlp_reader(&call));
+    let parse = |body: &[u8], lines: &mut Lines<'_>| match is_json {
+        true => reader.json(&utf8(body)?, lines),
+        false => reader.protobuf(body, lines),
+    };
+    match take(&mut call, destination, |body| gzip_or_plain(body, &encoding), parse).await {
         Ok((written, ())) if is_json => {
             Reply::new(StatusCode::OK, Content::Json, otlp::json_answer(&written))
         }
@@ -109,10 +130,11 @@ pub async fn otlp(mut call: Call) -> Reply {
 pub async fn opentsdb(mut call: Call) -> Reply {
     let (db, rp) = call.server.settings.opentsdb.clone();
     let destination = Destination { input: "opentsdb-http", db, rp };
-    let is_gzip = is_gzip(&call);
+    let encoding = encoding(&call);
     let [with_details, with_summary] =
         ["details", "summary"].map(|key| query::get(call.query(), key).is_some());
-    let taken = take(&mut call, destination, |body| Ok(packed(body, is_gzip)), opentsdb::points);
+    let parse = |body: &[u8], lines: &mut Lines<'_>| opentsdb::points(&utf8(body)?, lines);
+    let taken = take(&mut call, destination, |body| gzip_or_plain(body, &encoding), parse);
     let (Written { points, rejected, rejection, .. }, failed) = match taken.await {
         Ok(taken) => taken,
         Err(reply) => return reply,
@@ -138,12 +160,37 @@ pub async fn opentsdb(mut call: Call) -> Reply {
     }
 }
 
-fn is_gzip(call: &Call) -> bool {
-    call.header(CONTENT_ENCODING) == "gzip"
+fn otlp_reader(call: &Call) -> otlp::Reader {
+    let scope_attributes = call.server.engine.configuration().borrow().opentelemetry.scope_attributes;
+    otlp::Reader { scope_attributes }
 }
 
-fn packed(body: &[u8], is_gzip: bool) -> Packed<'_> {
-    if is_gzip { Packed::Gzip(body) } else { Packed::Plain(body) }
+fn utf8(body: &[u8]) -> Result<Cow<'_, [u8]>, Error> {
+    files::to_utf8(body).map_err(|error| Error::Malformed(error.to_string()))
+}
+
+fn encoding(call: &Call) -> String {
+    call.header(CONTENT_ENCODING).trim().to_ascii_lowercase()
+}
+
+fn gzip_or_plain<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
+    match encoding {
+        "" | "identity" | "none" | "utf-8" => Ok(Packed::Plain(body)),
+        "gzip" | "x-gzip" => Ok(Packed::Gzip(body)),
+        other => Err(unsupported_encoding(other, "gzip or none")),
+    }
+}
+
+/// Remote write is always compressed, even if a sender does not say so.
+fn snappy<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
+    match encoding {
+        "" | "identity" | "snappy" => Ok(Packed::Snappy(body)),
+        other => Err(unsupported_encoding(other, "snappy")),
+    }
+}
+
+fn unsupported_encoding(encoding: &str, supported: &str) -> Error {
+    Error::Unsupported(format!("unsupported Content-Encoding {}: use {supported}", tick::quote(encoding)))
 }
 
 /// Reads the body, and writes the points that `parse` makes of it, but for those that it rejects.
@@ -172,6 +219,7 @@ async fn take<T: Send>(
             // The body itself takes memory, too. A request that can never fit must not be told to come again.
             Error::NoMemory(bytes) => body::without_memory(memory.no_room(bytes + body.len()), Reply::error),
             Error::TooLarge(_) => body::too_large(&error.to_string()),
+            Error::Unsupported(text) => Reply::error(StatusCode::UNSUPPORTED_MEDIA_TYPE, &text),
             Error::Malformed(text) | Error::Rejected(text) => Reply::bad_request(&text),
         };
         // After any other error the sender tries again.
@@ -182,7 +230,7 @@ async fn take<T: Send>(
     })?;
     if written.without_time == 0 {
         // Senders repeat a request when they do not hear the answer. Another one with the same points has other times.
-        write.name(&format!("{input} {:x}", xxh3_128(&body)));
+        write.name(&format!("{input} {db:?} {rp:?} {:x}", xxh3_128(&body)));
     }
     write.finish().await.map_err(|error| match error {
         WriteError::Line(error) => Reply::bad_request(&error.to_string()),

@@ -89,6 +89,65 @@ async fn remote_write_takes_what_it_can() {
     assert!(metrics.text().contains(lost), "{}", metrics.text());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_body_reaches_each_database_once() {
+    let server = Fixture::start(1 << 20).await;
+    let places = [("a", "x"), ("b", "x"), ("b", "y")];
+    for (db, rp) in places {
+        let (id, dbrps) = (format!("{db}{rp}"), json!([{"db": db, "rp": rp}]));
+        let task =
+            json!({"id": id, "script": "stream|from()|httpOut('x')", "status": "enabled", "dbrps": dbrps});
+        assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+    }
+    let in_gzip = [("Content-Encoding", "gzip")];
+    for (db, rp) in places.repeat(2) {
+        let path = format!("/api/v1/prom/write?db={db}&rp={rp}");
+        assert_eq!(server.send("POST", &path, &[], &snappy(V1)).await.status, 204);
+        let path = format!("/v1/metrics?db={db}&rp={rp}");
+        assert_eq!(server.send("POST", &path, &in_gzip, &gauge(1, 1)).await.status, 200);
+    }
+    server.settle().await;
+    let metrics = server.get("/metrics").await;
+    for (db, rp) in places {
+        let expected = format!("farad_node_collected_total{{task=\"{db}{rp}\",node=\"http_out2\"}} 2\n");
+        assert!(metrics.text().contains(&expected), "{}", metrics.text());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unknown_encodings_and_messages_get_415() {
+    let server = Fixture::start(1 << 20).await;
+    let remote_write = "/api/v1/prom/write?db=d";
+    let v3 = ("Content-Type", "application/x-protobuf;proto=io.prometheus.write.v3.Request");
+    for (path, header, advice) in [
+        (remote_write, v3, "use prometheus.WriteRequest or"),
+        (remote_write, ("Content-Encoding", "zstd"), "use snappy"),
+        ("/v1/metrics", ("Content-Encoding", "zstd"), "use gzip"),
+        ("/v1/metrics", ("Content-Encoding", "deflate"), "use gzip"),
+    ] {
+        let answer = server.send("POST", path, &[header], &snappy(V1)).await;
+        let text = String::from_utf8_lossy(&answer.body);
+        assert!(answer.status == 415 && text.contains(advice), "{} {text}", answer.status);
+    }
+    assert_eq!(server.points(), 0);
+    let v1 = ("Content-Type", "application/x-protobuf; proto=\"prometheus.WriteRequest\"");
+    let answer = server.send("POST", remote_write, &[v1, ("Content-Encoding", "Snappy")], &snappy(V1)).await;
+    assert_eq!((answer.status, server.points()), (204, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn remote_write_2_reports_what_is_not_written() {
+    let server = Fixture::start(1 << 20).await;
+    let histogram = field(5, &[field(1, &[1, 2]), field(3, b"")].concat());
+    let v2 = ("Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request");
+    let answer =
+        server.send("POST", "/api/v1/prom/write?db=d", &[v2], &snappy(&[V2, &histogram].concat())).await;
+    let text = "1 of 2 samples were rejected: native histograms are not supported";
+    assert_eq!((answer.status, answer.text()), (400, text));
+    let head = answer.head.to_lowercase();
+    assert!(head.contains("samples-written: 1") && head.contains("histograms-written: 0"), "{head}");
+}
+
 /// A gauge of OpenTelemetry whose resource has an attribute of so many bytes, in gzip.
 fn gauge(attribute_bytes: usize, points: usize) -> Vec<u8> {
     let attribute = [field(1, b"a"), field(2, &field(1, &vec![b'x'; attribute_bytes]))].concat();

@@ -102,6 +102,8 @@ tables! {
         database "database": String = "opentelemetry", filled;
         /// Retention policy that the points are assigned to; the default one if empty.
         retention_policy "retention-policy": String = "";
+        /// Adds the attributes of the instrumentation scope as tags; also for OTLP/HTTP.
+        scope_attributes "scope-attributes": bool = false;
     }
 
     /// One input for line protocol in UDP datagrams.

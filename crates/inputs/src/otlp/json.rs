@@ -1,6 +1,6 @@
 //! `ExportMetricsServiceRequest` in JSON.
 
-use super::{Above, DataPoint, Kind, any, check_parts};
+use super::{Above, DataPoint, Kind, Reader, any, check_parts};
 use crate::json::{Number, check_length, elements};
 use crate::lines::Tags;
 use crate::{Error, Lines, Value};
@@ -50,6 +50,8 @@ struct Scope<'a> {
     name: Cow<'a, str>,
     #[serde(borrow)]
     version: Cow<'a, str>,
+    #[serde(borrow)]
+    attributes: List<'a>,
 }
 
 #[derive(Default, Deserialize)]
@@ -121,27 +123,29 @@ fn each<'a>(list: List<'a>, each: impl FnMut(&'a str) -> Result<(), Error>) -> R
 }
 
 /// Reads a request.
-pub fn json(body: &[u8], lines: &mut Lines<'_>) -> Result<(), Error> {
+pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(), Error> {
     let body = std::str::from_utf8(body).map_err(|_| Error::new("the body is not UTF-8"))?;
     each(read::<Request<'_>>(body)?.resource_metrics, |text| {
         let ResourceMetrics { resource, scope_metrics } = read(text)?;
-        let resource = attributes(resource.unwrap_or_default().attributes);
+        let resource = with_attributes(Tags::default(), resource.unwrap_or_default().attributes);
         each(scope_metrics, |text| {
             let ScopeMetrics { scope, metrics } = read(text)?;
-            let mut above = resource.clone();
-            if let (Ok(tags), Some(Scope { name, version })) = (&mut above, scope) {
-                let added = tags
-                    .push("otel.library.name".into(), name)
-                    .and_then(|()| tags.push("otel.library.version".into(), version));
-                above = added.and(above);
-            }
+            let above = match scope {
+                Some(scope) => resource.clone().and_then(|tags| with_scope(tags, scope, reader)),
+                None => resource.clone(),
+            };
             each(metrics, |text| metric(&read(text)?, &above, lines))
         })
     })
 }
 
-fn attributes(list: List<'_>) -> Above<'_> {
-    let mut tags = Tags::default();
+fn with_scope<'a>(mut tags: Tags<'a>, scope: Scope<'a>, reader: Reader) -> Above<'a> {
+    tags.push("otel.library.name".into(), scope.name)?;
+    tags.push("otel.library.version".into(), scope.version)?;
+    with_attributes(tags, scope.attributes.filter(|_| reader.scope_attributes))
+}
+
+fn with_attributes<'a>(mut tags: Tags<'a>, list: List<'a>) -> Above<'a> {
     each(list, |text| {
         let Attribute { key, value } = read(text)?;
         let value = value.map_or("null", RawValue::get);
@@ -182,7 +186,7 @@ fn data_point(point: Point<'_>) -> Result<DataPoint<'_>, Error> {
     let float = |number: Option<Number<f64>>| number.map(|number| number.0);
     let integer = point.as_int.map(|number| Value::Int(number.0));
     Ok(DataPoint {
-        attributes: attributes(point.attributes)?,
+        attributes: with_attributes(Tags::default(), point.attributes)?,
         start: point.start_time_unix_nano.0,
         time: point.time_unix_nano.0,
         flags: point.flags,

@@ -1,19 +1,19 @@
 //! `ExportMetricsServiceRequest` in protobuf.
 
-use super::{Above, DataPoint, Kind, any, check_parts};
+use super::{Above, DataPoint, Kind, Reader, any, check_parts};
 use crate::lines::Tags;
 use crate::protobuf::{Message, Wire, fixed64, text};
 use crate::{Error, Lines, Value};
 use std::borrow::Cow;
 
 /// Reads a request.
-pub fn protobuf(body: &[u8], lines: &mut Lines<'_>) -> Result<(), Error> {
+pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(), Error> {
     for resource_metrics in messages(body, 1) {
         let resource_metrics = resource_metrics?;
         let resource = resource_tags(resource_metrics);
         for scope_metrics in messages(resource_metrics, 2) {
             let scope_metrics = scope_metrics?;
-            let above = resource.clone().and_then(|tags| with_scope(tags, scope_metrics));
+            let above = resource.clone().and_then(|tags| with_scope(tags, scope_metrics, reader));
             for metric in messages(scope_metrics, 2) {
                 write_metric(metric?, &above, lines)?;
             }
@@ -41,12 +41,15 @@ fn resource_tags(resource_metrics: &[u8]) -> Above<'_> {
     Ok(tags)
 }
 
-fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8]) -> Above<'a> {
+fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8], reader: Reader) -> Above<'a> {
     for scope in messages(scope_metrics, 1) {
         for field in Message(scope?) {
             match field? {
                 (1, Wire::Bytes(name)) => tags.push("otel.library.name".into(), text(name))?,
                 (2, Wire::Bytes(version)) => tags.push("otel.library.version".into(), text(version))?,
+                (3, Wire::Bytes(attribute)) if reader.scope_attributes => {
+                    add_attribute(attribute, &mut tags)?
+                }
                 _ => {}
             }
         }

@@ -53,7 +53,7 @@ fn fields(message: &str) -> &'static [(&'static str, u64, Type)] {
         "ArrayValue" => &[("values", 1, Message("AnyValue"))],
         "KeyValueList" => &[("values", 1, Message("KeyValue"))],
         "ScopeMetrics" => &[("scope", 1, Message("Scope")), ("metrics", 2, Message("Metric"))],
-        "Scope" => &[("name", 1, Text), ("version", 2, Text)],
+        "Scope" => &[("name", 1, Text), ("version", 2, Text), ("attributes", 3, Message("KeyValue"))],
         "Metric" => &[
             ("name", 1, Text),
             ("description", 2, Text),

@@ -1,13 +1,13 @@
 //! OpenTelemetry over gRPC. The body of a call is one message behind its length. The status follows the answer in trailers.
 
-use super::{Destination, take};
+use super::{Destination, otlp_reader, take};
 use crate::call::Call;
 use crate::reply::{Content, Reply};
 use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode};
 use http_body_util::{BodyExt, Full};
-use inputs::{Error, Packed, otlp};
+use inputs::{Error, Lines, Packed, otlp};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,7 +21,9 @@ pub async fn export(mut call: Call) -> Reply {
     let (db, rp) = call.server.settings.opentelemetry.clone();
     let is_gzip = call.header(ENCODING) == "gzip";
     let destination = Destination { input: "opentelemetry", db, rp };
-    match take(&mut call, destination, |body| packed(body, is_gzip), otlp::protobuf).await {
+    let reader = otlp_reader(&call);
+    let parse = |body: &[u8], lines: &mut Lines<'_>| reader.protobuf(body, lines);
+    match take(&mut call, destination, |body| packed(body, is_gzip), parse).await {
         Ok((written, ())) => reply(&framed(&otlp::protobuf_answer(&written)), &Status::new(Code::Ok, "")),
         Err(refused) => reply(&[], &Status::new(code(refused.status), refused.error_text())),
     }
