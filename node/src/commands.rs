@@ -169,6 +169,15 @@ fn config(flags: &Parsed) -> Result<(), String> {
     for warning in &loaded.warnings {
         eprintln(&format!("warning: {warning}"));
     }
+    run::check(&loaded.config).map_err(|error| format!("config: the server would not start: {error}"))?;
+    // The printed configuration is complete, but the file itself may not be.
+    if loaded.source.as_ref().is_some_and(|path| path.is_file())
+        && let Err(error) = load(flags, false)
+    {
+        eprintln(&format!(
+            "warning: the server starts only with the printed configuration, not with this file: {error}"
+        ));
+    }
     println(&to_toml(&loaded.config));
     Ok(())
 }

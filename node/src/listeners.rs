@@ -27,6 +27,20 @@ pub fn open(config: &Config, engine: &Engine) -> Result<mpsc::Receiver<HttpConne
     Ok(connections)
 }
 
+/// Returns the errors of [`open`] that do not depend on a port being free.
+pub fn check(config: &Config) -> Result<(), String> {
+    for (index, table) in config.graphite.iter().enumerate().filter(|(_, table)| table.enabled) {
+        graphite::templates(index, table)?;
+    }
+    if config.collectd.enabled {
+        collectd::reader(&config.collectd)?;
+    }
+    if config.opentsdb.enabled {
+        crate::options::opentsdb_tls(config)?;
+    }
+    Ok(())
+}
+
 /// Appends what a parser makes of one datagram or line.
 fn append(out: &mut Vec<u8>, parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Result<(), String> {
     let mut sink = |chunk: &[u8]| out.extend_from_slice(chunk);

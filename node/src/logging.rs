@@ -6,7 +6,7 @@ use api::{LogLine, LogStreams};
 use config::tables::Logging;
 use pipeline::logfmt::pair;
 use std::fmt;
-use std::fs::OpenOptions;
+use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
@@ -47,8 +47,9 @@ pub fn start(config: &Logging) -> Result<Handle, String> {
         "STDERR" | "" => BoxMakeWriter::new(std::io::stderr),
         "STDOUT" => BoxMakeWriter::new(std::io::stdout),
         path => {
-            let file = OpenOptions::new().create(true).append(true).open(path);
-            BoxMakeWriter::new(std::sync::Mutex::new(file.map_err(|error| cannot_open(path, &error))?))
+            let file =
+                open(Path::new(path)).map_err(|error| format!("cannot open the log file {path}: {error}"))?;
+            BoxMakeWriter::new(std::sync::Mutex::new(file))
         }
     };
     let lines = tracing_subscriber::fmt::layer().with_writer(writer).event_format(Logfmt::default());
@@ -66,14 +67,10 @@ pub fn start(config: &Logging) -> Result<Handle, String> {
     Ok(Handle { level, streams })
 }
 
-/// Explains why the log file cannot be opened. The usual reason is a missing folder.
-fn cannot_open(path: &str, error: &std::io::Error) -> String {
-    match Path::new(path).parent() {
-        Some(folder) if !folder.as_os_str().is_empty() && !folder.exists() => {
-            format!("cannot open the log file {path}: there is no directory {}", folder.display())
-        }
-        _ => format!("cannot open the log file {path}: {error}"),
-    }
+/// Opens the log file, and creates its directory as Kapacitor does.
+fn open(path: &Path) -> std::io::Result<File> {
+    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+    File::options().create(true).append(true).open(path)
 }
 
 /// At INFO, libraries log what only their authors want to know. openraft warns many times a second while a
@@ -122,9 +119,8 @@ where
 {
     fn format_event(&self, _: &FmtContext<'_, S, N>, mut out: Writer<'_>, event: &Event<'_>) -> fmt::Result {
         let mut line = LogLine::of(event);
-        // Lines with a service are Kapacitor's own. People count them, so none is left out.
-        if line.level <= Level::WARN && line.value("service").is_none() {
-            match self.repeat_filter.due(&line.text, Instant::now()) {
+        if let Some(key) = repetition_key(&line) {
+            match self.repeat_filter.due(key, Instant::now()) {
                 None => return Ok(()),
                 Some(0) => {}
                 Some(repeated) => pair(&mut line.text, "repeated", &repeated.to_string()),
@@ -132,6 +128,21 @@ where
         }
         writeln!(out, "{line}")
     }
+}
+
+/// The part of a line by which repetitions are recognized. `None` for a line that is always written.
+fn repetition_key(line: &LogLine) -> Option<&str> {
+    if line.level > Level::WARN {
+        return None;
+    }
+    if line.value("service").is_none() {
+        return Some(&line.text);
+    }
+    // Lines with a service are Kapacitor's own, and people count them. Only a node's errors are throttled: they recur with
+    // every write, and the node's statistics count them.
+    line.value("node").and(line.value("err"))?;
+    let without_count = line.text.rsplit_once(" points=").filter(|(_, count)| count.parse::<u64>().is_ok());
+    Some(without_count.map_or(&line.text, |(text, _)| text))
 }
 
 /// Publishes lines to the clients that follow the log.

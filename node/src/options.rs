@@ -1,6 +1,6 @@
 //! Converts the configuration to the options of the engine and its parts.
 
-use cluster::rpc::TlsFiles;
+use cluster::rpc::{Security, TlsFiles};
 use config::Config;
 use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, WithoutMajority};
 use engine::incoming::MemoryBudget;
@@ -24,10 +24,7 @@ pub fn engine(
 ) -> Result<engine::Options, String> {
     let farad = &config.farad;
     let mut options = engine::Options::new(data_dir.path());
-    options.shards = u32::try_from(config.cluster.shards)
-        .ok()
-        .filter(|shards| (0..=1024).contains(shards))
-        .ok_or("cluster.shards must be 0 to 1024")?;
+    options.shards = shards(config)?;
     options.sync = match farad.sync {
         SyncConfig::Always => store::Sync::Always,
         SyncConfig::Interval => store::Sync::Interval(farad.sync_interval),
@@ -60,6 +57,23 @@ pub fn engine(
         Configure::new(move |config, server| configured(config, server, &disabled, &own_paths));
     options.set(options.configure.call(config, &server)?);
     Ok(options)
+}
+
+/// Returns the first error that [`engine`], [`tls`] or [`auth`] would return, or the cluster for its certificates. Creates
+/// no file and makes no connection.
+pub fn check(config: &Config) -> Result<(), String> {
+    tls(config)?;
+    auth(config)?;
+    shards(config)?;
+    if let Some(cluster) = cluster(config)? {
+        Security::new(Some(&cluster.secret), cluster.tls).map_err(|error| error.to_string())?;
+    }
+    configured(config, &pipeline::Server::default(), &BTreeSet::new(), &[]).map(drop)
+}
+
+fn shards(config: &Config) -> Result<u32, String> {
+    let shards = u32::try_from(config.cluster.shards).ok().filter(|shards| (0..=1024).contains(shards));
+    shards.ok_or_else(|| "cluster.shards must be 0 to 1024".to_owned())
 }
 
 /// What tasks and alerts use of the configuration, which may be overridden while the server runs.
@@ -187,7 +201,7 @@ pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
 
 /// The meta node that knows the users, if there is one.
 fn enterprise(auth: &Auth) -> Result<Option<Arc<api::Enterprise>>, String> {
-    if auth.meta_addr.is_empty() {
+    if !auth.enabled || auth.meta_addr.is_empty() {
         return Ok(None);
     }
     let credentials = match (auth.meta_internal_shared_secret.as_str(), auth.meta_username.as_str()) {
@@ -205,7 +219,7 @@ fn enterprise(auth: &Auth) -> Result<Option<Arc<api::Enterprise>>, String> {
         insecure_skip_verify: auth.meta_insecure_skip_verify,
         ..influx::Tls::default()
     };
-    let node = MetaNode::new(&auth.meta_addr, auth.meta_use_tls, &tls, credentials);
+    let node = MetaNode::new(auth.meta_addr.trim(), auth.meta_use_tls, &tls, credentials);
     let node = node.map_err(|why| format!("cannot use the meta node of [auth]: {why}"))?;
     Ok(Some(Arc::new(api::Enterprise::new(node, auth.cache_expiration))))
 }

@@ -70,6 +70,20 @@ pub fn run(
     }
 }
 
+/// Returns the error with which the server would not start, as far as it shows without a change to this machine. Whether
+/// ports are free and directories writable depends on who starts the server, and when.
+pub fn check(config: &Config) -> Result<(), String> {
+    let log_dir = Path::new(&config.logging.file).parent();
+    for (key, dir) in [("data_dir", Some(Path::new(&config.data_dir))), ("logging.file", log_dir)] {
+        let existing = dir.and_then(|dir| dir.ancestors().find(|path| path.exists()));
+        if let Some(path) = existing.filter(|path| !path.is_dir()) {
+            return Err(format!("{key}: {} is not a directory", path.display()));
+        }
+    }
+    options::check(config)?;
+    listeners::check(config)
+}
+
 /// What comes after the server has ended in order.
 enum End {
     Stop,
@@ -147,6 +161,7 @@ async fn serve(
         log_enabled: config.http.log_enabled,
         write_tracing: config.http.write_tracing,
         max_body_bytes: config.farad.max_body_bytes.0,
+        partial_writes: config.farad.partial_writes,
         answer_bytes_max: engine::process::memory_bytes().map_or(u64::MAX, |all| all / 8),
         client_limits: api::ClientLimits {
             connections: usize::try_from(config.http.max_connections_per_client).unwrap_or_default(),

@@ -28,6 +28,10 @@ fn read_texts(value: &Spanned<DeValue<'_>>, walk: &mut FileWalk<'_>) -> Option<V
     Some(texts)
 }
 
+fn split_at_commas(all: &str) -> Vec<String> {
+    all.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
+}
+
 fn texts_value(texts: &[String]) -> Value {
     Value::Array(texts.iter().cloned().map(Value::String).collect())
 }
@@ -41,8 +45,10 @@ impl Setting for Vec<String> {
         "a list of strings"
     }
 
-    fn read(&mut self, value: &Spanned<DeValue<'_>>, _field: &Field, walk: &mut FileWalk<'_>) {
-        if let Some(texts) = read_texts(value, walk) {
+    fn read(&mut self, value: &Spanned<DeValue<'_>>, field: &Field, walk: &mut FileWalk<'_>) {
+        if let Some(all) = value.get_ref().as_str().filter(|_| field.commas) {
+            *self = split_at_commas(all);
+        } else if let Some(texts) = read_texts(value, walk) {
             *self = texts;
         }
     }
@@ -51,8 +57,7 @@ impl Setting for Vec<String> {
         if field.commas
             && let Some(all) = walk.take(name)
         {
-            *self =
-                all.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect();
+            *self = split_at_commas(&all);
         }
         for (index, text) in self.iter_mut().enumerate() {
             text.override_from(&format!("{name}_{index}"), field, walk);
@@ -129,9 +134,15 @@ impl Setting for BTreeMap<String, Vec<String>> {
         }
     }
 
-    // Kapacitor has no variables for lists in a map, and its names would run into those of the
-    // neighbouring settings (subscriptions, subscriptions-sync-interval).
-    fn override_from(&mut self, _name: &str, _field: &Field, _walk: &mut EnvWalk<'_>) {}
+    fn override_from(&mut self, name: &str, _field: &Field, walk: &mut EnvWalk<'_>) {
+        for ((key, index), text) in walk.take_indexed_entries(name) {
+            let list = self.entry(key).or_default();
+            match list.get_mut(index) {
+                Some(element) => *element = text,
+                None => list.push(text),
+            }
+        }
+    }
 
     fn clear(&mut self) {
         BTreeMap::clear(self);
@@ -202,7 +213,7 @@ impl<T: Table + Setting> Setting for Vec<T> {
     }
 
     fn add_table(&mut self) {
-        self.push(T::zero());
+        self.push(T::added());
     }
 
     fn shape(&self) -> Shape<'_> {

@@ -1,4 +1,5 @@
-//! Durations in Go's text form (`1h30m`, `5m0s`, `250ms`), as every Kapacitor file writes them.
+//! Durations in Go's text form (`1h30m`, `5m0s`, `250ms`), as every Kapacitor file writes them. Days and
+//! weeks are read as in TICKscript.
 //!
 //! Only non-negative durations exist here: no setting has a use for a negative one, so a sign
 //! is reported where the text is read instead of where the value is used.
@@ -9,7 +10,7 @@ use std::time::Duration;
 const NANOS_MAX: u128 = i64::MAX as u128;
 
 /// Units in the order they are tried: two-letter names before the one-letter names they start with.
-const UNITS: [(&str, u128); 8] = [
+const UNITS: [(&str, u128); 10] = [
     ("ns", 1),
     ("us", 1_000),
     ("µs", 1_000),
@@ -18,6 +19,8 @@ const UNITS: [(&str, u128); 8] = [
     ("s", 1_000_000_000),
     ("m", 60_000_000_000),
     ("h", 3_600_000_000_000),
+    ("d", 86_400_000_000_000),
+    ("w", 604_800_000_000_000),
 ];
 
 /// Reads a duration such as `10s`, `1h30m` or `1.5s`; `0` needs no unit. The error says what is
@@ -59,7 +62,11 @@ fn parse_part(text: &str) -> Result<(u128, &str), &'static str> {
     let (unit, rest) = UNITS
         .iter()
         .find_map(|(name, nanos)| rest.strip_prefix(name).map(|after| (*nanos, after)))
-        .ok_or("the duration lacks a unit (ns, us, ms, s, m or h)")?;
+        .ok_or(match rest.chars().next() {
+            None => "the duration lacks a unit (ns, us, ms, s, m or h)",
+            Some(' ') => "write the unit directly after the number, as in 10s",
+            Some(_) => "the unit must be ns, us, ms, s, m, h, d or w",
+        })?;
     let whole: u128 =
         if whole.is_empty() { 0 } else { whole.parse().map_err(|_| "the duration is too long")? };
     let nanos = whole.checked_mul(unit).ok_or("the duration is too long")?;
@@ -134,6 +141,8 @@ mod tests {
             ("10µs", 10_000, "10µs"),
             ("1500ns", 1_500, "1.5µs"),
             ("1ns", 1, "1ns"),
+            ("1d", 86_400_000_000_000, "24h0m0s"),
+            ("1w1.5d", 734_400_000_000_000, "204h0m0s"),
             ("36h1.001s", 129_601_001_000_000, "36h0m1.001s"),
         ];
         for (text, nanos, written) in cases {
@@ -152,7 +161,8 @@ mod tests {
             "10",
             "s",
             "-1s",
-            "1d",
+            "1y",
+            "1day",
             "1h x",
             "1 s",
             ".s",

@@ -137,6 +137,26 @@ impl EnvWalk<'_> {
         entries
     }
 
+    /// All `name_KEY_INDEX` variables by KEY and INDEX, the case of KEY kept. The index tells them from settings whose
+    /// names also begin with `name`, such as `subscriptions-sync-interval`.
+    pub(crate) fn take_indexed_entries(&mut self, name: &str) -> BTreeMap<(String, usize), String> {
+        let prefix = format!("{name}_");
+        let mut entries = BTreeMap::new();
+        for (full, value) in self.environment.variables.range(prefix.clone()..) {
+            let Some(rest) = full.strip_prefix(&prefix) else { break };
+            let indexed = rest.rsplit_once('_').and_then(|(key, index)| Some((key, index.parse().ok()?)));
+            match indexed.filter(|(key, _)| !key.is_empty() && !value.is_empty()) {
+                Some((key, index)) => {
+                    self.used.insert(full.clone());
+                    entries.insert((key.to_owned(), index), value.clone());
+                }
+                // For the suggestion.
+                None => self.asked.extend([format!("{full}_0")]),
+            }
+        }
+        entries
+    }
+
     pub(crate) fn wrong_value(&mut self, name: &str, wanted: &str, value: &str, why: &str) {
         let mut message = format!("cannot apply {name} to {}: {value:?} is not {wanted}", self.path);
         if !why.is_empty() {

@@ -141,6 +141,12 @@ impl FileWalk<'_> {
         self.problem(span, message, help);
     }
 
+    /// Reports a value that is used, but is probably a mistake. The message follows the key.
+    pub(crate) fn warn(&mut self, span: Range<usize>, message: &str, help: String) {
+        let (origin, key) = (Origin::Line(self.line(span.start)), self.path.clone());
+        self.warnings.push(Problem { origin, message: format!("{key} {message}"), key, help: Some(help) });
+    }
+
     fn problem(&mut self, span: Range<usize>, message: String, help: Option<String>) {
         let origin = Origin::Line(self.line(span.start));
         let key = self.path.clone();

@@ -10,7 +10,7 @@ use crate::file::read_value;
 use crate::setting::{Field, Setting, Shape, Table};
 use crate::tables::Config;
 use crate::url_password;
-use crate::validate::validate;
+use crate::validate::{Findings, validate};
 
 type Options = BTreeMap<String, Value>;
 
@@ -211,9 +211,12 @@ impl Config {
         Ok(config)
     }
 
-    /// Checks the values as at the start.
-    pub fn check(&self) -> Result<(), String> {
-        let problems: Vec<String> = validate(self).iter().map(ToString::to_string).collect();
+    /// Checks the values as at the start. Disabled sections are checked too, except for the problems that `file`, the
+    /// configuration without overrides, already has in them.
+    pub fn check(&self, file: &Config) -> Result<(), String> {
+        let (Findings { errors, in_disabled }, known) = (validate(self), validate(file).in_disabled);
+        let new = in_disabled.iter().filter(|problem| !known.contains(problem));
+        let problems: Vec<String> = errors.iter().chain(new).map(ToString::to_string).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
     }
 

@@ -42,6 +42,8 @@ impl fmt::Display for Problem {
 pub enum Error {
     #[error("cannot read configuration file {}: {source}; check the path and its permissions", path.display())]
     Read { path: PathBuf, source: std::io::Error },
+    #[error("cannot read configuration file {}: {source}", path.display())]
+    Encoding { path: PathBuf, source: std::io::Error },
     #[error("{}", list_problems(path.as_deref(), problems))]
     Invalid {
         /// The file, if one was read.

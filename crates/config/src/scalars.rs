@@ -38,7 +38,17 @@ impl<P: Plain> Setting for P {
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, field: &Field, walk: &mut FileWalk<'_>) {
-        match P::from_toml(value.get_ref()) {
+        let with_unit = match value.get_ref() {
+            DeValue::Integer(number) if field.nanoseconds => integer(number).map(|nanoseconds| {
+                if (1..1_000_000).contains(&nanoseconds) {
+                    let help = format!("add a unit, as in {} = \"{nanoseconds}s\"", field.key);
+                    walk.warn(value.span(), &format!("is {nanoseconds} nanoseconds"), help);
+                }
+                DeValue::String(format!("{nanoseconds}ns").into())
+            }),
+            _ => None,
+        };
+        match P::from_toml(with_unit.as_ref().unwrap_or(value.get_ref())) {
             Ok(Some(read)) => *self = read,
             Ok(None) => {}
             Err("") => walk.wrong_type(value.span(), P::WANTED, value.get_ref()),
@@ -234,6 +244,11 @@ impl Setting for Option<i64> {
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, field: &Field, walk: &mut FileWalk<'_>) {
+        // Kapacitor's documentation writes "" for a number that is not set.
+        if value.get_ref().as_str() == Some("") {
+            *self = None;
+            return;
+        }
         let mut number = self.unwrap_or_default();
         let known = walk.problems.len();
         number.read(value, field, walk);

@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use crate::environment::{Environment, apply_environment};
 use crate::file::read_file;
-use crate::problem::{Error, Problem};
+use crate::problem::{Error, Origin, Problem};
 use crate::setting::Setting;
 use crate::tables::Config;
 use crate::validate::validate;
@@ -92,38 +92,65 @@ impl Config {
         if source.is_none() || search.paths_at_home {
             config.put_paths_under(search.home);
         }
-        let (mut problems, mut warnings) = read_file(&mut config, &text);
-        let (more, unused) = apply_environment(&mut config, search.env);
-        problems.extend(more);
-        warnings.extend(unused);
-        config.apply_flags(search.flags);
-        config.drop_blank_tables();
-        config.fill();
-        // Checks on values that could not be read would only repeat what is known.
-        if problems.is_empty() {
-            problems = validate(&config);
-        }
-        if problems.is_empty() {
-            Ok(Loaded { config, source, warnings })
-        } else {
-            Err(Error::Invalid { path: source, problems })
+        match config.complete(&text, search.env, search.flags) {
+            Ok((config, warnings)) => Ok(Loaded { config, source, warnings }),
+            Err(problems) => Err(Error::Invalid { path: source, problems }),
         }
     }
 
     /// Reads a configuration from a text, without environment, for tools and tests.
     pub fn from_toml(text: &str) -> Result<(Config, Vec<Problem>), Error> {
-        let mut config = Config::default();
-        let (mut problems, warnings) = read_file(&mut config, text);
-        config.drop_blank_tables();
-        config.fill();
-        if problems.is_empty() {
-            problems = validate(&config);
+        let completed = Config::default().complete(text, &Environment::default(), Flags::default());
+        completed.map_err(|problems| Error::Invalid { path: None, problems })
+    }
+
+    /// Applies file, environment and flags to these defaults, and checks the result. Returns it with its warnings.
+    fn complete(
+        mut self,
+        text: &str,
+        env: &Environment,
+        flags: Flags<'_>,
+    ) -> Result<(Config, Vec<Problem>), Vec<Problem>> {
+        let (mut problems, mut warnings) = read_file(&mut self, text);
+        let (more, unused) = apply_environment(&mut self, env);
+        problems.extend(more);
+        warnings.extend(unused);
+        // Checks on values that could not be read would only repeat what is known.
+        if !problems.is_empty() {
+            return Err(problems);
         }
-        if problems.is_empty() {
-            Ok((config, warnings))
-        } else {
-            Err(Error::Invalid { path: None, problems })
+        self.apply_flags(flags);
+        self.drop_blank_tables();
+        self.fill();
+        warnings.extend(self.resolve_meta_node(text, env));
+        let findings = validate(&self);
+        let help = Some("the section is disabled; fix this before you enable it".to_owned());
+        warnings.extend(
+            findings.in_disabled.into_iter().map(|problem| Problem { help: help.clone(), ..problem }),
+        );
+        if findings.errors.is_empty() { Ok((self, warnings)) } else { Err(findings.errors) }
+    }
+
+    /// With `http.auth-enabled`, a meta node enables an `[auth]` section that does not set `enabled`. Returns a warning
+    /// if the section is disabled explicitly.
+    fn resolve_meta_node(&mut self, text: &str, env: &Environment) -> Option<Problem> {
+        if self.auth.enabled || self.auth.meta_addr.is_empty() || !self.http.auth_enabled {
+            return None;
         }
+        // Only an explicit value changes the opposite default.
+        let mut opposite = Config::default();
+        opposite.auth.enabled = true;
+        read_file(&mut opposite, text);
+        apply_environment(&mut opposite, env);
+        self.auth.enabled = opposite.auth.enabled;
+        (!self.auth.enabled).then(|| Problem {
+            origin: Origin::Check,
+            key: "auth.meta-addr".to_owned(),
+            message:
+                "auth.meta-addr has no effect: [auth] is disabled, so only this server's own users can log in"
+                    .to_owned(),
+            help: Some("set enabled = true to use the meta node".to_owned()),
+        })
     }
 
     /// Drops the tables that `kapacitord config` prints to be filled in, if there are others.
@@ -172,11 +199,10 @@ impl Config {
     }
 }
 
-/// The file's text; a byte order mark, as some editors leave, is cut.
 fn read_text(path: &Path) -> Result<String, Error> {
     // Also from a pipe, as in `-config <(envsubst < kapacitor.conf)`.
-    let read = fs::File::open(path).and_then(|file| files::up_to(file, files::BYTES_MAX));
-    let text = read.and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other));
-    let text = text.map_err(|source| Error::Read { path: path.to_path_buf(), source })?;
-    Ok(text.strip_prefix('\u{feff}').map_or(text.clone(), str::to_owned))
+    files::read_given(path).map_err(|source| match source.kind() {
+        io::ErrorKind::InvalidData => Error::Encoding { path: path.to_path_buf(), source },
+        _ => Error::Read { path: path.to_path_buf(), source },
+    })
 }

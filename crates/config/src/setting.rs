@@ -29,13 +29,17 @@ pub struct Field {
     pub alias: Option<&'static str>,
     /// A list of tables that may also be written as one table.
     pub(crate) single: bool,
+    /// An element that the API adds has the default instead of the zero value.
+    pub(crate) preset: bool,
     /// A zero value (empty, 0, false) is replaced by the default after everything is read.
     pub(crate) filled: bool,
-    /// A list of texts that the environment may also give whole, separated by commas.
+    /// A list of strings that may also be given as one string, separated by commas.
     pub(crate) commas: bool,
     /// Kapacitor keeps this setting in a nameless nested struct, so that its variables carry
     /// a doubled `_`; both spellings count.
     pub(crate) nameless: bool,
+    /// A duration for which Kapacitor also takes a bare number of nanoseconds.
+    pub(crate) nanoseconds: bool,
     /// Farad's own: Kapacitor does not know it.
     pub own: bool,
 }
@@ -51,9 +55,11 @@ impl Field {
             override_key: None,
             alias: None,
             single: false,
+            preset: false,
             filled: false,
             commas: false,
             nameless: false,
+            nanoseconds: false,
             own: false,
         }
     }
@@ -89,6 +95,11 @@ impl Field {
         self
     }
 
+    pub(crate) const fn preset(mut self) -> Self {
+        self.preset = true;
+        self
+    }
+
     pub(crate) const fn filled(mut self) -> Self {
         self.filled = true;
         self
@@ -101,6 +112,11 @@ impl Field {
 
     pub(crate) const fn nameless(mut self) -> Self {
         self.nameless = true;
+        self
+    }
+
+    pub(crate) const fn nanoseconds(mut self) -> Self {
+        self.nanoseconds = true;
         self
     }
 
@@ -143,6 +159,14 @@ pub trait Setting: std::fmt::Debug {
     where
         Self: Sized;
 
+    /// The value of an element that the API adds.
+    fn added() -> Self
+    where
+        Self: Sized,
+    {
+        Self::zero()
+    }
+
     /// The name of the type in messages.
     fn wanted(&self) -> &'static str;
 
@@ -163,7 +187,7 @@ pub trait Setting: std::fmt::Debug {
         Vec::new()
     }
 
-    /// Adds an element with zero values to a list of tables.
+    /// Adds [`Setting::added`] to a list of tables.
     fn add_table(&mut self) {}
 
     fn shape(&self) -> Shape<'_>;
@@ -245,6 +269,12 @@ macro_rules! tables {
         impl $crate::setting::Setting for $name {
             fn zero() -> Self {
                 Self { $($field: <$type as $crate::setting::Setting>::zero(),)* }
+            }
+
+            fn added() -> Self {
+                let (default, zero) = (Self::default(), Self::zero());
+                let mut presets = $crate::setting::Table::fields(&zero).iter().map(|field| field.preset);
+                Self { $($field: if presets.next() == Some(true) { default.$field } else { zero.$field },)* }
             }
 
             fn wanted(&self) -> &'static str {

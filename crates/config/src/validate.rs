@@ -8,14 +8,53 @@ mod secret;
 mod server;
 
 use crate::problem::{Origin, Problem};
+use crate::setting::{Shape, Table};
 use crate::tables::Config;
 
-pub(crate) fn validate(config: &Config) -> Vec<Problem> {
+/// The problems of a configuration.
+pub(crate) struct Findings {
+    /// They keep the server from starting.
+    pub(crate) errors: Vec<Problem>,
+    /// Those in sections with `enabled = false`.
+    pub(crate) in_disabled: Vec<Problem>,
+}
+
+pub(crate) fn validate(config: &Config) -> Findings {
     let mut checks = Checks::default();
     server::check(config, &mut checks);
     handlers::check(config, &mut checks);
     discovery::check(config, &mut checks);
-    checks.problems
+    let (in_disabled, errors) =
+        checks.problems.into_iter().partition(|problem| is_disabled(config, &problem.key));
+    Findings { errors, in_disabled }
+}
+
+/// Sections with settings that apply even if `enabled` is false.
+const ALWAYS_READ: [&str; 2] = ["auth", "cluster"];
+
+/// Whether a key such as `smtp.from`, `dns[1].port` or `slack` concerns only disabled sections.
+fn is_disabled(config: &Config, key: &str) -> bool {
+    let head = key.split('.').next().unwrap_or_default();
+    let (name, index) = match head.split_once('[') {
+        Some((name, index)) => (name, index.trim_end_matches(']').parse::<usize>().ok()),
+        None => (head, None),
+    };
+    let has_enabled_false = |table: &dyn Table| {
+        let mut settings = table.fields().iter().zip(table.settings());
+        settings.any(|(field, setting)| {
+            field.key == "enabled" && matches!(setting.shape(), Shape::Plain(toml::Value::Boolean(false)))
+        })
+    };
+    let mut sections = config.fields().iter().zip(config.settings());
+    let section = sections.find(|(field, _)| field.key == name && !ALWAYS_READ.contains(&name));
+    match (section.map(|(_, setting)| setting.shape()), index) {
+        (Some(Shape::Table(table)), _) => has_enabled_false(table),
+        (Some(Shape::Tables(tables)), Some(index)) => {
+            tables.get(index).copied().is_some_and(has_enabled_false)
+        }
+        (Some(Shape::Tables(tables)), None) => tables.into_iter().all(has_enabled_false),
+        _ => false,
+    }
 }
 
 #[derive(Debug, Default)]

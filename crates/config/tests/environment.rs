@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::probe::probe;
-use config::{Config, Environment, Error, Loaded, Search, Shape, Table};
+use config::{Config, Environment, Error, Loaded, Origin, Search, Shape, Table};
 
 /// Loads a file that has these lines after the data directory, with the variables.
 fn load(file: &str, variables: &[(&str, &str)]) -> Result<Loaded, Error> {
@@ -111,6 +111,20 @@ fn variables_override() {
                 ("KAPACITOR_SLACK_0_URL", "http://b"),
             ],
             &[("slack[0].enabled", "true"), ("slack[0].url", "\"http://b\"")],
+        ),
+        (
+            "[[influxdb]]\n[influxdb.subscriptions]\ntelegraf=['a','b']",
+            &[
+                ("KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_telegraf_1", "2-weeks"),
+                ("KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_my_db_0", "x"),
+                ("KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_my_db_1", "y"),
+                ("KAPACITOR_INFLUXDB_0_EXCLUDED_SUBSCRIPTIONS__internal_0", "monitor"),
+            ],
+            &[
+                ("influxdb[0].subscriptions.telegraf", r#"["a", "2-weeks"]"#),
+                ("influxdb[0].subscriptions.my_db", r#"["x", "y"]"#),
+                ("influxdb[0].excluded-subscriptions._internal", r#"["monitor"]"#),
+            ],
         ),
         ("", &[("KAPACITOR_FLUXTASK_SECRETS_key", "v")], &[("fluxtask.secrets.key", "\"v\"")]),
         (
@@ -226,6 +240,10 @@ fn variables_that_match_nothing_are_warnings() {
             "environment variable KAPACITOR_INFLUXDB_0_URLS_3 matches no setting and is ignored (the list has no such element; variables add elements one after the other, without a gap)",
         ),
         (
+            "KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_db",
+            "environment variable KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_db matches no setting and is ignored (did you mean KAPACITOR_INFLUXDB_0_SUBSCRIPTIONS_db_0?)",
+        ),
+        (
             "KAPACITOR_NONSENSE_OF_ANOTHER_KIND",
             "environment variable KAPACITOR_NONSENSE_OF_ANOTHER_KIND matches no setting and is ignored",
         ),
@@ -247,7 +265,8 @@ fn every_setting_has_its_variable() {
         let search = Search::new(Some(Path::new("/dev/null")), &env, Some(Path::new("/h")));
         let set = match Config::load(&search) {
             Ok(loaded) => {
-                assert_eq!(loaded.warnings, [], "{name}");
+                // In a disabled section, a value that breaks a rule of its own is a warning of the checks.
+                assert!(loaded.warnings.iter().all(|warning| warning.origin == Origin::Check), "{name}");
                 loaded.config
             }
             // The value has the right type but breaks a rule of its own: it was taken.

@@ -77,6 +77,20 @@ fn shapes_that_load() {
             &[("stats.stats-interval", "\"10s\""), ("stats.timing-sample-rate", "1.0")],
         ),
         ("[smtp]\nport=2.5e1\ntoTemplates=['x']", &[("smtp.port", "25"), ("smtp.toTemplates", "[\"x\"]")]),
+        ("[farad]\ngroup-ttl='1d'", &[("farad.group-ttl", "\"24h0m0s\"")]),
+        // Forms in Kapacitor's documentation.
+        (
+            "[[kafka]]\nsasl-version=''\nsasl-oauth-scopes=''\nsasl-oauth-token-expiry-margin=5000000000",
+            &[
+                ("kafka[0].sasl-version", "absent"),
+                ("kafka[0].sasl-oauth-scopes", "[]"),
+                ("kafka[0].sasl-oauth-token-expiry-margin", "\"5s\""),
+            ],
+        ),
+        ("[[kafka]]\nsasl-oauth-scopes='a, b'", &[("kafka[0].sasl-oauth-scopes", r#"["a", "b"]"#)]),
+        ("[pushover]\nuser_key='k'", &[("pushover.user-key", "\"k\"")]),
+        ("[http]\nauth-enabled=true\n[auth]\nmeta-addr='m:1'", &[("auth.enabled", "true")]),
+        ("[auth]\nmeta-addr='m:1'", &[("auth.enabled", "false")]),
         ("[[kafka]]\nsasl-version=0", &[("kafka[0].sasl-version", "0")]),
         (
             "[[kafka]]\nsasl-extensions={a='b'}",
@@ -207,8 +221,24 @@ fn text_without_quotes_is_recognised() {
 }
 
 #[test]
-fn retired_keys_are_warnings() {
+fn warnings() {
     for (text, warning) in [
+        (
+            "[teams]\ndefault=true",
+            "line 3: teams.default has no effect: there is only one [teams] section (remove it)",
+        ),
+        (
+            "[[kafka]]\nsasl-oauth-token-expiry-margin=10",
+            "line 3: kafka[0].sasl-oauth-token-expiry-margin is 10 nanoseconds (add a unit, as in sasl-oauth-token-expiry-margin = \"10s\")",
+        ),
+        (
+            "[[dns]]\nid='d'\ntype='A'",
+            "dns[0].port: must be set for type A (the section is disabled; fix this before you enable it)",
+        ),
+        (
+            "[http]\nauth-enabled=true\n[auth]\nenabled=false\nmeta-addr='m:1'",
+            "auth.meta-addr has no effect: [auth] is disabled, so only this server's own users can log in (set enabled = true to use the meta node)",
+        ),
         (
             "[[marathon]]\nid='m'\ntimeout='30s'",
             "line 4: marathon[0].timeout has no effect: Kapacitor no longer uses it (remove it)",
@@ -260,7 +290,7 @@ fn checks_of_values() {
         ),
         ("[slack]\nenabled=true", &["slack[0].url: must be set when the handler is enabled"]),
         (
-            "[[slack]]\nworkspace='a'\n[[slack]]\nworkspace='b'",
+            "[[slack]]\nenabled=true\nurl='http://s'\nworkspace='a'\n[[slack]]\nworkspace='b'",
             &["slack: one workspace must be marked as default"],
         ),
         ("[udf.functions.f]\nprog='p'", &["udf.functions.f: timeout must be more than 1ms, such as \"10s\""]),
@@ -268,7 +298,10 @@ fn checks_of_values() {
             "[udf.functions.f]\ntimeout='1s'\nprog='p'\nsocket='s'",
             &["udf.functions.f: both socket and process are configured; keep one"],
         ),
-        ("[[mqtt]]\nname='a'\n[[mqtt]]\nname='b'", &["mqtt: no broker is marked as default"]),
+        (
+            "[[mqtt]]\nenabled=true\nurl='tcp://m:1'\nname='a'\n[[mqtt]]\nname='b'",
+            &["mqtt: no broker is marked as default"],
+        ),
         (
             "[[httppost]]\nalert-template='a'\nalert-template-file='b'",
             &[
@@ -277,8 +310,11 @@ fn checks_of_values() {
             ],
         ),
         ("[[kafka]]\nenabled=true", &["kafka[0].brokers: must hold at least one broker"]),
-        ("[[dns]]\nid='d'\ntype='A'", &["dns[0].port: must be set for type A"]),
-        ("[[scraper]]\nname='s'", &["scraper[0].db: must be set", "scraper[0].rp: must be set"]),
+        ("[[dns]]\nenabled=true\nid='d'\ntype='A'", &["dns[0].port: must be set for type A"]),
+        (
+            "[[scraper]]\nenabled=true\nname='s'",
+            &["scraper[0].db: must be set", "scraper[0].rp: must be set"],
+        ),
         (
             "[[scraper]]\nenabled=true\nname='s'\ndb='d'\nrp='r'\nscheme='htps'",
             &["scraper[0].scheme: \"htps\" is not one of \"http\", \"https\""],

@@ -42,7 +42,7 @@ fn overridden(changes: &[(&str, Value)]) -> Result<Config, String> {
     // As they are stored.
     let json = serde_json::to_string(&overrides).expect("JSON");
     let config = file.with(&serde_json::from_str(&json).expect("overrides"))?;
-    config.check()?;
+    config.check(&file)?;
     Ok(config)
 }
 
@@ -242,4 +242,23 @@ fn a_url_that_was_set_here_can_be_sent_back() {
     let set = |url: &str| ("alerta/", json!({"set": {"url": url}}));
     let config = overridden(&[set("http://eve:drei@alerta/x"), set("http://eve:xxxxx@alerta/x")]);
     assert_eq!(config.expect("both are taken").alerta.url, "http://eve:drei@alerta/x");
+}
+
+#[test]
+fn an_added_influxdb_does_not_subscribe_to_the_servers_own_statistics() {
+    let config = overridden(&[("influxdb", json!({"add": {"name": "second"}}))]).unwrap();
+    assert_eq!(
+        option(&config, "influxdb", "second", "excluded-subscriptions"),
+        json!({"_kapacitor": ["autogen"]})
+    );
+    assert_eq!(option(&config, "influxdb", "second", "enabled"), json!(false));
+}
+
+#[test]
+fn a_problem_in_a_disabled_section_of_the_file_counts_once_it_is_enabled() {
+    let (file, _) = Config::from_toml("data_dir='/d'\n[[dns]]\nid='d'\ntype='A'").unwrap();
+    assert_eq!(file.check(&file), Ok(()));
+    let mut enabled = file.clone();
+    enabled.dns[0].enabled = true;
+    assert_eq!(enabled.check(&file), Err("dns[0].port: must be set for type A".to_owned()));
 }

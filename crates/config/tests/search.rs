@@ -86,3 +86,20 @@ fn flags_go_over_everything() {
         ("flag", "STDERR", "error")
     );
 }
+
+#[test]
+fn encodings_of_the_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let (path, env) = (dir.path().join("kapacitor.conf"), Environment::default());
+    let load = |bytes: &[u8]| {
+        fs::write(&path, bytes).unwrap();
+        Config::load(&Search::new(Some(&path), &env, None)).map(|loaded| loaded.config.data_dir)
+    };
+    let text = "\u{feff}data_dir = '/K\u{f6}ln'\r\n";
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [text.as_bytes(), &utf16] {
+        assert_eq!(load(bytes).unwrap(), "/K\u{f6}ln");
+    }
+    let error = load(b"data_dir = '/K\xf6ln'").unwrap_err().to_string();
+    assert!(error.contains("not UTF-8") && !error.contains("permissions"), "{error}");
+}

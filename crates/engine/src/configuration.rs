@@ -162,7 +162,7 @@ impl Configuration {
     pub fn try_out(&self, overrides: &Overrides, place: &str) -> Result<(Arc<Config>, Configured), String> {
         let config = self.base.with(overrides)?;
         let hidden = |text| config.without_secrets(text);
-        config.check().map_err(|why| {
+        config.check(&self.base).map_err(|why| {
             hidden(format!("failed to override configuration {place}: failed validation: {why}"))
         })?;
         let configured = self.configure.call(&config, &self.server.load());

@@ -44,7 +44,7 @@ pub fn open(config: &Config, engine: &Engine) -> Result<(), String> {
     engine.listen_udp(&source, &settings)
 }
 
-fn reader(table: &Collectd) -> Result<Reader, String> {
+pub fn reader(table: &Collectd) -> Result<Reader, String> {
     let types = types(Path::new(&table.typesdb)).map_err(|error| {
         format!("collectd.typesdb: cannot read {}: {error}; it comes with collectd", table.typesdb)
     })?;

@@ -2,6 +2,7 @@
 
 use super::{append, size};
 use config::Config;
+use config::tables::Graphite;
 use engine::inputs::Source;
 use engine::{Engine, UdpSettings};
 use inputs::graphite::Templates;
@@ -9,8 +10,7 @@ use std::sync::Arc;
 
 pub fn open(config: &Config, engine: &Engine) -> Result<(), String> {
     for (index, table) in config.graphite.iter().enumerate().filter(|(_, table)| table.enabled) {
-        let templates = Templates::new(&table.templates, &table.separator, &table.tags);
-        let templates = templates.map_err(|error| format!("graphite[{index}]: {error}"))?;
+        let templates = templates(index, table)?;
         let source = Source {
             kind: "graphite",
             address: table.bind_address.clone(),
@@ -39,4 +39,9 @@ pub fn open(config: &Config, engine: &Engine) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+pub fn templates(index: usize, table: &Graphite) -> Result<Templates, String> {
+    let templates = Templates::new(&table.templates, &table.separator, &table.tags);
+    templates.map_err(|error| format!("graphite[{index}]: {error}"))
 }

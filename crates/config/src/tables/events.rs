@@ -95,11 +95,11 @@ tables! {
         /// URL of the OAuth token endpoint.
         sasl_oauth_token_url "sasl-oauth-token-url": String = "", nameless;
         /// OAuth scopes to request.
-        sasl_oauth_scopes "sasl-oauth-scopes": Vec<String> = Vec::new(), nameless;
+        sasl_oauth_scopes "sasl-oauth-scopes": Vec<String> = Vec::new(), nameless, commas;
         /// Additional OAuth parameters, such as audience for auth0.
         sasl_oauth_parameters "sasl-oauth-parameters": BTreeMap<String, String> = BTreeMap::new(), nameless;
         /// How long before its expiry an OAuth token is renewed.
-        sasl_oauth_token_expiry_margin "sasl-oauth-token-expiry-margin": Duration = seconds(10), nameless;
+        sasl_oauth_token_expiry_margin "sasl-oauth-token-expiry-margin": Duration = seconds(10), nameless, nanoseconds;
         /// A static OAuth token, instead of a provider.
         sasl_access_token "sasl-access-token": String = "", nameless, redacted;
         /// Tenant ID for azuread.
@@ -136,7 +136,7 @@ tables! {
     Sensu {
         /// Enables this section.
         enabled "enabled": bool = false;
-        /// Address of the Sensu client, as host:port.
+        /// Socket of the Sensu client as host:port, or the URL of a Sensu Go agent's API.
         addr "addr": String = "";
         /// Source field of the events.
         source "source": String = "Kapacitor";

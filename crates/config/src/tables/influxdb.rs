@@ -32,7 +32,7 @@ tables! {
         /// Makes this the InfluxDB for scripts that specify none.
         default "default": bool = false;
         /// URLs of the servers; the next one is tried when one does not respond.
-        urls "urls": Vec<String> = texts(&["http://localhost:8086"]);
+        urls "urls": Vec<String> = texts(&["http://localhost:8086"]), preset;
         /// User name (InfluxDB 1.x).
         username "username": String = "";
         /// Password.
@@ -58,10 +58,11 @@ tables! {
         subscription_protocol "subscription-protocol": String = "http", filled;
         /// "cluster" keeps one set of subscriptions for the cluster, "server" one for each server.
         subscription_mode "subscription-mode": SubscriptionMode = SubscriptionMode::Cluster;
-        /// Databases to subscribe to, each with its retention policies; all if empty.
+        /// Databases to subscribe to, each with its retention policies; all if empty. In the environment, append
+        /// the database and an index: _telegraf_0=autogen.
         subscriptions "subscriptions": BTreeMap<String, Vec<String>> = BTreeMap::new();
         /// Databases never to subscribe to, each with its retention policies.
-        excluded_subscriptions "excluded-subscriptions": BTreeMap<String, Vec<String>> = excluded();
+        excluded_subscriptions "excluded-subscriptions": BTreeMap<String, Vec<String>> = excluded(), preset;
         /// Host name at which this InfluxDB reaches the server; hostname if empty.
         kapacitor_hostname "kapacitor-hostname": String = "";
         /// Port at which this InfluxDB reaches the server; that of http.bind-address if 0.

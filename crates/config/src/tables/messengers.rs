@@ -112,6 +112,18 @@ tables! {
         to_templates "toTemplates": Vec<String> = Vec::new(), override_key("to-templates");
         /// How long an idle connection stays open.
         idle_timeout "idle-timeout": Duration = seconds(30);
+        /// Name in the EHLO greeting. If empty, `hostname` when it is fully qualified, otherwise `[127.0.0.1]`.
+        hello "hello": String = "", own;
+        /// implicit, starttls or none. If empty: implicit on port 465, otherwise STARTTLS when offered.
+        tls "tls": String = "", own;
+        /// OAuth token endpoint. If set, `username` logs in with XOAUTH2.
+        oauth_token_url "oauth-token-url": String = "", own;
+        /// OAuth client ID.
+        oauth_client_id "oauth-client-id": String = "", own;
+        /// OAuth client secret.
+        oauth_client_secret "oauth-client-secret": String = "", own, redacted;
+        /// OAuth scopes.
+        oauth_scopes "oauth-scopes": Vec<String> = Vec::new(), own;
     }
 
     /// The Talk handler.
@@ -134,6 +146,9 @@ tables! {
         global "global": bool = false;
         /// With global, notifies only when the level changes.
         state_changes_only "state-changes-only": bool = false;
+        retired {
+            "default" => "there is only one [teams] section";
+        }
     }
 
     /// The Telegram handler.

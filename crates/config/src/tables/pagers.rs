@@ -76,7 +76,7 @@ tables! {
         /// URL of the service.
         url "url": String = "https://api.opsgenie.com/v2/alerts";
         /// Action on recovery: notes (add a note) or close.
-        recovery_action "recovery_action": String = "notes";
+        recovery_action "recovery_action": String = "close";
         /// Sends all alerts to this service, even if the script has no handler for it.
         global "global": bool = false;
         /// Uses the event's details as the description.
@@ -114,7 +114,7 @@ tables! {
         /// Application token.
         token "token": String = "", redacted;
         /// User or group key.
-        user_key "user-key": String = "", redacted;
+        user_key "user-key": String = "", redacted, alias("user_key");
         /// URL of the service.
         url "url": String = "https://api.pushover.net/1/messages.json";
     }

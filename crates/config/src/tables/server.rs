@@ -27,7 +27,8 @@ tables! {
         /// Password of the user "admin", which is created if authentication is enabled and no administrator
         /// exists.
         admin_password "admin-password": String = "", own, redacted;
-        /// host:port of an InfluxDB Enterprise meta node that manages the users instead.
+        /// host:port of an InfluxDB Enterprise meta node that manages the users instead. Ignored if enabled is set
+        /// to false.
         meta_addr "meta-addr": String = "";
         /// User name for the meta node.
         meta_username "meta-username": String = "";
