@@ -93,8 +93,8 @@ impl<'a> Script<'a> {
                 Diagnostic::plain(own_codes::PIPELINE, Span::default(), why).with_help("add a node: |from()"),
             );
         }
-        let invalid = nodes.iter().enumerate().filter_map(|(at, node)| {
-            let why = node.definition.validate(node.parents.len()).err()?;
+        let invalid = (0..nodes.len()).filter_map(|at| {
+            let why = recorder.builder.validate(at).err()?;
             Some(Diagnostic::plain(own_codes::PIPELINE, place(steps, at), why))
         });
         let values = steps.iter().flat_map(Step::calls).flat_map(|call| &call.args).map(|arg| &arg.value);
@@ -165,9 +165,14 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
         // In a sideload, what is no URL is the name of an endpoint.
         step.property("endpoint").is_some() || step.text("source").is_some_and(|source| !source.contains(':'))
     });
+    // A missing schedule is reported before the databases are looked at.
+    let lacks_schedule = |node: &GraphNode| {
+        let step = steps.iter().find(|step| step.call.name.span == node.span);
+        step.is_some_and(|step| step.duration("every").is_none() && step.text("cron").is_none())
+    };
     let needs_more = |node: &GraphNode| match node.kind.name {
         "httpPost" | "sideload" => has_endpoint,
-        "query" => dbrps.is_empty(),
+        "query" => dbrps.is_empty() && !lacks_schedule(node),
         _ => false,
     };
     let (task, server) = (Name::from("task"), Server::default());

@@ -12,7 +12,7 @@ use crate::nodes::noop::Noop;
 use crate::nodes::udf::Udf;
 use crate::nodes::udf::data::Functions;
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tick::ast::{Ident, Link, Program, Span};
 use tick::{Arg, Diagnostic, Host, Mode, ObjectId, TaskType, Value, VarInfo};
 
@@ -66,19 +66,19 @@ pub fn compile_with(
             Refused::Here(why) | Refused::Script(why) => whole(why),
         })?;
     }
-    let nodes = builder.nodes;
-    if nodes.len() <= 1 {
+    if builder.nodes.len() <= 1 {
         return Err(whole("task does nothing".into()));
     }
-    for node in &nodes {
-        node.definition.validate(node.parents.len()).map_err(whole)?;
-    }
+    (0..builder.nodes.len()).try_for_each(|at| builder.validate(at)).map_err(whole)?;
+    let nodes = builder.nodes;
     Ok(Compiled { graph: Graph { nodes }, vars: evaluated.vars, dbrps: evaluated.dbrps })
 }
 
 /// The graph under construction, to which an evaluation adds nodes. The [`ObjectId`] of a node is its index.
 pub struct Builder<'a> {
     nodes: Vec<GraphNode>,
+    /// Indexes of the nodes with an argument that a template leaves to its tasks.
+    with_placeholders: BTreeSet<usize>,
     task_type: TaskType,
     deadman: &'a deadman::Settings,
     handlers: &'a [InlineKind],
@@ -128,12 +128,29 @@ impl<'a> Builder<'a> {
         handlers: &'a [InlineKind],
         functions: &'a Functions,
     ) -> Builder<'a> {
-        Builder { nodes: Vec::new(), task_type, deadman, handlers, functions }
+        Builder {
+            nodes: Vec::new(),
+            with_placeholders: BTreeSet::new(),
+            task_type,
+            deadman,
+            handlers,
+            functions,
+        }
     }
 
     /// The nodes that the script has made so far.
     pub fn nodes(&self) -> &[GraphNode] {
         &self.nodes
+    }
+
+    /// Checks the definition of a node. One that depends on a template's variables is checked with each task instead.
+    pub fn validate(&self, at: usize) -> Result<(), String> {
+        let node = &self.nodes[at];
+        if self.with_placeholders.contains(&at) {
+            Ok(())
+        } else {
+            node.definition.validate(node.parents.len())
+        }
     }
 
     fn node(&self, object: ObjectId) -> &GraphNode {
@@ -349,6 +366,11 @@ impl Host for Builder<'_> {
         };
         if let (Ok(Value::Object(node)), Link::Chain | Link::Dynamic) = (&done, link) {
             self.nodes[node.0 as usize].span = call_span;
+        }
+        if let Ok(Value::Object(node)) = &done
+            && args.iter().any(|arg| arg.is_placeholder)
+        {
+            self.with_placeholders.insert(node.0 as usize);
         }
         done.map_err(|refused| match refused {
             Refused::Here(why) => Diagnostic::eval(codes::ARGUMENTS, call_span, why),

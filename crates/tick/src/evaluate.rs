@@ -3,7 +3,7 @@
 mod call;
 mod vars;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::ast::{Expr, ExprKind, Link, Program, Span, StatementKind, UnaryOp};
@@ -62,8 +62,9 @@ pub fn evaluate(
             scope.set(name, Value::Object(root));
         }
     }
+    let (vars, placeholders) = (BTreeMap::new(), BTreeSet::new());
     let mut evaluator =
-        Evaluator { host, scope, supplied, mode, vars: BTreeMap::new(), measures: Measures::default() };
+        Evaluator { host, scope, supplied, mode, vars, placeholders, measures: Measures::default() };
     for statement in &program.statements {
         match &statement.kind {
             StatementKind::Declaration { name, value } => {
@@ -89,6 +90,8 @@ struct Evaluator<'a> {
     supplied: &'a BTreeMap<String, Value>,
     mode: Mode,
     vars: BTreeMap<String, VarInfo>,
+    /// The variables of a template that have no value yet, and those that are computed from them.
+    placeholders: BTreeSet<String>,
     measures: Measures,
 }
 

@@ -10,6 +10,8 @@ pub struct Arg {
     /// The position in the source. The items of a literal list that is the only argument have their
     /// own positions.
     pub span: Span,
+    /// The value depends on a template's variable that has no value yet. Always false for a lambda.
+    pub is_placeholder: bool,
 }
 
 /// The owner of the objects that a script uses. The pipeline implements it.

@@ -50,16 +50,24 @@ pub struct Query {
     period: i64,
     timing: Timing,
     align_group: bool,
-    grouping: influxql::GroupBy,
+    grouping: Grouping,
     by_name: bool,
-    fill: Option<Fill>,
+    /// An unknown option is an error of [`Definition::validate`], because it may be a template's placeholder.
+    fill: Option<Result<Fill, String>>,
     cluster: String,
 }
 
-fn grouping(args: &Args<'_>) -> Result<influxql::GroupBy, Refused> {
-    let mut by = influxql::GroupBy::default();
+#[derive(Debug, Default)]
+struct Grouping {
+    tags: Vec<Expr>,
+    /// Interval and offset, not yet validated.
+    time: Option<(i64, i64)>,
+}
+
+fn grouping(args: &Args<'_>) -> Result<Grouping, Refused> {
+    let mut by = Grouping::default();
     for value in args.values {
-        let (every, offset) = match value {
+        let time = match value {
             Value::String(name) => {
                 by.tags.push(Expr::Column { name: name.clone(), cast: None });
                 continue;
@@ -76,7 +84,6 @@ fn grouping(args: &Args<'_>) -> Result<influxql::GroupBy, Refused> {
                 return Err(Refused::Script(why));
             }
         };
-        let time = TimeGrouping::new(every, offset).map_err(|why| Refused::Script(why.into()))?;
         if by.time.replace(time).is_some() {
             return Err(Refused::Script("groupBy cannot have more than one time dimension".into()));
         }
@@ -84,17 +91,17 @@ fn grouping(args: &Args<'_>) -> Result<influxql::GroupBy, Refused> {
     Ok(by)
 }
 
-fn fill(args: &Args<'_>) -> Result<Fill, Refused> {
+fn fill(args: &Args<'_>) -> Result<Result<Fill, String>, Refused> {
     args.exactly(1)?;
     Ok(match &args.values[0] {
-        Value::Int(number) => Fill::Number(*number as f64),
-        Value::Float(number) => Fill::Number(*number),
+        Value::Int(number) => Ok(Fill::Number(*number as f64)),
+        Value::Float(number) => Ok(Fill::Number(*number)),
         _ => match args.get::<String>(0)?.as_str() {
-            "null" => Fill::Null,
-            "none" => Fill::None,
-            "previous" => Fill::Previous,
-            "linear" => Fill::Linear,
-            other => return Err(Refused::Script(format!("unexpected fill option {other}"))),
+            "null" => Ok(Fill::Null),
+            "none" => Ok(Fill::None),
+            "previous" => Ok(Fill::Previous),
+            "linear" => Ok(Fill::Linear),
+            other => Err(format!("unexpected fill option {other}")),
         },
     })
 }
@@ -104,8 +111,9 @@ impl Query {
     fn select(&self) -> Result<Select, String> {
         let mut select = influxql::parse(&self.text)
             .map_err(|error| format!("failed to parse InfluxQL query: {error}"))?;
-        select.group_by = self.grouping.clone();
-        select.fill = self.fill.unwrap_or(select.fill);
+        let time = self.grouping.time.map(|(every, offset)| TimeGrouping::new(every, offset)).transpose()?;
+        select.group_by = influxql::GroupBy { time, tags: self.grouping.tags.clone() };
+        select.fill = self.fill.clone().unwrap_or(Ok(select.fill))?;
         Ok(select)
     }
 
@@ -122,14 +130,20 @@ impl Query {
     pub fn past_runs(&self) -> Result<Box<dyn PastRuns>, String> {
         Ok(Box::new(self.runner()?))
     }
+
+    /// The databases and retention policies that the query reads.
+    pub fn dbrps(&self) -> Result<Vec<(Name, Name)>, String> {
+        let name = |part: &Option<String>| Name::from(part.as_deref().unwrap_or_default());
+        let select = self.select()?;
+        let sources = select.measurements().into_iter();
+        Ok(sources.map(|source| (name(&source.database), name(&source.retention_policy))).collect())
+    }
 }
 
 /// Checks that the task may read what the query reads.
-fn check_sources(select: &Select, dbrps: &[(Name, Name)]) -> Result<(), String> {
-    for source in select.measurements() {
-        let db = source.database.as_deref().unwrap_or_default();
-        let rp = source.retention_policy.as_deref().unwrap_or_default();
-        if !dbrps.iter().any(|(own, policy)| **own == *db && **policy == *rp) {
+fn check_sources(read: &[(Name, Name)], allowed: &[(Name, Name)]) -> Result<(), String> {
+    for source @ (db, rp) in read {
+        if !allowed.contains(source) {
             return Err(format!(
                 "batch query is not allowed to request data from {}.{}: name the database and the retention policy in \
                  the query, and give them to the task",
@@ -152,7 +166,7 @@ impl Definition for Query {
 
     fn validate(&self, _parents: usize) -> Result<(), String> {
         self.select()?;
-        self.timing.schedule().map(drop)
+        self.timing.validate()
     }
 
     fn group_by(&self, _parents: &[GroupBy]) -> GroupBy {
@@ -186,8 +200,9 @@ impl Definition for Query {
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
-        check_sources(&self.select()?, cx.dbrps)?;
-        Ok(Box::new(self.runner()?))
+        let runner = self.runner()?;
+        check_sources(&self.dbrps()?, cx.dbrps)?;
+        Ok(Box::new(runner))
     }
 }
 

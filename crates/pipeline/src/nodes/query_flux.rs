@@ -58,7 +58,7 @@ impl Definition for QueryFlux {
     }
 
     fn validate(&self, _parents: usize) -> Result<(), String> {
-        self.timing.schedule().map(drop)
+        self.timing.validate()
     }
 
     /// Tables have group keys of their own.

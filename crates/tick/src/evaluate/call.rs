@@ -61,15 +61,17 @@ impl Evaluator<'_> {
     fn args(&mut self, exprs: &[Expr]) -> Result<Vec<Arg>, Diagnostic> {
         let mut args = Vec::with_capacity(exprs.len());
         for expr in exprs {
-            args.push(Arg { value: self.expr(expr)?, span: expr.span });
+            let is_placeholder = self.is_placeholder(expr);
+            args.push(Arg { value: self.expr(expr)?, span: expr.span, is_placeholder });
         }
-        if let [Arg { value: Value::List(items), span }] = args.as_mut_slice() {
+        if let [Arg { value: Value::List(items), span, is_placeholder }] = args.as_mut_slice() {
             let spans = match exprs.first().map(|expr| &expr.kind) {
                 Some(ExprKind::List(exprs)) => exprs.iter().map(|item| item.span).collect(),
                 _ => vec![*span; items.len()],
             };
             let items = std::mem::take(items).into_iter().zip(spans);
-            args = items.map(|(value, span)| Arg { value, span }).collect();
+            let is_placeholder = *is_placeholder;
+            args = items.map(|(value, span)| Arg { value, span, is_placeholder }).collect();
         }
         Ok(args)
     }

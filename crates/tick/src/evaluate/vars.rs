@@ -1,7 +1,7 @@
 //! The declarations of variables.
 
 use super::{Evaluator, Mode, VarInfo};
-use crate::ast::{Comment, Expr, Ident, Span};
+use crate::ast::{Comment, Expr, ExprKind, Ident, Span};
 use crate::codes;
 use crate::comment;
 use crate::diagnostic::Diagnostic;
@@ -22,6 +22,9 @@ impl Evaluator<'_> {
         let supplied = self.supplied(name, value_type)?;
         // This fails for a redefinition, before it can change `vars`, which the API shows.
         self.scope.define(name, supplied.unwrap_or_else(|| default.clone()))?;
+        if self.is_placeholder(value) {
+            self.placeholders.insert(name.name.clone());
+        }
         if value_type != ValueType::Invalid {
             let description = comment::text(comment);
             let info = VarInfo { value_type, value: Some(default), description };
@@ -44,7 +47,12 @@ impl Evaluator<'_> {
         self.vars.insert(name.name.clone(), info);
         let value = match self.supplied(name, value_type)? {
             Some(value) => Some(value),
-            None if self.mode == Mode::Template => value_type.zero(),
+            None if self.mode == Mode::Template => {
+                if value_type != ValueType::Lambda {
+                    self.placeholders.insert(name.name.clone());
+                }
+                value_type.zero()
+            }
             None => None,
         };
         let Some(value) = value else {
@@ -53,6 +61,21 @@ impl Evaluator<'_> {
         };
         self.scope.set(&name.name, value);
         Ok(())
+    }
+
+    /// Whether a constant expression uses a variable that has no value yet.
+    pub(super) fn is_placeholder(&self, expr: &Expr) -> bool {
+        if self.placeholders.is_empty() {
+            return false;
+        }
+        match &expr.kind {
+            ExprKind::Ident(name) => self.placeholders.contains(name),
+            ExprKind::Unary { operand, .. } => self.is_placeholder(operand),
+            ExprKind::Binary { left, right, .. } => self.is_placeholder(left) || self.is_placeholder(right),
+            ExprKind::List(items) => items.iter().any(|item| self.is_placeholder(item)),
+            ExprKind::Call(call) => call.args.iter().any(|arg| self.is_placeholder(arg)),
+            _ => false,
+        }
     }
 
     /// Returns the supplied value of a variable, which must have the variable's type.

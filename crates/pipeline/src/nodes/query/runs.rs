@@ -17,7 +17,7 @@ pub const COUNTERS: &[&str] = &["batches_queried", "points_queried"];
 const BATCHES: usize = 0;
 const POINTS: usize = 1;
 
-/// Runs of one node that wait for their answers. Further ones are missed.
+/// Runs of one node that wait for their answers, or twice those of one tick if that is more. Further ones are missed.
 const ASKED_MAX: usize = 10;
 
 /// The text of a query for a certain time.
@@ -168,7 +168,7 @@ impl<Q: Question> Node for Runner<Q> {
             None => self.schedule.after(cx.now, &cx.env.zone),
             Some(next) => {
                 let mut due = self.schedule.due(next, cx.now, &cx.env.zone, self.catch_up);
-                let room = ASKED_MAX.saturating_sub(runs.asked.len());
+                let room = ASKED_MAX.max(2 * self.schedule.runs_per_tick()).saturating_sub(runs.asked.len());
                 due.missed += due.runs.len().saturating_sub(room) as u64;
                 due.runs.truncate(room);
                 for run in due.runs {

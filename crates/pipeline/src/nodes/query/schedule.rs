@@ -12,6 +12,10 @@ use model::Time;
 /// Runs that are made up for at once. Earlier ones are missed for good.
 const CATCH_UP_MAX: usize = 1_000;
 
+/// A run that is less than this many nanoseconds overdue is on time. A shard's clock ticks only about ten times a second,
+/// so several runs of a fast schedule fall due together.
+const GRACE: i64 = 500_000_000;
+
 /// The properties that `query` and `queryFlux` have in common.
 #[derive(Clone, Debug, Default)]
 pub struct Timing {
@@ -40,6 +44,11 @@ pub struct Due {
 }
 
 impl Timing {
+    /// Checks the schedule, if there is one. A task needs one only to start.
+    pub fn validate(&self) -> Result<(), String> {
+        if self.every == 0 && self.cron.is_empty() { Ok(()) } else { self.schedule().map(drop) }
+    }
+
     pub fn schedule(&self) -> Result<Schedule, String> {
         match (self.every, self.cron.as_str()) {
             (0, "") => Err("must define one of 'every' or 'cron'".into()),
@@ -70,10 +79,18 @@ impl Schedule {
         }
     }
 
-    /// The runs from `next` up to `now`: all of them with `catch_up`, otherwise the last.
+    /// The number of runs that can fall due together without any of them being missed.
+    pub fn runs_per_tick(&self) -> usize {
+        match self {
+            Schedule::Every { every, .. } => ((GRACE / every) as usize).clamp(1, CATCH_UP_MAX),
+            Schedule::Cron(_) => 1,
+        }
+    }
+
+    /// The runs from `next` up to `now`: all of them with `catch_up`, otherwise the last [`Self::runs_per_tick`].
     pub fn due(&self, mut next: Time, now: Time, zone: &TimeZone, catch_up: bool) -> Due {
         let mut due = Due::default();
-        let kept = if catch_up { CATCH_UP_MAX } else { 1 };
+        let kept = if catch_up { CATCH_UP_MAX } else { self.runs_per_tick() };
         if let Schedule::Every { every, .. } = self {
             let runs = now.saturating_sub(next) / every + 1;
             due.missed = (runs as u64).saturating_sub(kept as u64);
@@ -155,20 +172,30 @@ mod tests {
 
     #[test]
     fn missed_runs_are_counted_or_made_up_for() {
-        let every = schedule(10, true, "");
-        let due = |next, now, catch_up| every.due(next, now, &TimeZone::UTC, catch_up);
-        assert_eq!(due(20, 20, false), Due { runs: vec![20], missed: 0, next: 30 });
-        assert_eq!(due(20, 55, false), Due { runs: vec![50], missed: 3, next: 60 });
-        assert_eq!(due(20, 55, true), Due { runs: vec![20, 30, 40, 50], missed: 0, next: 60 });
-        let late = due(0, 1_000_000_000_000, true);
+        const S: i64 = 1_000_000_000;
+        let every = schedule(10 * S, true, "");
+        let due = |next, now, catch_up| every.due(next * S, now * S, &TimeZone::UTC, catch_up);
+        assert_eq!(due(20, 20, false), Due { runs: vec![20 * S], missed: 0, next: 30 * S });
+        assert_eq!(due(20, 55, false), Due { runs: vec![50 * S], missed: 3, next: 60 * S });
         assert_eq!(
-            (late.runs.len(), late.missed, late.next),
-            (CATCH_UP_MAX, 99_999_999_001, 1_000_000_000_010)
+            due(20, 55, true),
+            Due { runs: vec![20 * S, 30 * S, 40 * S, 50 * S], missed: 0, next: 60 * S }
         );
+        let late = due(0, 1_000_000_000, true);
+        assert_eq!((late.runs.len(), late.missed, late.next), (CATCH_UP_MAX, 99_999_001, 1_000_000_010 * S));
         let minutes = schedule(0, false, "* * * * *");
         let minute = 60_000_000_000;
         let due = minutes.due(minute, 3 * minute + 1, &TimeZone::UTC, false);
         assert_eq!(due, Due { runs: vec![3 * minute], missed: 2, next: 4 * minute });
+    }
+
+    #[test]
+    fn runs_between_two_ticks_are_all_made() {
+        const MS: i64 = 1_000_000;
+        let due = |now| schedule(50 * MS, true, "").due(50 * MS, now * MS, &TimeZone::UTC, false);
+        assert_eq!(due(160), Due { runs: vec![50 * MS, 100 * MS, 150 * MS], missed: 0, next: 200 * MS });
+        let after_downtime = due(5_000);
+        assert_eq!((after_downtime.runs.len(), after_downtime.missed), (10, 90));
     }
 
     #[test]
