@@ -92,6 +92,20 @@ impl Buffer {
         self.compact();
     }
 
+    /// The times of the points, in the order of their arrival.
+    pub fn times(&self) -> &[Time] {
+        &self.times[self.dropped..]
+    }
+
+    /// Drops the first point for whose time `is_wrong` holds, and all that arrived after it.
+    pub fn drop_from(&mut self, is_wrong: impl Fn(Time) -> bool) {
+        let end = self.dropped + self.times().iter().take_while(|time| !is_wrong(**time)).count();
+        self.times.truncate(end);
+        self.tags.truncate(end);
+        self.fields.iter_mut().for_each(|(_, column)| column.truncate(end));
+        self.compact();
+    }
+
     pub fn keep_last(&mut self, n: usize) {
         self.dropped = self.dropped.max(self.times.len().saturating_sub(n));
         self.compact();

@@ -16,7 +16,7 @@ use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
 use crate::properties;
 use crate::state::States;
-use ahead::StalledPoints;
+use ahead::WindowsAhead;
 use model::{Name, Origin, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -157,7 +157,7 @@ struct Held {
     origin: Option<(Name, Name, Name)>,
     /// The time or the count of points at which the next batch is due.
     next_emit: i64,
-    /// Number of points seen. Only windows by count use it.
+    /// Number of points seen: in all for a window by count, since the last batch for one by time.
     count: i64,
     buffer: Buffer,
 }
@@ -189,12 +189,14 @@ impl Node for ByTime {
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Held>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let mut batches = Vec::new();
-        let mut stalled = StalledPoints::new(cx.now, &self.window);
+        let mut ahead = WindowsAhead::new(cx.now, &self.window);
         for (row, &group) in run.groups.iter().enumerate() {
             let held = states.get(group);
             let t = run.rows.times[row];
             if !held.started(run.rows.origins.get(row)) {
                 held.next_emit = self.window.first_emit(t);
+            } else if ahead.resets(t, held.next_emit, || held.count == 1) {
+                self.reset(held, t);
             }
             let due = if self.window.every == 0 {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
@@ -208,10 +210,10 @@ impl Node for ByTime {
             if self.window.every != 0 {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
             }
-            stalled.observe(t, held.next_emit);
+            held.count += 1;
         }
-        if let Some((points, why)) = stalled.error() {
-            cx.error(points, || why);
+        for (count, why) in ahead.errors() {
+            cx.error_of((cx.stats, cx.name), count, why, String::new);
         }
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }
     }
@@ -232,6 +234,15 @@ impl Node for ByTime {
 }
 
 impl ByTime {
+    /// Takes the window back to `t`, without the points that had moved it ahead.
+    fn reset(&self, held: &mut Held, t: Time) {
+        // A tumbling window has emitted all points before those.
+        held.buffer.drop_from(|time| self.window.is_tumbling() || WindowsAhead::is_ahead(time, t));
+        held.next_emit =
+            if held.buffer.is_empty() { self.window.first_emit(t) } else { self.window.next_emit(t) };
+        held.count = 0;
+    }
+
     /// Emits a batch with each point. The window is `(t - period, t]`.
     fn every_point(&self, held: &mut Held, t: Time) -> Option<Time> {
         if t < held.next_emit {
@@ -239,7 +250,7 @@ impl ByTime {
         }
         let oldest = t.saturating_sub(self.window.period);
         held.buffer.drop_until(|time| time > oldest);
-        held.next_emit = t;
+        (held.next_emit, held.count) = (t, 0);
         Some(t)
     }
 
@@ -251,7 +262,7 @@ impl ByTime {
         }
         let oldest = due.saturating_sub(self.window.period);
         held.buffer.drop_until(|time| time >= oldest);
-        held.next_emit = self.window.next_emit(t);
+        (held.next_emit, held.count) = (self.window.next_emit(t), 0);
         Some(due)
     }
 }

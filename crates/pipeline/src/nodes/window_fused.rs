@@ -10,7 +10,7 @@ mod marks;
 
 use super::influxql::{Acc, Among, Fold, InfluxQl, Place, Sent, why_not};
 use super::window::Window;
-use super::window::ahead::StalledPoints;
+use super::window::ahead::WindowsAhead;
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::graph::Graph;
 use crate::node::{AnyNode, Cx, Node};
@@ -202,6 +202,11 @@ impl Held {
         }
     }
 
+    /// Number of points in the window, usable or not.
+    fn points(&self) -> u64 {
+        u64::from(self.count) + u64::from(self.kind_and_unused & UNUSED)
+    }
+
     fn unused(&self) -> Unused {
         let first = self.kind_and_unused >> 26 & 0b1111;
         let latched = KINDS[(self.kind_and_unused >> 30) as usize + 1];
@@ -299,18 +304,20 @@ impl Fused {
         done: &mut Completed,
         add: impl Fn(&mut Held, V),
     ) {
-        let mut stalled = StalledPoints::new(cx.now, &self.window);
+        let mut ahead = WindowsAhead::new(cx.now, &self.window);
         let rows = run.rows.times.iter().zip(run.groups.iter()).zip(values);
         for (row, ((&time, &group), value)) in rows.enumerate() {
             let held = states.get(group);
             if time >= held.next_emit {
                 self.due(cx, held, run, row, done);
+            } else if ahead.resets(time, held.next_emit, || held.points() == 1) {
+                held.take(self.fold);
+                held.next_emit = self.window.first_emit(time);
             }
-            stalled.observe(time, held.next_emit);
             add(held, value);
         }
-        if let Some((points, why)) = stalled.error() {
-            cx.error_of((&*self.of_window, &self.name_of_window), points, why, String::new);
+        for (count, why) in ahead.errors() {
+            cx.error_of((&*self.of_window, &self.name_of_window), count, why, String::new);
         }
     }
 

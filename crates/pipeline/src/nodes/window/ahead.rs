@@ -1,45 +1,90 @@
-//! A point whose time is ahead of the server's clock moves its group's window there. No batch is emitted
-//! until the other points have reached that time. Kapacitor does not report this; here the points that wait
-//! are counted as errors.
+//! A point with a timestamp in the future moves its group's window there. Kapacitor then emits no batch until the other
+//! points have reached that time. Here the next point with a plausible time resets a window that is far ahead. If the
+//! window is only a little ahead, the points that wait for it are counted as errors.
 
 use super::Window;
 use crate::nodes::log::rfc3339;
 use model::Time;
 
-/// Counts the points of an entry that wait for a batch far ahead of the clock.
-pub struct StalledPoints {
+/// Clocks may differ by this many nanoseconds without a window being reset.
+const CLOCK_SKEW: i64 = 5 * 60_000_000_000;
+
+/// The same for data from the past, where the server's clock cannot tell which of two points is wrong.
+const OUTLIER_DISTANCE: i64 = 60 * 60_000_000_000;
+
+/// Finds the windows that are ahead of their points, during one entry.
+pub struct WindowsAhead {
+    now: Time,
+    /// If a window is less than two lengths ahead, the clocks may just differ a little.
     span: i64,
-    horizon: Time,
-    points: u64,
-    until: Time,
+    /// Points that wait for a batch ahead of the clock, and when the first such batch is due.
+    stalled: Option<(u64, Time)>,
+    /// Windows that were reset, and where the first one was.
+    resets: Option<(u64, Time)>,
 }
 
-impl StalledPoints {
-    pub fn new(now: Time, window: &Window) -> StalledPoints {
-        // If a window is less than two lengths ahead, the clocks may just differ a little.
-        let span = window.period.max(window.every).saturating_mul(2);
-        StalledPoints { span, horizon: now.saturating_add(span), points: 0, until: Time::MIN }
-    }
-
-    /// Takes a point into account. `due` is when the next batch of its group is due.
-    #[inline]
-    pub fn observe(&mut self, time: Time, due: Time) {
-        if due > self.horizon && time < due.saturating_sub(self.span) {
-            if self.points == 0 {
-                self.until = due;
-            }
-            self.points += 1;
+impl WindowsAhead {
+    pub fn new(now: Time, window: &Window) -> WindowsAhead {
+        WindowsAhead {
+            now,
+            span: window.period.max(window.every).saturating_mul(2),
+            stalled: None,
+            resets: None,
         }
     }
 
-    /// Returns the number of points that wait, and the reason. `None` if no point waits.
-    pub fn error(self) -> Option<(u64, String)> {
-        let message = || {
-            let until = rfc3339(self.until);
-            format!(
-                "point held up in the window: an earlier point of the group is ahead of the server's clock, the next batch is due at {until}; kapacitor reload resets the window"
-            )
+    /// Returns true if the window must be reset before it takes a point with this time. `due` is when its next batch is
+    /// due. `is_lone` returns whether a single point has taken it there.
+    #[inline]
+    pub fn resets(&mut self, time: Time, due: Time, is_lone: impl FnOnce() -> bool) -> bool {
+        time < due.saturating_sub(self.span) && self.judge(time, due, is_lone())
+    }
+
+    #[cold]
+    fn judge(&mut self, time: Time, due: Time, is_lone: bool) -> bool {
+        let tolerance = self.span.saturating_add(CLOCK_SKEW);
+        let (earliest, latest) = (self.now.saturating_sub(tolerance), self.now.saturating_add(tolerance));
+        let behind = due.saturating_sub(self.span).saturating_sub(time);
+        // A window that agrees with the clock is right, and the point is late.
+        let resets = if due > latest && time <= latest {
+            behind > CLOCK_SKEW
+        } else {
+            !(earliest..=latest).contains(&due) && is_lone && behind > OUTLIER_DISTANCE
         };
-        (self.points > 0).then(|| (self.points, message()))
+        if resets {
+            self.resets.get_or_insert((0, due)).0 += 1;
+        } else if due > self.now.saturating_add(self.span) {
+            self.stalled.get_or_insert((0, due)).0 += 1;
+        }
+        resets
+    }
+
+    /// Whether a point of a window that a point at `time` resets is one of those with a wrong timestamp.
+    pub fn is_ahead(buffered: Time, time: Time) -> bool {
+        buffered > time.saturating_add(CLOCK_SKEW)
+    }
+
+    /// The error about the windows that were reset, with their number.
+    pub fn reset_error(&self) -> Option<(u64, String)> {
+        let (windows, due) = self.resets?;
+        let due = rfc3339(due);
+        Some((
+            windows,
+            format!(
+                "window reset: a point with a wrong timestamp had moved it to {due}; check the writer's clock"
+            ),
+        ))
+    }
+
+    /// All errors, each with the number of points or windows that it concerns.
+    pub fn errors(&self) -> impl Iterator<Item = (u64, String)> + use<> {
+        let stalled = self.stalled.map(|(points, due)| {
+            let until = rfc3339(due);
+            let message = format!(
+                "point held up in the window: an earlier point of the group is ahead of the server's clock, the next batch is due at {until}"
+            );
+            (points, message)
+        });
+        self.reset_error().into_iter().chain(stalled)
     }
 }

@@ -4,6 +4,7 @@
 //!
 //! The buffer keeps points in the order of arrival. They are sorted when a batch is made.
 
+use super::ahead::WindowsAhead;
 use super::{Held, Window, marks};
 use crate::buffer::Wanted;
 use crate::edge::{Batch, Flow, Mark, Message};
@@ -48,9 +49,16 @@ impl Node for ByLateTime {
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Waiting>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let (mut batches, mut late, mut newest) = (Vec::new(), 0, Time::MIN);
+        let mut ahead = WindowsAhead::new(cx.now, &self.window);
         for (row, &group) in run.groups.iter().enumerate() {
             let waiting = states.get(group);
             let time = run.rows.times[row];
+            if waiting.phase != Phase::New
+                && ahead.resets(time, self.certain(waiting), || waiting.has_outlier(time))
+            {
+                waiting.held.buffer.drop_from(|buffered| WindowsAhead::is_ahead(buffered, time));
+                waiting.phase = Phase::New;
+            }
             if waiting.phase == Phase::New {
                 waiting.held.started(run.rows.origins.get(row));
                 waiting.newest = time;
@@ -64,6 +72,9 @@ impl Node for ByLateTime {
             waiting.meet(time);
             let certain = self.certain(waiting);
             self.advance(cx, waiting, group, run.rows.ordinals[row], certain, &mut batches);
+        }
+        if let Some((windows, why)) = ahead.reset_error() {
+            cx.error_of((cx.stats, cx.name), windows, why, String::new);
         }
         if late > 0 {
             let ahead = newest > cx.now;
@@ -174,6 +185,12 @@ impl ByLateTime {
 }
 
 impl Waiting {
+    /// Whether the last point, and not the one before it, is far ahead of `time`.
+    fn has_outlier(&self, time: Time) -> bool {
+        let last = self.held.buffer.times().iter().rev().take(2);
+        last.take_while(|buffered| WindowsAhead::is_ahead(**buffered, time)).count() == 1
+    }
+
     /// Takes the time of an accepted point into account.
     fn meet(&mut self, time: Time) {
         self.newest = self.newest.max(time);

@@ -45,6 +45,13 @@ proptest! {
             "period(7s).every(7s).align()",
         ]),
     ) {
+        // Some timestamps are far off, which resets windows.
+        let far_off = |step| match step {
+            ..-12 => -100_000,
+            45.. => 100_000,
+            step => step,
+        };
+        let points: Vec<_> = points.into_iter().map(|(step, group, v, last)| (far_off(step), group, v, last)).collect();
         let above = format!("stream|from().measurement('m').groupBy('h')|window().{window}");
         let fused = task(&format!("{above}|{function}|log()"));
         let unfused = task(&format!("var w = {above}\nw|{function}|log()\nw|log()"));
