@@ -1,6 +1,7 @@
 //! Figures of tasks and of what comes in, as they travel between members and add up.
 
 use parking_lot::Mutex;
+use pipeline::health::Verdict;
 use pipeline::reasons::Reasons;
 use pipeline::stats::NodeStats;
 use pipeline::task::{Failure, Task};
@@ -30,6 +31,8 @@ pub struct NodeNumbers {
     exec_ns: u64,
     exec_count: u64,
     cardinality: u64,
+    /// Those of the node's kind, then the number of members on which the node is working and on which it is failing.
+    /// Members of earlier releases send the former only, and ignore the latter.
     counters: Vec<u64>,
     reasons: Reasons,
 }
@@ -37,8 +40,22 @@ pub struct NodeNumbers {
 impl TaskFigures {
     /// Of a task of this member, with its points a second.
     pub fn of(task: &Task, throughput: f64) -> TaskFigures {
-        let nodes = (0..task.names.len()).map(|node| NodeNumbers::of(task.stats(node)));
+        let nodes = (0..task.names.len()).map(|node| {
+            let (mut numbers, verdict) =
+                (NodeNumbers::of(task.stats(node)), task.stats(node).health.verdict());
+            numbers
+                .counters
+                .extend([Verdict::Working, Verdict::Failing].map(|wanted| u64::from(verdict == wanted)));
+            numbers
+        });
         TaskFigures { throughput, nodes: nodes.collect(), failed: task.failure() }
+    }
+
+    /// The first node of the task that fails on every point, on all members where it gets any.
+    pub fn failing_node(&self, task: &Task) -> Option<usize> {
+        self.nodes.iter().zip(&task.graph.nodes).position(|(numbers, node)| {
+            matches!(numbers.counters.get(node.kind.counters.len()..), Some([0, failing]) if *failing > 0)
+        })
     }
 
     /// As the statistics of nodes, empty ones for those that are missing.

@@ -19,6 +19,7 @@ mod fixture;
 mod golden;
 pub mod graph;
 pub mod group;
+pub mod health;
 pub mod idle;
 mod kept;
 mod lifetime;

@@ -374,6 +374,8 @@ pub struct Cx<'a> {
     /// Memory that the task may still take.
     pub allowance: crate::memory::Allowance,
     pub(crate) points: &'a crate::memory::Points,
+    /// Points of its input that the node could not use in this call.
+    pub(crate) errors: u64,
 }
 
 impl Cx<'_> {
@@ -438,11 +440,13 @@ impl Cx<'_> {
         message: impl FnOnce() -> String,
         pairs: impl FnOnce() -> String,
     ) {
+        self.errors += points;
         let (stats, name) = (self.stats, self.name);
         self.error_of((stats, name), points, message(), pairs);
     }
 
-    /// Like [`Self::error_with`], for another node whose work this one does.
+    /// Like [`Self::error_with`], for another node whose work this one does, or for an error that does not mean
+    /// that the input was unusable.
     pub fn error_of(
         &mut self,
         (stats, name): (&NodeStats, &Name),

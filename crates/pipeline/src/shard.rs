@@ -512,11 +512,12 @@ impl Shard {
                 allowance,
                 node: &task.names[source.node],
             };
-            let (mut dropped, mut failed) = (0, (0, None));
+            let (mut dropped, mut passed, mut failed) = (0, 0, (0, None));
             let space = running.spaces[source.node].1;
             for &(_, _, run) in of_source {
                 let selected = arrived[run].select(running.views[number], &mut self.views, &around);
                 dropped += selected.arrived - selected.rows.len() as u64;
+                passed += selected.rows.len() as u64;
                 if !std::mem::replace(&mut counted[run], true) {
                     came += selected.arrived;
                 }
@@ -531,6 +532,7 @@ impl Shard {
             let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
             // Points that the view dropped count as collected, because they reached the node.
             operator.stats.collected.fetch_add(dropped, Relaxed);
+            operator.stats.health.record(dropped + passed, failed.0, env.now);
             if failed.0 > 0 {
                 let message = failed.1.unwrap_or_default();
                 operator.stats.error(failed.0, &message, env.now);

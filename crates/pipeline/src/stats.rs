@@ -1,6 +1,7 @@
 //! The counters of a node. They are shared by the node's instances in all shards, and the API reads
 //! them while they run. They start at zero with the process and are not part of the state.
 
+use crate::health::Health;
 use crate::reasons::Reasons;
 use crate::recent::Recent;
 use model::Time;
@@ -27,6 +28,7 @@ pub struct NodeStats {
     /// The node has one group, however many shards its points are in.
     pub ungrouped: bool,
     pub recent: Recent,
+    pub health: Health,
 }
 
 impl NodeStats {

@@ -154,7 +154,9 @@ impl Task {
                 by_in: inputs.of_parents[at][0].clone(),
                 by_out: inputs.of_output[at].clone(),
                 stats: Arc::new(NodeStats {
-                    ungrouped: inputs.of_parents[at].iter().all(|by| *by == GroupBy::default()),
+                    // `groupBy` counts the groups of its output.
+                    ungrouped: node.kind.name != "groupBy"
+                        && inputs.of_parents[at].iter().all(|by| *by == GroupBy::default()),
                     ..NodeStats::new(node.kind.counters.len(), shards)
                 }),
                 quiet: node.quiet,

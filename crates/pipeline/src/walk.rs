@@ -75,6 +75,14 @@ impl Running {
     }
 }
 
+/// The number of points in a message. An empty batch has none.
+fn rows(message: &Message) -> u64 {
+    match message {
+        Message::Batches(batches) => batches.iter().map(|batch| batch.rows.len() as u64).sum(),
+        _ => message.count(),
+    }
+}
+
 impl Stage<'_> {
     /// Runs the graph once. `messages` has the points of the `from` nodes.
     pub fn run(&mut self, running: &mut Running, task: &Task, mut messages: Vec<Message>) {
@@ -118,8 +126,12 @@ impl Stage<'_> {
         }
         let stopwatch = self.stopwatch;
         let start = stopwatch.map(|clock| clock());
+        let points: u64 = inputs.iter().map(rows).sum();
         let (mut cx, states) = self.cx(running, node, operator);
         let message = operator.node.feed(&mut cx, states, inputs);
+        // A fused function learns only at the end of a window whether its points were usable.
+        let points = if operator.half == Some(Half::Function) { cx.errors + message.count() } else { points };
+        stats.health.record(points, cx.errors, cx.now);
         if let (Some(clock), Some(start)) = (stopwatch, start) {
             stats.exec_ns.fetch_add(clock().saturating_sub(start), Relaxed);
             stats.exec_count.fetch_add(came, Relaxed);
@@ -158,8 +170,10 @@ impl Stage<'_> {
     }
 
     fn turn(&mut self, running: &mut Running, node: usize, operator: &Operator, turn: Turn<'_>) -> Vec<Flow> {
+        let is_query_response = operator.parents == [0] && matches!(turn, Turn::Answer(_));
         let (mut cx, states) = self.cx(running, node, operator);
         let flows = operator.node.turn(&mut cx, states, turn);
+        operator.stats.health.record(is_query_response.into(), cx.errors, cx.now);
         let data = || flows.iter().filter_map(Flow::data);
         let (messages, points) = (data().map(Message::count).sum(), data().map(Message::points).sum());
         self.charge(&running.task.names[node], points);
@@ -268,6 +282,7 @@ impl Stage<'_> {
             quiet: operator.quiet,
             allowance: self.allowance,
             points: &self.points,
+            errors: 0,
         };
         (cx, &mut **running.states[node].as_mut().expect("an operator has states"))
     }

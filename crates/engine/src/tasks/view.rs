@@ -8,6 +8,7 @@ use catalog::Status;
 use model::Row;
 use pipeline::edge::EdgeKind;
 use pipeline::graph::{DotView, Figures};
+use pipeline::health::Verdict;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reasons::Reason;
 use pipeline::stats::NodeStats;
@@ -38,6 +39,8 @@ pub struct TaskView {
     gathered: Option<Vec<NodeStats>>,
     /// The first shard in which it failed, and why.
     failed: Option<(u32, Failure)>,
+    /// The first node that fails on every point.
+    failing_node: Option<usize>,
     /// Made when it is asked for, of a task that does not run.
     built: OnceLock<Option<Arc<Task>>>,
 }
@@ -52,9 +55,21 @@ impl TaskView {
     /// A task in a replay, with its figures there.
     pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, figures: TaskFigures) -> TaskView {
         let (missing, functions, failed) = (Vec::new(), Functions::new(), figures.failed.clone());
+        let failing_node = figures.failing_node(&running);
         let gathered = Some(figures.into_stats(running.names.len()));
         let (running, lost, built) = (Some(running), Vec::new(), OnceLock::new());
-        TaskView { task, running, throughput: 0.0, missing, functions, lost, gathered, failed, built }
+        TaskView {
+            task,
+            running,
+            throughput: 0.0,
+            missing,
+            functions,
+            lost,
+            gathered,
+            failed,
+            failing_node,
+            built,
+        }
     }
 
     /// The task that runs, or the one that would. `None` if it cannot be built.
@@ -82,9 +97,25 @@ impl TaskView {
         self.running.is_some() && self.failed.is_none()
     }
 
-    /// Why it does not start, or why and since when it takes no more points.
+    /// It runs, but one of its nodes fails on every point.
+    pub fn is_failing(&self) -> bool {
+        self.failing_node.is_some()
+    }
+
+    fn failing_reason(&self) -> Option<String> {
+        let (running, node) = (self.running.as_ref()?, self.failing_node?);
+        let reasons = self.stats(running, node).reasons();
+        let Reason { what, last, .. } = reasons.iter().max_by_key(|reason| reason.at)?;
+        let separator = if last.is_empty() { "" } else { ": " };
+        Some(format!("{} fails on all of its input: {what}{separator}{last}", running.names[node]))
+    }
+
+    /// Why it does not start, why and since when it takes no more points, or why it fails on every point.
     pub fn error(&self) -> String {
-        let Some((shard, failure)) = &self.failed else { return self.task.error.clone() };
+        let Some((shard, failure)) = &self.failed else {
+            let stored = Some(self.task.error.clone()).filter(|error| !error.is_empty());
+            return stored.or_else(|| self.failing_reason()).unwrap_or_default();
+        };
         let since = jiff::Timestamp::from_nanosecond(failure.since.into()).unwrap_or_default();
         let report = if failure.is_bug() { "this is a bug in Farad, please report it; " } else { "" };
         format!(
@@ -231,14 +262,28 @@ impl Engine {
         let running = self.host.router.task(&task.id);
         let throughput = running.as_ref().map_or(0.0, |running| self.host.throughput.of(running));
         let failed = running.as_ref().and_then(|running| running.failure());
+        let failing_node = running.as_ref().and_then(|running| {
+            (0..running.names.len()).find(|node| running.stats(*node).health.verdict() == Verdict::Failing)
+        });
         let (functions, missing, lost, built) = (self.functions(), Vec::new(), Vec::new(), OnceLock::new());
-        let mut view =
-            TaskView { task, running, throughput, missing, functions, lost, gathered: None, failed, built };
+        let mut view = TaskView {
+            task,
+            running,
+            throughput,
+            missing,
+            functions,
+            lost,
+            gathered: None,
+            failed,
+            failing_node,
+            built,
+        };
         if let (Some(running), Some((figures, missing))) = (&view.running, figures) {
             view.missing.clone_from(missing);
             let figures = figures.remove(&*view.task.id).unwrap_or_default();
             view.throughput = figures.throughput;
             view.failed.clone_from(&figures.failed);
+            view.failing_node = figures.failing_node(running);
             view.gathered = Some(figures.into_stats(running.names.len()));
         }
         view

@@ -23,7 +23,7 @@ const REASONS_MAX: usize = 50;
 fn state(view: &TaskView) -> State {
     match view.task.status {
         Status::Disabled => State::Disabled,
-        Status::Enabled if view.executing() => State::Runs,
+        Status::Enabled if view.executing() && !view.is_failing() => State::Runs,
         Status::Enabled => State::Fails,
     }
 }
@@ -79,7 +79,9 @@ pub async fn task(
     let trends = server.engine.trends(&[id.to_owned()]).await;
     // The script of a task that does not run is compiled for this.
     let ((nodes, details), mut warnings) = server.cpu.acquire().await.run(|| {
-        let warnings = view.built().map(|task| server.engine.task_warnings(task));
+        let warnings = view.built().map(|task| {
+            [server.engine.task_warnings(task), server.engine.topic_handler_warnings(task)].concat()
+        });
         (nodes(&view), warnings.unwrap_or_default())
     });
     warnings.extend(other_policy(&server.engine, idle_places(&view)).await);
