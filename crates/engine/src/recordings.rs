@@ -16,6 +16,7 @@ mod room;
 mod stream;
 pub mod tap;
 mod taps;
+mod typed;
 
 use crate::engine::Engine;
 use crate::error::TaskError;

@@ -20,14 +20,16 @@ use crate::recordings::queries::{Questions, check_query};
 use crate::recordings::{PROGRESS_LIMIT, new_id, unavailable};
 use crate::tasks::TaskView;
 use alert::Topics;
-use catalog::{Command, JobEnd, JobStatus, Recording, Replay, TaskKind};
+use catalog::{Command, Dbrp, JobEnd, JobStatus, Recording, Replay, TaskKind};
 use model::Name;
 use pipeline::Shard;
+use pipeline::nodes::query::Query;
 use pipeline::task::{Restored, Task};
 use recording::{Folder, Kind, QueryReader, StreamReader};
 use replay::{Player, Recorder, Times, play_batches, play_stream};
-use shard::definition::Definition;
+use shard::definition::{Definition, compile_script};
 use shard::entry::Sources;
+use std::any::Any;
 use std::sync::Arc;
 use timeline::Timeline;
 use world::Outside;
@@ -228,9 +230,30 @@ impl Engine {
                 Data::Questions(Questions::Query { text, cluster, kind: stored.kind })
             }
         };
+        let stored = match stored.kind {
+            TaskKind::Batch => &self.with_queried_dbrps(stored).await,
+            TaskKind::Stream => stored,
+        };
         let (task, definition) = self.build_alone(stored, &new.id).await?;
         let sources = self.host.outside.read_sources(&task).await.map_err(TaskError::Start)?;
         Ok(Prepared { topics: self.topics_of_replay(&task), task, definition, sources, data, timeline: None })
+    }
+
+    /// A batch task that may read whatever its queries name: a replay does not make them.
+    async fn with_queried_dbrps(&self, task: &catalog::Task) -> catalog::Task {
+        let functions = self.functions_for(&task.script).await;
+        // Errors are reported when the task is built.
+        let compiled = self.compile(|| compile_script(&task.script, &task.vars, &functions)).await;
+        let nodes = compiled.iter().flat_map(|(_, compiled)| &compiled.graph.nodes);
+        let queries = nodes.filter_map(|node| (&*node.definition as &dyn Any).downcast_ref::<Query>());
+        let queried = queries.flat_map(|query| query.dbrps().unwrap_or_default());
+        let mut task = task.clone();
+        for dbrp in queried.map(|(db, rp)| Dbrp { db, rp }) {
+            if !task.dbrps.contains(&dbrp) {
+                task.dbrps.push(dbrp);
+            }
+        }
+        task
     }
 
     /// The topics of a replay. They have the handlers of all topics and of the task, and no events: neither the state

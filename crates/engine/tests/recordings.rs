@@ -286,3 +286,26 @@ async fn a_script_is_tried_before_it_is_saved() {
     assert_eq!(tokio::time::timeout(LIMIT, again).await.expect("in time").expect("it runs"), compared);
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replayed_batch_task_may_name_databases_that_it_cannot_read() {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(dir.path().join("replay")).expect("a directory");
+    let mut writer = recording::BatchWriter::create(dir.path().join("replay/r.brpl"), 1).expect("a file");
+    let point = recording::BatchPoint {
+        time: 1,
+        tags: model::TagSet::empty(),
+        fields: vec![("v".into(), model::Value::Float(1.0))],
+    };
+    writer.queries()[0].write(&recording::BatchHead::default(), [point]).expect("written");
+    writer.finish().expect("written");
+    let member = Member::open(dir.path()).await;
+    let script = "dbrp \"db\".\"rp\"\nbatch|query('SELECT v FROM prod.rp.m').period(1m).every(1m)|alert().crit(lambda: TRUE)";
+    let new = NewTask { id: "b".into(), script: script.into(), ..Default::default() };
+    member.engine.create_task(new).await.expect("it is disabled");
+    member.recorded("r").await;
+    member.engine.replay(NewReplay { task: "b".into(), ..replay("p", "r") }).await.expect("it begins");
+    let view = member.replayed("p").await;
+    assert_eq!(view.outcome().map(|outcome| outcome.report.effects.len()), Some(1), "{view:?}");
+    member.stop().await;
+}

@@ -167,3 +167,32 @@ async fn a_replay_writes_only_if_it_is_to_execute() {
     assert!(matches!(&failures[..], [(why, 3)] if why.starts_with("influxdb_out")), "{failures:?}");
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stream_recording_of_a_query_keeps_the_types_of_the_fields() {
+    let Some(influxd) = Influxd::start() else { return };
+    let cluster = cluster(&influxd.url);
+    cluster.create_database("d", "").await.expect("a database");
+    let mut lines = GzEncoder::new(Vec::new(), Compression::fast());
+    writeln!(lines, "m,host=a n=5i,big=9007199254740993i,f=2 1").expect("written");
+    let to = Write { database: "d", retention_policy: "", consistency: "", precision: "n" };
+    cluster.write(to, lines.finish().expect("written").into()).await.expect("InfluxDB accepts it");
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = open(dir.path(), &influxd.url).await;
+    for (id, fields, expected) in [
+        ("all", "*", "m,host=a big=9007199254740993i,f=2.0,n=5i 1"),
+        ("functions", "max(n), mean(n), count(f)", "m,host=a count=1i,max=5i,mean=5.0 0"),
+    ] {
+        let query = format!("SELECT {fields} FROM d.autogen.m GROUP BY *");
+        member
+            .engine
+            .record_query(id.into(), query, String::new(), TaskKind::Stream)
+            .await
+            .expect("it begins");
+        assert_eq!(member.recorded(id).await.error, "");
+        let file = std::fs::File::open(dir.path().join(format!("replay/{id}.srpl"))).expect("the file");
+        let text = std::io::read_to_string(flate2::read::MultiGzDecoder::new(file)).expect("gzip");
+        assert_eq!(text, format!("d\nautogen\n{expected}\n"));
+    }
+    member.stop().await;
+}

@@ -10,6 +10,7 @@ mod lex;
 mod parse;
 mod prepare;
 mod print;
+mod types;
 
 pub use ast::{Fill, GroupBy, Measurement, Select, TimeGrouping};
 pub use create::count_creations;

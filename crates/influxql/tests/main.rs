@@ -4,3 +4,4 @@ mod cases;
 mod changes;
 mod limits;
 mod properties;
+mod types;

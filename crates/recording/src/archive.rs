@@ -1,7 +1,7 @@
-//! The zip archive of a batch recording: an entry for each query, named by its position in the task.
+//! The zip archive of a batch recording: an entry for each query, named by its position in the archive.
 
+use crate::BUFFER_BYTES;
 use crate::error::{Error, Result};
-use crate::{BUFFER_BYTES, Kind};
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use flate2::{Compression, CrcWriter};
@@ -24,8 +24,8 @@ pub(crate) struct Entry {
 }
 
 /// Opens all entries, in the order of the archive, which is what Kapacitor goes by.
-pub(crate) fn open(path: &Path) -> Result<Vec<Entry>> {
-    let file = Kind::Batch.open(path)?;
+pub(crate) fn open(path: &Path, file: &File) -> Result<Vec<Entry>> {
+    let file = file.try_clone().map_err(|source| Error::io("open", path, source))?;
     let file_bytes = file.metadata().map_err(|source| Error::io("open", path, source))?.len();
     entries(file, file_bytes).map_err(|source| Error::reading(path, "in its list of queries", source))
 }

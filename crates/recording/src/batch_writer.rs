@@ -33,7 +33,7 @@ impl BatchWriter {
 
     pub fn finish(mut self) -> Result<Summary> {
         let points = self.queries.iter().map(|query| query.points).sum();
-        let packed = archive::pack(&mut self.file, self.queries.into_iter().map(|query| query.output));
+        let packed = archive::pack(&mut self.file, self.queries.into_iter().rev().map(|query| query.output));
         packed.map_err(|source| Error::io("write", self.file.target(), source))?;
         Ok(Summary { bytes: self.file.publish()?, points })
     }
@@ -103,7 +103,7 @@ fn put_head(out: &mut Vec<u8>, head: &BatchHead) {
     }
     out.extend_from_slice(b",\"tags\":");
     put_object(out, &head.tags, json::string);
-    out.extend_from_slice(b",\"integers\":true,\"points\":[");
+    out.extend_from_slice(b",\"integers\":true,\"reversed\":true,\"points\":[");
 }
 
 fn put_point(out: &mut Vec<u8>, point: &BatchPoint) {

@@ -4,7 +4,8 @@
 //! and line protocol with the time in nanoseconds.
 //!
 //! A batch recording (`.brpl`) is a zip archive. It has an entry for each query of the task, which holds the
-//! batches as JSON objects.
+//! batches as JSON objects. The entries are in the reverse of the script's order. Farad's batches say so with the member
+//! `"reversed":true`; those with `"integers":true` alone are from a release that wrote the script's order.
 //!
 //! Farad reads some recordings better than Kapacitor:
 //!

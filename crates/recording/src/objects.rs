@@ -53,6 +53,16 @@ impl<R: BufRead> Objects<R> {
         self.expect(b'{')?;
         self.text.clear();
         self.text.push(b'{');
+        self.scan()
+    }
+
+    /// Reads what follows the list at which [`Self::object`] has stopped, in the same way.
+    pub(crate) fn rest_of_object(&mut self) -> io::Result<&mut Vec<u8>> {
+        self.text.clear();
+        self.scan()
+    }
+
+    fn scan(&mut self) -> io::Result<&mut Vec<u8>> {
         let mut scan = Scan { depth: 1, quoted: false, escaped: false };
         loop {
             let chunk = self.input.fill_buf()?;

@@ -97,9 +97,9 @@ fn reads_what_others_wrote() {
     assert_eq!(
         read(&files::write("batches.brpl", folder.path())),
         [
-            vec![(head(&host_a, true, end), usage.to_vec()), (head(&host_b, false, end), vec![])],
-            vec![(head(&TagSet::empty(), false, None), vec![up])],
             vec![],
+            vec![(head(&TagSet::empty(), false, None), vec![up])],
+            vec![(head(&host_a, true, end), usage.to_vec()), (head(&host_b, false, end), vec![])],
         ]
     );
 }
@@ -108,7 +108,7 @@ fn reads_what_others_wrote() {
 fn next_batch_skips_points() {
     let folder = tempfile::tempdir().unwrap();
     let path = files::write("batches.brpl", folder.path());
-    let mut query = QueryReader::open_all(path).unwrap().remove(0);
+    let mut query = QueryReader::open_all(path).unwrap().remove(2);
     assert!(query.next_batch().unwrap().is_some());
     assert!(query.next_point().unwrap().is_some());
     assert_eq!(query.next_batch().unwrap().unwrap().tags.get("host"), Some("b"));

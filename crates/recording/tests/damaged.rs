@@ -89,7 +89,7 @@ fn streams() {
 fn batches() {
     let (stream, batches) = (files::bytes("points.srpl"), files::bytes("batches.brpl"));
     let deflated = |text: &str| zip(&[text.as_bytes()], CompressionMethod::DEFLATE);
-    let head = r#"{"name":"cpu","points":["#;
+    let head = r#"{"name":"cpu","tmax":"2020-01-01T00:00:00Z","points":["#;
     let point = r#"{"fields":{"n":1},"time":"1970-01-01T00:00:00Z"}"#;
     let endless = format!(r#"{head}{{"fields":{{"text":"{}"#, "x".repeat(40 << 20));
     let many = zip(&[b"".as_slice(); 1001], CompressionMethod::DEFLATE);

@@ -4,4 +4,5 @@ mod batch;
 mod damaged;
 mod files;
 mod folder;
+mod order;
 mod stream;

@@ -3,7 +3,7 @@
 use super::jobs::{Job, Running};
 use super::points::Points;
 use super::room::Room;
-use super::{RecordingView, new_id};
+use super::{RecordingView, new_id, typed};
 use crate::engine::Engine;
 use crate::error::TaskError;
 use crate::outside::clusters::Clusters;
@@ -247,7 +247,7 @@ async fn record_points(
     mut room: Room,
 ) -> Result<u64, String> {
     let (db, rp) = place_of(query)?;
-    let series = answer(influx, cluster, &Influx::Select { query: query.to_owned() }).await?;
+    let series = typed::query(influx.find(cluster)?, query, (&db, &rp)).await?;
     tokio::task::block_in_place(|| {
         let rows = |(at, of): (usize, &Series)| {
             of.times.iter().enumerate().map(move |(row, time)| (*time, at, row)).collect::<Vec<_>>()

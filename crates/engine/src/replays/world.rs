@@ -90,7 +90,7 @@ impl World for Outside {
             }
             Request::Influx { cluster, what } => {
                 let written = self.influx().find(cluster).map_err(Refused::all).and_then(|named| {
-                    let mut parts = Parts::new(what);
+                    let mut parts = Parts::new(what, 1);
                     while let Some(part) = parts.current() {
                         let outcome = self.engine.runtime.block_on(named.write(part));
                         parts.settle(named, &outcome);

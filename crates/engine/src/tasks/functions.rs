@@ -15,7 +15,7 @@ impl Engine {
     }
 
     /// The same. First asks those agents that a script needs and that have not answered yet.
-    pub(super) async fn functions_for(&self, script: &str) -> Functions {
+    pub(crate) async fn functions_for(&self, script: &str) -> Functions {
         self.host.outside.agents.known_for(script).await
     }
 
