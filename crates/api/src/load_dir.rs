@@ -9,7 +9,8 @@ mod flux;
 
 use catalog::load_dir::MISSING;
 use catalog::{Definition, Freshness, LoadedFile};
-use config::load_dir::{self, Contents, File};
+use config::load_dir::{self, Contents, File, Format, Kind};
+use define::{Content, TemplateVars};
 use engine::Engine;
 use model::Name;
 use serde::Serialize;
@@ -61,6 +62,7 @@ struct Load<'e> {
     defined: BTreeMap<Definition, Name>,
     /// Definitions that are in no file any more, each with the file that is gone, if it is.
     left: Vec<(Definition, Option<Name>)>,
+    vars: TemplateVars,
     done: Vec<LoadedFile>,
     failed: Vec<Failure>,
     warnings: Vec<Warning>,
@@ -105,25 +107,69 @@ impl Load<'_> {
     fn new(engine: &Engine, restores: bool) -> Load<'_> {
         let (defined, left, done) = (BTreeMap::new(), Vec::new(), Vec::new());
         let (turn, failed, warnings) = (Instant::now(), Vec::new(), Vec::new());
-        Load { engine, restores, turn, defined, left, done, failed, warnings }
+        Load { engine, restores, turn, defined, left, vars: TemplateVars::new(), done, failed, warnings }
     }
 
     async fn run(mut self, contents: Contents) -> (Report, Vec<LoadedFile>) {
         for (path, error) in &contents.unreadable {
             self.fail(path, error);
         }
-        for file in &contents.files {
+        for (path, why) in &contents.ignored {
+            self.warn(path, why.clone());
+        }
+        self.vars = self.template_vars(&contents);
+        let mut failed = self.load_all(contents.files.iter().collect()).await;
+        self.find_gone(&contents);
+        let mut deleted = self.delete().await;
+        // A task that has since been deleted or given another template may have kept a template from changing, and that
+        // template its new tasks.
+        if failed.iter().any(|(file, _)| file.kind == Kind::Template) {
+            let files: Vec<&File> = failed.iter().map(|(file, _)| *file).collect();
+            self.warnings.retain(|warning| files.iter().all(|file| file.path != warning.file));
+            failed = self.load_all(files).await;
+            deleted += self.delete().await;
+        }
+        for (file, error) in failed {
+            self.fail(&file.path, &error);
+        }
+        let files = contents.files.len();
+        tracing::info!(files, deleted, failed = self.failed.len(), "loaded the load directory");
+        (Report { files, deleted, failed: self.failed, warnings: self.warnings }, self.done)
+    }
+
+    /// The variables in the task files that are to be loaded.
+    fn template_vars(&self, contents: &Contents) -> TemplateVars {
+        let mut vars = TemplateVars::new();
+        for file in
+            contents.files.iter().filter(|file| file.kind == Kind::Task && file.format == Format::Yaml)
+        {
+            let freshness = self.engine.catalog().load_dir().freshness(
+                self.engine.member_id(),
+                &file.path,
+                version(file),
+            );
+            if (freshness == Freshness::New || freshness == Freshness::Current && self.restores)
+                && let Ok(Content::Task(task)) = define::parse(file, &mut Vec::new())
+                && let Some(template) = task.template_id
+            {
+                vars.entry(template).or_default().entry(task.id).or_insert(task.vars);
+            }
+        }
+        vars
+    }
+
+    /// Returns the files that could not be loaded, with the reasons.
+    async fn load_all<'f>(&mut self, files: Vec<&'f File>) -> Vec<(&'f File, String)> {
+        let mut failed = Vec::new();
+        for file in files {
             if let Err(error) = self.load(file).await {
-                self.fail(&file.path, &error);
+                failed.push((file, error));
             }
             if self.turn.elapsed() > TURN && self.engine.begin_load().await {
                 self.turn = Instant::now();
             }
         }
-        let deleted = self.delete(&contents).await;
-        let files = contents.files.len();
-        tracing::info!(files, deleted, failed = self.failed.len(), "loaded the load directory");
-        (Report { files, deleted, failed: self.failed, warnings: self.warnings }, self.done)
+        failed
     }
 
     fn fail(&mut self, file: &str, error: &str) {
@@ -131,15 +177,22 @@ impl Load<'_> {
         self.failed.push(Failure { file: file.to_owned(), error: error.to_owned() });
     }
 
+    fn warn(&mut self, file: &str, warning: String) {
+        tracing::warn!(file, warning, "part of a file in the load directory has no effect");
+        self.warnings.push(Warning { file: file.to_owned(), warning });
+    }
+
     async fn load(&mut self, file: &File) -> Result<(), String> {
-        let content = define::parse(file)?;
+        let mut warnings = Vec::new();
+        let content = define::parse(file, &mut warnings);
+        warnings.into_iter().for_each(|warning| self.warn(&file.path, warning));
+        let content = content?;
         let definition = content.definition();
-        if let Some(other) = self.defined.get(&definition) {
+        if let Some(other) = self.defined.get(&definition).filter(|other| ***other != *file.path) {
             return Err(format!("{other} defines the same ID: remove one of the two"));
         }
         let path: Name = file.path.as_str().into();
-        // Zero stands for a missing file.
-        let version = xxhash_rust::xxh3::xxh3_64(file.text.as_bytes()).max(1);
+        let version = version(file);
         self.defined.insert(definition.clone(), path.clone());
         let (freshness, before) = {
             let catalog = self.engine.catalog();
@@ -149,11 +202,11 @@ impl Load<'_> {
         };
         match freshness {
             Freshness::New => {
-                content.define(self.engine, true).await.map_err(|error| error.to_string())?;
+                content.define(self.engine, true, &self.vars).await.map_err(|error| error.to_string())?;
                 self.left.extend(before.map(|before| (before, None)));
             }
             Freshness::Current if self.restores => {
-                content.define(self.engine, false).await.map_err(|error| error.to_string())?;
+                content.define(self.engine, false, &self.vars).await.map_err(|error| error.to_string())?;
             }
             Freshness::Current => {}
             Freshness::Outdated => {
@@ -164,26 +217,26 @@ impl Load<'_> {
             }
         }
         for warning in define::warnings(self.engine, &definition) {
-            tracing::warn!(file = file.path, warning, "part of a file in the load directory has no effect");
-            self.warnings.push(Warning { file: file.path.clone(), warning });
+            self.warn(&file.path, warning);
         }
         self.done.push(LoadedFile { path, definition, version });
         Ok(())
     }
 
-    /// Deletes what no file defines any more, and returns how much that is.
-    async fn delete(&mut self, contents: &Contents) -> usize {
-        let member = self.engine.member_id();
-        {
-            let catalog = self.engine.catalog();
-            let known = catalog.load_dir();
-            for (path, definition) in known.seen_by(member).filter(|(path, _)| contents.is_gone(path)) {
-                match known.freshness(member, path, MISSING) {
-                    Freshness::New => self.left.push((definition.clone(), Some(path.clone()))),
-                    _ => self.done.push(gone(path.clone(), definition.clone())),
-                }
+    /// Notes the definitions of the files that are gone.
+    fn find_gone(&mut self, contents: &Contents) {
+        let (member, catalog) = (self.engine.member_id(), self.engine.catalog());
+        let known = catalog.load_dir();
+        for (path, definition) in known.seen_by(member).filter(|(path, _)| contents.is_gone(path)) {
+            match known.freshness(member, path, MISSING) {
+                Freshness::New => self.left.push((definition.clone(), Some(path.clone()))),
+                _ => self.done.push(gone(path.clone(), definition.clone())),
             }
         }
+    }
+
+    /// Deletes what no file defines any more, and returns how much that is.
+    async fn delete(&mut self) -> usize {
         // Handlers before tasks before templates.
         self.left.sort_by(|(one, _), (other, _)| other.cmp(one));
         let mut deleted = 0;
@@ -201,6 +254,11 @@ impl Load<'_> {
         }
         deleted
     }
+}
+
+fn version(file: &File) -> u64 {
+    // Zero stands for a missing file.
+    xxhash_rust::xxh3::xxh3_64(file.text.as_bytes()).max(1)
 }
 
 fn gone(path: Name, definition: Definition) -> LoadedFile {

@@ -1,15 +1,21 @@
 //! Defines and deletes what the files of a load directory hold, with the rules of the API.
 
 use super::flux;
+use crate::body::INVALID_JSON;
 use crate::reply::Reply;
 use crate::routes::tasks::request::Request;
 use crate::routes::topics::handlers;
 use alert::HandlerSpec;
-use catalog::{Definition, Status};
-use config::load_dir::{self, File, Format, Kind};
+use catalog::{Definition, Status, Var};
+use config::load_dir::{File, Format, Kind};
 use engine::{Engine, NewTask, TaskChange, TaskError};
+use files::Document;
 use model::Name;
 use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The variables that files are about to give tasks, by template and task.
+pub type TemplateVars = BTreeMap<String, BTreeMap<String, BTreeMap<String, Var>>>;
 
 /// A template, a task, a handler or a Flux task, as a file defines it.
 pub enum Content {
@@ -19,7 +25,13 @@ pub enum Content {
     Flux { name: Name, script: String },
 }
 
-pub fn parse(file: &File) -> Result<Content, String> {
+/// Adds to `warnings` what the file says without effect.
+pub fn parse(file: &File, warnings: &mut Vec<String>) -> Result<Content, String> {
+    let mut object = |read: fn(Document) -> Document| {
+        let document = read(Document::from_yaml(&file.text).map_err(|error| error.to_string())?);
+        warnings.extend(document.warnings);
+        Ok::<Value, String>(Value::Object(document.values))
+    };
     let id = file.stem.as_str();
     Ok(match (file.kind, file.format) {
         (Kind::Template, _) => Content::Template { id: id.into(), script: file.text.clone() },
@@ -30,7 +42,8 @@ pub fn parse(file: &File) -> Result<Content, String> {
             ..NewTask::default()
         }),
         (Kind::Task, Format::Yaml) => {
-            let request = Request::read(&object(&file.text)?).map_err(|refused| reason(&refused))?;
+            let request =
+                Request::read(&object(config::task_file::read)?).map_err(|refused| reason(&refused))?;
             let mut task = NewTask { status: Status::Enabled, ..request.into_new() };
             if task.template_id.is_none() {
                 return Err(
@@ -44,7 +57,7 @@ pub fn parse(file: &File) -> Result<Content, String> {
             Content::Task(task)
         }
         (Kind::Handler, _) => {
-            let handlers::Asked { spec, topic } = handlers::read(&object(&file.text)?)?;
+            let handlers::Asked { spec, topic, .. } = handlers::read(&object(handler::definition::read)?)?;
             if topic.is_empty() {
                 return Err(
                     "topic is missing: specify the topic whose alerts the handler receives".to_owned()
@@ -60,22 +73,9 @@ pub fn parse(file: &File) -> Result<Content, String> {
     })
 }
 
-fn object(text: &str) -> Result<Value, String> {
-    let value: Value = load_dir::yaml(text)?;
-    if value.is_object() { Ok(value) } else { Err("it must be a mapping of keys to values".to_owned()) }
-}
-
-/// The text of a refusal.
+/// The text of a refusal, for a file that need not be JSON.
 fn reason(refused: &Reply) -> String {
-    let body: Value = serde_json::from_slice(&refused.body).unwrap_or_default();
-    match body["error"].as_str().unwrap_or_default() {
-        "invalid JSON" => {
-            "a value has the wrong type: id and template-id are strings, dbrps is a list of db and rp, \
-                           vars has a type and a value for each name"
-                .to_owned()
-        }
-        text => text.to_owned(),
-    }
+    refused.error_text().trim_start_matches(INVALID_JSON).to_owned()
 }
 
 impl Content {
@@ -92,14 +92,18 @@ impl Content {
 
     /// Has the server do what the file says. With `reload`, a task that runs goes on as the file says even if it is
     /// defined like that already: its last reload may have failed.
-    pub async fn define(self, engine: &Engine, reload: bool) -> Result<(), TaskError> {
+    pub async fn define(self, engine: &Engine, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
         match self {
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
                 match before {
                     None => engine.create_template(id.to_string(), script).await.map(drop),
                     Some(before) if before.script == script => Ok(()),
-                    Some(_) => engine.update_template(&id, None, Some(script)).await.map(drop),
+                    Some(_) => {
+                        let none = BTreeMap::new();
+                        let vars = vars.get(&*id).unwrap_or(&none);
+                        engine.update_template_with_vars(&id, None, Some(script), vars).await.map(drop)
+                    }
                 }
             }
             Content::Task(task) => define_task(engine, task, reload).await,
@@ -162,7 +166,7 @@ pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
         }
         Definition::Handler { topic, id } => {
             let spec = handlers::known(engine, topic, id).ok();
-            spec.and_then(|spec| engine.handler_warning(&spec)).into_iter().collect()
+            spec.map(|spec| engine.handler_warnings(&spec)).unwrap_or_default()
         }
     }
 }

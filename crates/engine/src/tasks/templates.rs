@@ -1,5 +1,6 @@
 //! Templates: scripts that tasks share. A change of a template changes all of its tasks, or nothing.
 
+use crate::definitions::task_bytes;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use crate::tasks::Reloaded;
@@ -7,13 +8,15 @@ use crate::tasks::before::{Before, not_started};
 use crate::tasks::change::Checked;
 use crate::wire::Settled;
 use catalog::{
-    Command, Dbrp, Rejection, Status, TaskKind, TaskStart, Template, TemplateTask, TemplateUpdate,
+    Command, Dbrp, Rejection, Status, TaskKind, TaskPatch, TaskStart, Template, TemplateTask, TemplateUpdate,
+    Var,
 };
 use model::Name;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reload::kept_nodes;
 use pipeline::task::Task;
 use shard::definition::{compile_script, compile_template};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A running task before and after it gets a new script.
@@ -63,6 +66,18 @@ impl Engine {
         new_id: Option<String>,
         script: Option<String>,
     ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), TaskError> {
+        self.update_template_with_vars(id, new_id, script, &BTreeMap::new()).await
+    }
+
+    /// Like [`Self::update_template`]. The tasks in `vars` get these variables together with the new script, so the old
+    /// script need not work with them, nor the new one with the old variables.
+    pub async fn update_template_with_vars(
+        &self,
+        id: &str,
+        new_id: Option<String>,
+        script: Option<String>,
+        vars: &BTreeMap<String, BTreeMap<String, Var>>,
+    ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), TaskError> {
         self.ready().await.map_err(|error| TaskError::Unavailable(error.to_string()))?;
         let _one = self.changing.lock().await;
         self.know_runs().await?;
@@ -74,12 +89,19 @@ impl Engine {
         let Checked { kind, dbrps } = self.try_compile(|| check(&script, &functions)).await??;
         let stored: Vec<Arc<catalog::Task>> = self.catalog().tasks_of_template(id).cloned().collect();
         let scripts = 1 + stored.len();
-        self.check_task_memory(before.script.len() * scripts, script.len() * scripts)?;
+        let new_vars = |task: &catalog::Task| vars.get(&*task.id).filter(|vars| **vars != task.vars);
+        let (mut bytes_before, mut bytes) = (before.script.len() * scripts, script.len() * scripts);
+        for task in &stored {
+            bytes_before += task_bytes("", &task.vars, &[]);
+            bytes += task_bytes("", new_vars(task).unwrap_or(&task.vars), &[]);
+        }
+        self.check_task_memory(bytes_before, bytes)?;
         let (mut tasks, mut restarts) = (Vec::new(), Vec::new());
         for task in &stored {
             let mut start = None;
             if script != before.script {
-                let adapted = self.adapt(task, &script, &dbrps).await;
+                let vars = new_vars(task).unwrap_or(&task.vars).clone();
+                let adapted = self.adapt(&catalog::Task { vars, ..(**task).clone() }, &script, &dbrps).await;
                 if let Some((restart, prepared)) = adapted.map_err(|error| cannot_follow(&task.id, &error))? {
                     restarts.push(restart);
                     start = Some(prepared);
@@ -94,6 +116,12 @@ impl Engine {
         let update = TemplateUpdate { id: id.into(), modified: before.modified, template, dbrps, tasks };
         let command = Command::UpdateTemplate { update, now: shard::clock::wall() };
         let index = self.propose(command).await?.index;
+        // The runs have the new variables already.
+        for (task, vars) in stored.iter().filter_map(|task| Some((task, new_vars(task)?))) {
+            let patch = TaskPatch { vars: Some(vars.clone()), ..TaskPatch::default() };
+            self.propose(Command::UpdateTask { id: task.id.clone(), patch, now: shard::clock::wall() })
+                .await?;
+        }
         self.membership.settle(index, Settled::InForce).await;
         let mut reloaded = Vec::new();
         for Restart { before, now } in restarts {

@@ -1,0 +1,197 @@
+//! Configuration files, templates and data as people bring them from Kapacitor.
+
+use crate::support::{Server, Site, until};
+use serde_json::{Value, json};
+use std::fs;
+
+fn post(server: &Server, path: &str, body: Value) -> (u16, String) {
+    let response = server.request("POST", &format!("/kapacitor/v1/{path}"), &body.to_string());
+    (response.status, response.body)
+}
+
+fn get(server: &Server, path: &str) -> Value {
+    let response = server.request("GET", &format!("/kapacitor/v1/{path}"), "");
+    serde_json::from_str(&response.body).unwrap_or_else(|_| panic!("{path}: {}", response.body))
+}
+
+fn define(server: &Server, id: &str, status: &str, script: &str) -> (u16, String) {
+    let dbrps = json!([{"db": "db", "rp": "rp"}]);
+    post(server, "tasks", json!({"id": id, "status": status, "dbrps": dbrps, "script": script}))
+}
+
+/// Sections that name files that do not exist, or lack a value, with what the error says when they are enabled.
+const UNUSABLE: [(&str, &str); 7] = [
+    ("[auth]\nmeta-addr = '127.0.0.1:1'\nmeta-ca = '/nowhere/ca.pem'", "meta node of [auth]"),
+    ("[[influxdb]]\nurls = ['https://127.0.0.1:1']\nssl-cert = '/nowhere/cert.pem'", "influxdb[0].ssl-cert"),
+    ("[opentsdb]\ntls-enabled = true\ncertificate = '/nowhere/cert.pem'", "/nowhere/cert.pem"),
+    ("[collectd]\ntypesdb = '/nowhere/types.db'", "collectd.typesdb"),
+    ("[[graphite]]\ntemplates = ['a b c d e']", "graphite[0]"),
+    ("[[scraper]]\nname = 's'\ndb = 'd'\nrp = 'r'\ndiscoverer-service = 'dns'", "scraper \"s\""),
+    (
+        "[rpc]\ntls-enabled = true\nssl-ca = '/nowhere/ca.pem'\nssl-cert = '/nowhere/c.pem'\nssl-key = '/nowhere/k.pem'
+         [cluster]\nshared-secret = '1f6a0c4e9b7d23581f6a0c4e9b7d2358'",
+        "/nowhere/",
+    ),
+];
+
+#[test]
+fn disabled_sections_are_not_acted_on() {
+    let site = Site::new();
+    let sections = UNUSABLE.map(|(section, _)| format!("{section}\nenabled = false\n")).concat();
+    let log = site.path("new/directory/kapacitor.log");
+    site.configure(&format!("{sections}[logging]\nfile = {log:?}\n"));
+    let printed = site.fails(&["config"], &[]);
+    assert!(printed.success, "{printed:?}");
+    site.start().terminate();
+    assert!(fs::read_to_string(log).unwrap().contains("the section is disabled"));
+}
+
+#[test]
+fn the_config_command_fails_for_a_file_that_would_not_start() {
+    let site = Site::new();
+    let sections = UNUSABLE.map(|(section, error)| (format!("{section}\nenabled = true"), error));
+    let others = [
+        ("https-enabled = true\nhttps-certificate = '/nowhere/cert.pem'", "/nowhere/cert.pem"),
+        ("[[httppost]]\nalert-template-file = '/nowhere/template'", "/nowhere/template"),
+        ("[cluster]\nshards = 2000", "cluster.shards"),
+        ("[logging]\nfile = '/dev/null/kapacitor.log'", "/dev/null is not a directory"),
+    ];
+    for (more, error) in sections.into_iter().chain(others.map(|(more, error)| (more.to_owned(), error))) {
+        site.configure(&more);
+        let refused = site.fails(&["config"], &[]);
+        assert!(!refused.success && refused.stderr.contains(error), "{more}: {refused:?}");
+    }
+}
+
+#[test]
+fn a_template_leaves_the_checks_of_its_variables_to_its_tasks() {
+    let site = Site::new();
+    site.configure("[[influxdb]]\nenabled = false");
+    let server = site.start();
+    let query = "batch|query('SELECT v FROM db.rp.m').period(1m)";
+    let scripts = [
+        format!("var e duration\n{query}.every(e)"),
+        format!("var c string\n{query}.cron(c)"),
+        format!("var g duration\nvar twice = 2 * g\n{query}.every(1m).groupBy(time(twice), 'host')"),
+        format!("var f string\n{query}.every(1m).fill(f)"),
+        format!("var f duration\n{query}.every(1m)|influxDBOut().database('d').flushInterval(f)"),
+        "var q string\nbatch|query(q).period(1m).every(1m)".to_owned(),
+        "var m string\nbatch|query('SELECT v FROM db.rp.' + m).period(1m).every(1m)".to_owned(),
+        "var e duration\nbatch|queryFlux('from(bucket: \"b\")').every(e)".to_owned(),
+        "var n int\nstream|from()|window().periodCount(10).everyCount(n)".to_owned(),
+    ];
+    for (number, script) in scripts.iter().enumerate() {
+        let (status, body) =
+            post(&server, "templates", json!({"id": format!("t{number}"), "script": script}));
+        assert!(status < 300, "{script}: {body}");
+    }
+    let (status, body) =
+        post(&server, "templates", json!({"script": "var n int\nbatch|query('SELEC').every(1m)"}));
+    assert!(status == 400 && body.contains("failed to parse InfluxQL query"), "{body}");
+    let vars = json!({"g": {"type": "duration", "value": 0}});
+    let task = json!({"template-id": "t2", "dbrps": [{"db": "db", "rp": "rp"}], "vars": vars});
+    let (status, body) = post(&server, "tasks", task);
+    assert!(status == 400 && body.contains("the interval of time() must be positive"), "{body}");
+
+    let (status, body) = define(&server, "unscheduled", "disabled", query);
+    assert!(status < 300, "{body}");
+    let refused = site.try_kapacitor(&["enable", "unscheduled"]);
+    assert!(refused.stderr.contains("must define one of 'every' or 'cron'"), "{refused:?}");
+    server.terminate();
+}
+
+#[test]
+fn a_template_and_its_tasks_change_together_in_the_load_directory() {
+    let site = Site::new();
+    let dir = site.path("load");
+    for kind in ["templates", "tasks"] {
+        fs::create_dir_all(dir.join(kind)).unwrap();
+    }
+    site.configure(&format!("[load]\nenabled = true\ndir = {dir:?}\n"));
+    // The variable changes its name, then its type. Finally a task goes that could not follow, and another comes.
+    let versions = [
+        ("a", "int", "1", "t u"),
+        ("b", "int", "2", "t u"),
+        ("b", "float", "3.5", "t u"),
+        ("c", "int", "4", "t v"),
+    ];
+    let put = |(name, kind, value, tasks): (&str, &str, &str, &str)| {
+        let script = format!(
+            "dbrp \"db\".\"rp\"\nvar {name} {kind}\nstream|from()|eval(lambda: {name}).as('x')|httpOut('out')"
+        );
+        fs::write(dir.join("templates/template.tick"), script).unwrap();
+        let _ = fs::remove_file(dir.join("tasks/u.yaml"));
+        for task in tasks.split(' ') {
+            let text = format!("template-id: template\nvars:\n  {name}: {{type: {kind}, value: {value}}}\n");
+            fs::write(dir.join(format!("tasks/{task}.yaml")), text).unwrap();
+        }
+    };
+    put(versions[0]);
+    let server = site.start();
+    for (loads, version) in (1..).zip(versions) {
+        if loads > 1 {
+            put(version);
+            server.signal(libc::SIGHUP);
+        }
+        until("the load", || site.log().matches("loaded the load directory").count() == loads);
+        assert!(!site.log().contains("cannot load a file"), "{}", site.log());
+        server.write("db", "rp", &format!("m v=1 {loads}"));
+        for task in version.3.split(' ') {
+            let value =
+                || get(&server, &format!("tasks/{task}/out"))["series"][0]["values"][0][1].to_string();
+            until("the new value", || value() == version.2);
+            assert_eq!(get(&server, &format!("tasks/{task}"))["vars"][version.0]["type"], version.1);
+        }
+    }
+    server.terminate();
+}
+
+#[test]
+fn a_task_that_fails_on_every_point_says_so_without_filling_the_log() {
+    let site = Site::new();
+    let server = site.start();
+    let scripts = [
+        ("eval", "eval2", "stream|from()|eval(lambda: \"load\" * 2.0).as('x')"),
+        ("filter", "from1", "stream|from().where(lambda: \"load\" > 1.0)|httpOut('out')"),
+    ];
+    for (id, _, script) in scripts {
+        assert!(define(&server, id, "enabled", script).0 < 300);
+    }
+    let writes = 50;
+    for time in 0..writes {
+        server.write("db", "rp", &format!("system uptime=1i {time}"));
+    }
+    for (id, node, _) in scripts {
+        let task = || get(&server, &format!("tasks/{id}"));
+        until("all errors", || task()["stats"]["node-stats"][node]["errors"] == writes);
+        let task = task();
+        let error = task["error"].as_str().unwrap();
+        assert!(
+            error.starts_with(&format!("{node} fails on all of its input: ")) && error.contains("missing"),
+            "{error}"
+        );
+        assert_eq!(task["executing"], true);
+        let lines = || site.log().matches(&format!("task={id} node={node} err=")).count();
+        until("the log line", || lines() > 0);
+        // Intervals double from 10 seconds, so ten lines would take most of an hour.
+        assert!(lines() < 10, "{}", site.log());
+    }
+    server.write("db", "rp", "system load=2 100");
+    for (id, ..) in scripts {
+        until("the task to work", || get(&server, &format!("tasks/{id}"))["error"] == "");
+    }
+    server.terminate();
+}
+
+#[test]
+fn group_by_counts_the_groups_that_it_makes_of_one_batch() {
+    let site = Site::new();
+    let server = site.start();
+    let script = "stream|from()|window().periodCount(3).everyCount(3)|groupBy('h')|httpOut('out')";
+    assert!(define(&server, "t", "enabled", script).0 < 300);
+    server.write("db", "rp", "m,h=a v=1 1\nm,h=b v=1 2\nm,h=c v=1 3");
+    until("three groups", || {
+        get(&server, "tasks/t")["stats"]["node-stats"]["groupby3"]["working_cardinality"] == 3
+    });
+    server.terminate();
+}
