@@ -10,6 +10,9 @@ const MATCHER_BYTES_MAX: usize = 1000;
 /// Names that are no tags.
 const RESERVED: [&str; 3] = ["topic", "id", "level"];
 
+/// Before a reserved name: the tag of that name, or the reserved meaning for alerts without the tag.
+const LABEL_PREFIX: &str = "label:";
+
 /// The labels of an alert in one topic.
 #[derive(Clone, Copy, Debug)]
 pub struct Labels<'a> {
@@ -31,6 +34,8 @@ pub struct Matcher {
     label: Label,
     negated: bool,
     test: Test,
+    /// Decides for alerts without the tag, in a matcher with [`LABEL_PREFIX`].
+    fallback: Option<Box<Matcher>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +54,8 @@ enum Test {
 
 impl Matcher {
     /// Reads `NAME=VALUE`, `NAME!=VALUE`, `NAME=~PATTERN` or `NAME!~PATTERN`. The name is `topic`, `id`, `level` or a
-    /// tag; `tag:level` is the tag `level`. The value may be in double quotes, with `\\`, `\"` and `\n` in it.
+    /// tag; `tag:level` is the tag `level`, and `label:level` is that tag if the alert has it and otherwise its level.
+    /// The value may be in double quotes, with `\\`, `\"` and `\n` in it.
     pub fn parse(text: &str) -> Result<Matcher, Error> {
         let wrong = |why: &str| Error::Silence(format!("invalid matcher {}: {why}", tick::quote(text)));
         if text.len() > MATCHER_BYTES_MAX {
@@ -72,7 +78,15 @@ impl Matcher {
             .iter()
             .find_map(|(sign, negated, is_pattern)| Some((rest.strip_prefix(sign)?, *negated, *is_pattern)));
         let (value, negated, is_pattern) = found.ok_or_else(|| wrong("the operators are = != =~ !~"))?;
-        let label = match name.trim() {
+        let name = name.trim();
+        if let Some(reserved) = name.strip_prefix(LABEL_PREFIX).filter(|name| RESERVED.contains(name)) {
+            let of_tag = Matcher::parse(&format!("tag:{reserved}{rest}"))?;
+            // Only a value that is not a level can fail here. No level equals it.
+            let fallback = Matcher::parse(&format!("{reserved}{rest}"))
+                .unwrap_or_else(|_| Matcher { label: Label::Level, ..of_tag.clone() });
+            return Ok(Matcher { fallback: Some(Box::new(fallback)), ..of_tag });
+        }
+        let label = match name {
             "" => return Err(wrong("the name is missing")),
             "topic" => Label::Topic,
             "id" => Label::Id,
@@ -91,7 +105,7 @@ impl Matcher {
         } else {
             Test::Equal(value.to_owned())
         };
-        Ok(Matcher { label, negated, test })
+        Ok(Matcher { label, negated, test, fallback: None })
     }
 
     /// The name, the value or pattern, whether it is a pattern, and whether the matcher is negated.
@@ -100,6 +114,7 @@ impl Matcher {
             Label::Topic => "topic".into(),
             Label::Id => "id".into(),
             Label::Level => "level".into(),
+            Label::Tag(name) if self.fallback.is_some() => format!("{LABEL_PREFIX}{name}").into(),
             Label::Tag(name) if RESERVED.contains(&name.as_str()) => format!("tag:{name}").into(),
             Label::Tag(name) => name.into(),
         };
@@ -110,17 +125,29 @@ impl Matcher {
         (name, value, is_pattern, self.negated)
     }
 
-    /// Bytes of the compiled pattern.
+    /// [`Self::parts`] with the name that Alertmanager's API shows.
+    pub fn alertmanager_parts(&self) -> (Cow<'_, str>, &str, bool, bool) {
+        let (name, value, is_pattern, negated) = self.parts();
+        (self.fallback.as_ref().map_or(name, |fallback| fallback.parts().0), value, is_pattern, negated)
+    }
+
+    /// Bytes of the compiled patterns.
     pub fn pattern_bytes(&self) -> usize {
-        match &self.test {
+        let own = match &self.test {
             Test::Equal(_) => 0,
             Test::Pattern(pattern) => pattern.bytes(),
-        }
+        };
+        own + self.fallback.as_ref().map_or(0, |fallback| fallback.pattern_bytes())
     }
 
     /// A tag that the alert does not have counts as empty. Without a tag `alertname`, which Alertmanager demands of every
     /// alert, the id of the event takes its place.
     pub fn matches(&self, labels: &Labels<'_>) -> bool {
+        if let (Label::Tag(name), Some(fallback)) = (&self.label, &self.fallback)
+            && labels.tags.get(name).is_none()
+        {
+            return fallback.matches(labels);
+        }
         self.matches_value(match &self.label {
             Label::Topic => labels.topic,
             Label::Id => labels.id,
@@ -143,6 +170,15 @@ impl Matcher {
             Test::Pattern(pattern) => pattern.matches(value),
         };
         equal != self.negated
+    }
+}
+
+/// Rewrites a matcher of Alertmanager's API, in which no label name is reserved, so that it prefers the alert's tags.
+pub fn from_alertmanager(text: &str) -> String {
+    let name = text.split(['=', '!']).next().unwrap_or_default();
+    match RESERVED.contains(&name.trim()) {
+        true => format!("{LABEL_PREFIX}{}", text.trim_start()),
+        false => text.to_owned(),
     }
 }
 
@@ -207,6 +243,10 @@ mod tests {
             ("level!=CRITICAL", true),
             ("level=~info|warning", true),
             ("tag:level=3", true),
+            ("label:level=3", true),
+            ("label:level=warn", false),
+            ("label:topic=~main:.*", true),
+            ("label:id!=cpu db1", false),
             ("alertname=cpu db1", true),
             (r#"path=~"a\W\w""#, true),
         ] {
@@ -215,6 +255,30 @@ mod tests {
             let (name, value, is_pattern, negated) = matcher.parts();
             let same = Matcher::parse(&write(&name, value, is_pattern, negated)).expect("valid");
             assert_eq!((same.parts(), same.matches(&labels)), (matcher.parts(), expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn names_from_alertmanager_prefer_tags() {
+        let (tags, none) = (TagSet::new([("topic", "orders"), ("level", "error")]), TagSet::empty());
+        let labels = |tags| Labels { topic: "alertmanager", id: "a", level: Level::Critical, tags };
+        for (text, with_tags, without) in [
+            ("topic=orders", true, false),
+            (" topic = alertmanager", false, true),
+            ("level=error", true, false),
+            ("level!=error", false, true),
+            ("level=critical", false, true),
+            ("level=~crit.*|ERROR", false, true),
+            ("id=a", true, true),
+            ("tag:topic=", false, true),
+        ] {
+            let matcher = Matcher::parse(&from_alertmanager(text)).expect(text);
+            assert_eq!(
+                (matcher.matches(&labels(&tags)), matcher.matches(&labels(&none))),
+                (with_tags, without),
+                "{text}"
+            );
+            assert!(text.trim().starts_with(&*matcher.alertmanager_parts().0), "{text}");
         }
     }
 

@@ -2,7 +2,7 @@
 //! in a slash takes everything below it.
 
 mod admin;
-mod alertmanager;
+pub mod alertmanager;
 mod alerts;
 mod backup;
 mod check;
@@ -165,6 +165,8 @@ static ROUTES: &[Route] = &[
     route!(GET "/kapacitor/v1/cluster/shards" cluster::shards),
     route!(POST "/kapacitor/v1/cluster/leader" cluster::leader),
     route!(POST "/kapacitor/v1/cluster/recover" cluster::recover),
+    route!(GET "/-/healthy" alertmanager::healthy),
+    route!(GET "/-/ready" admin::health),
     route!(GET "/api/v2/status" alertmanager::status),
     route!(GET "/api/v2/receivers" alertmanager::receivers),
     route!(GET "/api/v2/alerts" alertmanager::alerts),

@@ -1,6 +1,7 @@
 //! Alertmanager's API (version 2), so that its tools show our alerts and silence them, and Prometheus can send alerts.
 //! Topics are what Alertmanager calls receivers.
 
+pub mod annotations;
 pub mod posted;
 pub mod silences;
 
@@ -23,7 +24,12 @@ use xxhash_rust::xxh3::Xxh3;
 /// Alerts that have no known end are shown to last so much longer.
 const LASTS: i64 = 5 * 60 * 1_000_000_000;
 
-/// GET /api/v2/status. Without `versionInfo`, because amtool warns of every version but its own.
+/// GET /-/healthy: the process is running. `/-/ready` is `/health`.
+pub async fn healthy(_call: Call) -> Reply {
+    Reply::json(&json!("OK"))
+}
+
+/// GET /api/v2/status
 pub async fn status(call: Call) -> Reply {
     let engine = &call.server.engine;
     let catalog = engine.catalog();
@@ -33,6 +39,10 @@ pub async fn status(call: Call) -> Reply {
     Reply::json(&json!({
         "cluster": {"status": if peers.is_empty() { "disabled" } else { "ready" }, "peers": peers},
         "config": {"original": ""},
+        "versionInfo": {
+            "version": call.server.settings.version,
+            "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": "",
+        },
         "uptime": time(Some(engine::clock::wall().saturating_sub(uptime))),
     }))
 }
@@ -68,7 +78,8 @@ fn grouped(alerts: Vec<Shown>) -> impl Iterator<Item = Bytes> + Send + 'static {
     let mut last_group = "";
     let alerts = groups.into_iter().flat_map(move |(topic, alerts)| {
         let receiver = json!({ "name": topic }).to_string();
-        let begin = format!(r#"{last_group}{{"labels":{{}},"receiver":{receiver},"alerts":["#);
+        let begin =
+            format!(r#"{last_group}{{"labels":{{}},"routeLabels":{{}},"receiver":{receiver},"alerts":["#);
         last_group = "]},";
         once(begin).chain(repeat_with(|| ",".to_owned())).zip(alerts)
     });
@@ -86,12 +97,19 @@ struct Shown {
     silences: Vec<Name>,
     /// Who has acknowledged it, and why.
     acknowledged: Option<String>,
+    /// Those of a received alert, as a JSON object.
+    annotations: Option<Arc<str>>,
     end: Time,
+}
+
+/// The matchers in the `filter` parameters.
+fn filters(call: &Call) -> Vec<String> {
+    query::all(call.query(), "filter").map(|text| alert::labels::from_alertmanager(&text)).collect()
 }
 
 /// The alerts that the parameters of a request ask for, and their bytes.
 fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
-    let mut texts: Vec<String> = query::all(call.query(), "filter").map(|text| text.into_owned()).collect();
+    let mut texts = filters(call);
     let receiver = call.param("receiver");
     if !receiver.is_empty() {
         texts.push(alert::labels::write("topic", &receiver, true, false));
@@ -101,13 +119,16 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     let (active, silenced) = (is_wanted("active"), is_wanted("silenced"));
     let (catalog, now) = (call.server.engine.catalog_in_turn(), engine::clock::wall());
     let found = find(&catalog, Level::Info, |labels| matchers.iter().all(|one| one.matches(labels)));
-    let shown = found.iter().map(|alert| show(&catalog, alert, now));
+    let shown = found.iter().map(|alert| show(call, &catalog, alert, now));
     let shown = shown.filter(|alert| if alert.silences.is_empty() { active } else { silenced });
     let shown: Vec<Shown> = shown.collect();
-    Ok((shown.iter().map(|alert| alert_bytes(&alert.state, &alert.tags)).sum(), shown))
+    let bytes = |alert: &Shown| {
+        alert_bytes(&alert.state, &alert.tags) + alert.annotations.as_ref().map_or(0, |json| json.len())
+    };
+    Ok((shown.iter().map(bytes).sum(), shown))
 }
 
-fn show(catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Shown {
+fn show(call: &Call, catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Shown {
     let Alert { state, topics, tags } = alert;
     let ack = topics.iter().find_map(|name| catalog.topic(name)?.ack(&state.id));
     Shown {
@@ -116,13 +137,14 @@ fn show(catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Shown {
         tags: tags.clone(),
         silences: silences_of(catalog, alert, now).into_iter().cloned().collect(),
         acknowledged: ack.map(|ack| format!("{}: {}", ack.author, ack.comment)),
+        annotations: call.server.annotations.get(catalog, &state.id, now),
         end: catalog.deadline(&state.id).unwrap_or(now.saturating_add(LASTS)),
     }
 }
 
 impl Shown {
     fn json(self) -> Value {
-        let Shown { state, topics, tags, silences, acknowledged, end } = self;
+        let Shown { state, topics, tags, silences, acknowledged, annotations: received, end } = self;
         let mut labels: Map<String, Value> =
             tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect();
         labels.entry("alertname").or_insert(json!(state.id));
@@ -130,10 +152,16 @@ impl Shown {
         if !state.details.is_empty() {
             annotations["description"] = json!(state.details);
         }
+        let mut received: Map<String, Value> =
+            received.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
+        let generator_url = received.remove("generatorURL");
+        for (name, value) in received {
+            annotations[name] = value;
+        }
         if let Some(acknowledged) = acknowledged {
             annotations["acknowledged"] = json!(acknowledged);
         }
-        json!({
+        let mut alert = json!({
             "labels": labels,
             "annotations": annotations,
             "receivers": topics.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
@@ -145,8 +173,13 @@ impl Shown {
                 "state": if silences.is_empty() { "active" } else { "suppressed" },
                 "silencedBy": silences,
                 "inhibitedBy": [],
+                "mutedBy": [],
             },
-        })
+        });
+        if let Some(url) = generator_url {
+            alert["generatorURL"] = url;
+        }
+        alert
     }
 }
 
@@ -193,6 +226,7 @@ mod tests {
             tags: TagSet::empty(),
             silences: Vec::new(),
             acknowledged: None,
+            annotations: None,
             end: 0,
         };
         let alerts =

@@ -2,6 +2,7 @@
 
 use super::fixture::Fixture;
 use super::silences::{alerting, told, write};
+use crate::routes::alertmanager::annotations::Annotations;
 use serde_json::{Value, json};
 use std::process::Command;
 
@@ -56,6 +57,79 @@ async fn amtool_lists_alerts_and_silences_them() {
     assert_eq!(amtool(&server, &["silence", "query", "-q", "--expired"]).await, id);
     assert_eq!(told(&file, 2).await.len(), 2, "nothing came meanwhile");
     assert!(amtool(&server, &["cluster", "show"]).await.contains("disabled"));
+    assert!(amtool(&server, &["config", "show", "-o", "extended"]).await.contains("version"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_label_name_is_special() {
+    let server = Fixture::start(0).await;
+    let labels = json!({"alertname": "Lag", "topic": "orders", "id": "/docker/abc", "level": "error"});
+    let alerts = json!([{"labels": labels}, {"labels": {"alertname": "Other"}}]);
+    assert_eq!(server.post("/api/v2/alerts", &alerts.to_string()).await.status, 200);
+    let names = async |query: &str| {
+        let alerts = get(&server, &format!("/api/v2/alerts?{query}")).await;
+        let names =
+            alerts.as_array().expect("a list").iter().map(|alert| alert["labels"]["alertname"].clone());
+        names.collect::<Vec<Value>>()
+    };
+    assert_eq!(names("filter=topic%3Dorders&filter=level%3Derror").await, ["Lag"]);
+    assert_eq!(names("filter=topic%3Dalertmanager").await, ["Other"]);
+    assert_eq!(names("receiver=alertmanager").await, ["Lag", "Other"]);
+
+    // karma fills a silence with all labels of the alert.
+    let matcher = |(name, value)| json!({"name": name, "value": value, "isRegex": false, "isEqual": true});
+    let matchers: Vec<Value> = labels.as_object().expect("an object").iter().map(matcher).collect();
+    let silence = json!({"matchers": matchers, "endsAt": "2100-01-01T00:00:00Z"}).to_string();
+    test_support::until("the cluster version that has such matchers", || {
+        server.engine.catalog().version() >= 3
+    })
+    .await;
+    assert_eq!(server.post("/api/v2/silences", &silence).await.status, 200);
+    assert_eq!(names("silenced=false").await, ["Other"]);
+    let found = get(&server, "/api/v2/silences?filter=topic%3Dorders&expired=false").await;
+    assert_eq!((&found[0]["matchers"], &found[0]["annotations"]), (&json!(matchers), &json!({})));
+    assert_eq!(get(&server, "/api/v2/silences?active=false").await, json!([]));
+
+    // Editing a silence of Farad's own API does not change what its matchers mean.
+    let native = json!({"id": "own", "matchers": ["topic=alertmanager"], "duration": "1h"});
+    let answer = server.post("/kapacitor/v1/alerts/silences", &native.to_string()).await;
+    assert!(answer.status < 300, "{}", answer.text());
+    let edited = get(&server, "/api/v2/silence/own").await.to_string();
+    assert_eq!(server.post("/api/v2/silences", &edited).await.status, 200);
+    assert_eq!(get(&server, "/kapacitor/v1/alerts/silences/own").await["matchers"], native["matchers"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn annotations_and_the_generator_url_are_returned() {
+    let server = Fixture::start(0).await;
+    let (source, runbook) = ("http://prometheus.example/graph", "http://runbooks.example/down");
+    // The second is a renewal with other annotations.
+    for (summary, end) in [("first", "2100-01-01T00:00:00Z"), (&"long ".repeat(1000), "2100-01-02T00:00:00Z")]
+    {
+        let annotations = json!({"summary": summary, "runbook_url": runbook});
+        let alert = json!([{"labels": {"alertname": "Down"}, "annotations": annotations, "generatorURL": source, "endsAt": end}]);
+        assert_eq!(server.post("/api/v2/alerts", &alert.to_string()).await.status, 200);
+        let groups = get(&server, "/api/v2/alerts/groups").await;
+        let shown = &groups[0]["alerts"][0];
+        assert_eq!(
+            shown["annotations"],
+            json!({"summary": summary, "level": "CRITICAL", "runbook_url": runbook})
+        );
+        assert_eq!(shown["generatorURL"], source);
+        assert_eq!((&groups[0]["routeLabels"], &shown["status"]["mutedBy"]), (&json!({}), &json!([])));
+    }
+    // A member that did not receive the alert itself, or that has restarted.
+    let elsewhere =
+        Annotations::default().get(&server.engine.catalog(), "Down", 0).expect("the copy in the history");
+    let elsewhere: Value = serde_json::from_str(&elsewhere).expect("JSON");
+    assert_eq!(elsewhere, json!({"summary": "first", "runbook_url": runbook, "generatorURL": source}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn probes_respond() {
+    let server = Fixture::start(0).await;
+    assert_eq!(get(&server, "/-/healthy").await, "OK");
+    assert_eq!(get(&server, "/-/ready").await["status"], "pass");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,10 +33,11 @@ pub async fn take(mut call: Call) -> Reply {
     let (taken, wrong): (Vec<_>, Vec<_>) =
         given.iter().map(|alert| read(alert, now)).partition(Result::is_ok);
     let taken: Vec<(Arc<Event>, Time)> = taken.into_iter().flatten().collect();
-    if !taken.is_empty()
-        && let Err(error) = call.server.engine.receive_alerts(taken).await
-    {
-        return refused(failed(&error));
+    if !taken.is_empty() {
+        if let Err(error) = call.server.engine.receive_alerts(taken.clone()).await {
+            return refused(failed(&error));
+        }
+        call.server.annotations.update(&taken, now);
     }
     match wrong.into_iter().find_map(Result::err) {
         Some(reply) => refused(reply),

@@ -1,9 +1,8 @@
 //! Silences as Alertmanager's API has them.
 
-use super::{list_pieces, refused};
+use super::{filters, list_pieces, refused};
 use crate::call::Call;
 use crate::json::time;
-use crate::query;
 use crate::reply::{Content, Reply};
 use crate::routes::alerts::{long_list, matchers};
 use crate::routes::member;
@@ -11,7 +10,9 @@ use crate::routes::recordings::{instant, read};
 use crate::routes::silences::new_id;
 use crate::routes::tasks::failed;
 use crate::routes::tasks::request::text;
+use alert::labels::{self, Matcher};
 use alert::{Silence, SilenceSpec, SilenceState};
+use catalog::Catalog;
 use http::StatusCode;
 use model::Time;
 use serde_json::{Value, json};
@@ -19,7 +20,10 @@ use std::sync::Arc;
 
 const PREFIX: &str = "/api/v2/silence/";
 
-/// GET /api/v2/silences: those that have all matchers of the filters.
+/// The cluster version from which all members understand the matchers of [`labels::from_alertmanager`].
+const LABEL_MATCHERS_VERSION: u32 = 3;
+
+/// GET /api/v2/silences: those that have all matchers of the filters, unless their state is excluded.
 pub async fn all(call: Call) -> Reply {
     let now = engine::clock::wall();
     let write = move |silences: Vec<Arc<Silence>>| list_pieces(silences, move |silence| view(&silence, now));
@@ -28,14 +32,15 @@ pub async fn all(call: Call) -> Reply {
 
 /// The silences that a request asks for, and their bytes.
 fn selected(call: &Call) -> Result<(usize, Vec<Arc<Silence>>), Reply> {
-    let filters: Vec<String> = query::all(call.query(), "filter").map(|text| text.into_owned()).collect();
-    let filters = matchers(&filters)?;
-    let has_all = |silence: &&Arc<Silence>| {
-        let mut wanted = filters.iter().map(alert::labels::Matcher::parts);
-        wanted.all(|wanted| silence.matchers().iter().any(|matcher| matcher.parts() == wanted))
+    let filters = matchers(&filters(call))?;
+    let now = engine::clock::wall();
+    let is_wanted = |silence: &&Arc<Silence>| {
+        let has = |wanted| silence.matchers().iter().any(|matcher| matcher.alertmanager_parts() == wanted);
+        call.param(silence.spec.state(now).name()) != "false"
+            && filters.iter().map(Matcher::alertmanager_parts).all(has)
     };
     let catalog = call.server.engine.catalog();
-    let silences: Vec<Arc<Silence>> = catalog.silences().iter().filter(has_all).cloned().collect();
+    let silences: Vec<Arc<Silence>> = catalog.silences().iter().filter(is_wanted).cloned().collect();
     Ok((silences.iter().map(|silence| silence.spec.bytes()).sum(), silences))
 }
 
@@ -56,7 +61,7 @@ fn view(silence: &Silence, now: Time) -> Value {
     let spec = &silence.spec;
     let (start, end) = spec.window(now);
     let matchers = silence.matchers().iter().map(|matcher| {
-        let (name, value, is_pattern, negated) = matcher.parts();
+        let (name, value, is_pattern, negated) = matcher.alertmanager_parts();
         json!({"name": name, "value": value, "isRegex": is_pattern, "isEqual": !negated})
     });
     json!({
@@ -68,6 +73,7 @@ fn view(silence: &Silence, now: Time) -> Value {
         "updatedAt": time(Some(start.min(now))),
         "createdBy": spec.author,
         "comment": spec.comment,
+        "annotations": {},
     })
 }
 
@@ -81,11 +87,27 @@ pub async fn create(mut call: Call) -> Reply {
             known if engine.catalog().silences().get(known).is_some() => spec.id.clone(),
             other => return Err(unknown(other)),
         };
-        let spec = SilenceSpec { id: id.clone(), ..spec };
+        let matchers = stored_matchers(&engine.catalog(), &spec);
+        let spec = SilenceSpec { id: id.clone(), matchers, ..spec };
         engine.put_silence(spec).await.map_err(|error| refused(failed(&error)))?;
         Ok(Reply::json(&json!({"silenceID": &*id})))
     };
     defined.await.unwrap_or_else(|reply| reply)
+}
+
+/// The matchers of a posted silence as they are stored. Those that an update leaves unchanged keep their meaning.
+fn stored_matchers(catalog: &Catalog, spec: &SilenceSpec) -> Vec<String> {
+    let before = catalog.silences().get(&spec.id).map_or(&[][..], |silence| silence.matchers());
+    let write = |matcher: &Matcher| {
+        let (name, value, is_pattern, negated) = matcher.parts();
+        labels::write(&name, value, is_pattern, negated)
+    };
+    let before: Vec<String> = before.iter().map(write).collect();
+    let stored = |text: &String| match catalog.version() >= LABEL_MATCHERS_VERSION && !before.contains(text) {
+        true => labels::from_alertmanager(text),
+        false => text.clone(),
+    };
+    spec.matchers.iter().map(stored).collect()
 }
 
 fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
@@ -118,7 +140,7 @@ fn matcher(given: &Value) -> Result<String, Reply> {
     if name.contains(['=', '!']) {
         return Err(Reply::bad_request("the name of a label must not contain = or !"));
     }
-    Ok(alert::labels::write(&name, &text(given, "value")?, is("isRegex", false)?, !is("isEqual", true)?))
+    Ok(labels::write(&name, &text(given, "value")?, is("isRegex", false)?, !is("isEqual", true)?))
 }
 
 /// DELETE /api/v2/silence/ID: ends a silence. One that has expired stays in the list.

@@ -133,8 +133,12 @@ objects! {
         filter: Vec<String>,
         /// Pattern for the names of topics
         receiver: String,
-        /// With alerts that nothing keeps back
+        /// With alerts that are not silenced, or silences that are in effect
         active: bool,
+        /// With silences that have not started
+        pending: bool,
+        /// With silences that have ended
+        expired: bool,
         /// With alerts that are silenced
         silenced: bool,
         /// Length of the profile
