@@ -1,5 +1,17 @@
 //! Reads files that the configuration names. Opening a pipe would wait for a writer, and a device may never end, so only
-//! regular files up to a length are read.
+//! regular files up to a length are read. All text that users provide is decoded by [`decode`] or a [`Decoder`].
+
+mod directory;
+mod document;
+pub mod json;
+mod syntax;
+mod text;
+pub mod yaml;
+
+pub use directory::{extension, find};
+pub use document::{Document, bare_duration_warning, respell};
+pub use syntax::SyntaxError;
+pub use text::{Decoder, EncodingError, Utf8Reader, decode, to_utf8};
 
 use std::fs::File;
 use std::io::{self, Error, Read};
@@ -23,7 +35,12 @@ pub fn read(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<Vec<u8>> {
 }
 
 pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
-    text(read(path, bytes_max)?)
+    Ok(decode(&read(path, bytes_max)?)?)
+}
+
+/// Reads a certificate or key. Text around its PEM blocks may be in any encoding.
+pub fn read_pem(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    Ok(to_utf8(&read(path, BYTES_MAX)?)?.into_owned())
 }
 
 /// Reads what somebody names on a command line. That may be a pipe, as shells make one for `<(…)`.
@@ -33,11 +50,7 @@ pub fn read_given(path: impl AsRef<Path>) -> io::Result<String> {
 
 /// Reads standard input, for example.
 pub fn read_input(input: impl Read) -> io::Result<String> {
-    text(up_to(input, BYTES_MAX)?)
-}
-
-fn text(bytes: Vec<u8>) -> io::Result<String> {
-    String::from_utf8(bytes).map_err(|_| Error::other("it is not text in UTF-8"))
+    Ok(decode(&up_to(input, BYTES_MAX)?)?)
 }
 
 /// Reads to the end, which must come within `bytes_max` bytes.
@@ -65,11 +78,12 @@ mod tests {
         symlink(path("file"), path("link")).expect("a link");
         symlink("/dev/zero", path("device")).expect("a link");
         assert!(Command::new("mkfifo").arg(path("pipe")).status().is_ok_and(|status| status.success()));
+        let latin = EncodingError::Legacy { line: 1, byte: 0xe4 }.to_string();
         for (name, bytes_max, expected) in [
             ("file", 4, "text"),
             ("link", 4, "text"),
             ("file", 3, "it has more than 3 bytes"),
-            ("latin", 4, "it is not text in UTF-8"),
+            ("latin", 4, latin.as_str()),
             ("device", 4, "it is not a regular file"),
             ("pipe", 4, "it is not a regular file"),
             ("", 4, "it is not a regular file"),
@@ -79,7 +93,7 @@ mod tests {
             assert_eq!(read, expected, "{name:?}");
         }
         let given = |name: &str| read_given(path(name)).unwrap_or_else(|error| error.to_string());
-        assert_eq!((given("file").as_str(), given("latin").as_str()), ("text", "it is not text in UTF-8"));
+        assert_eq!((given("file").as_str(), given("latin").as_str()), ("text", latin.as_str()));
         assert_eq!(given("device"), format!("it has more than {BYTES_MAX} bytes"));
     }
 }

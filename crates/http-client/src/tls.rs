@@ -91,7 +91,7 @@ fn certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
 }
 
 fn read(path: &str) -> Result<Vec<u8>, String> {
-    files::read(path, files::BYTES_MAX).map_err(|error| format!("cannot read {path}: {error}"))
+    files::read_pem(path).map_err(|error| format!("cannot read {path}: {error}"))
 }
 
 /// Checks the certificate of a server, and that the server has its key.
