@@ -18,6 +18,8 @@ pub struct Settings {
     pub write_tracing: bool,
     /// Longest body in bytes, before and after decompression; 0 for no limit.
     pub max_body_bytes: u64,
+    /// The valid lines of a write count even if others are invalid.
+    pub partial_writes: bool,
     /// Memory in bytes that large answers may take together.
     pub answer_bytes_max: u64,
     pub client_limits: ClientLimits,

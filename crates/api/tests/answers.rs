@@ -68,6 +68,7 @@ async fn many_large_answers_take_little_memory() {
         log_enabled: false,
         write_tracing: false,
         max_body_bytes: 0,
+        partial_writes: false,
         answer_bytes_max: u64::MAX,
         client_limits: api::ClientLimits::default(),
         timeouts: api::Timeouts::default(),

@@ -1,4 +1,4 @@
-//! One write: line protocol in chunks, then the decision to take all of it or nothing.
+//! One write: line protocol in chunks, then the decision to accept all of it, its valid lines, or nothing.
 
 use crate::engine::Engine;
 use crate::error::WriteError;
@@ -123,6 +123,12 @@ impl Write<'_> {
         self.key = Some(Key::Name(xxhash_rust::xxh3::xxh3_64(name.as_bytes())));
     }
 
+    /// Accepts the valid lines even if others are bad. [`Self::finish`] then logs them, and returns
+    /// [`line::Error::Partial`]. Call this before the first chunk.
+    pub fn keep_valid_lines(&mut self) {
+        self.parser.keep_valid_lines();
+    }
+
     /// Points that a task writes back, with their sender and number.
     pub(crate) fn of_task(&mut self, identity: (u64, u64)) {
         self.key = Some(Key::Loopback(identity));
@@ -135,7 +141,11 @@ impl Write<'_> {
 
     /// Takes the write: on return its points are logged and on their way to the tasks.
     pub async fn finish(mut self) -> Result<Summary, WriteError> {
-        let (summary, counts) = self.end()?;
+        let parsed = match self.end() {
+            parsed @ (Ok(_) | Err(line::Error::Partial { .. })) => parsed,
+            Err(error) => return Err(error.into()),
+        };
+        let counts = self.builder.counts_by_plan().collect();
         let position = self.engine.admit(&mut self.builder, self.key).await?;
         self.count(counts);
         if let Some(position) = position
@@ -145,7 +155,7 @@ impl Write<'_> {
         }
         let builder = std::mem::take(&mut self.builder);
         self.engine.builders.give(builder);
-        Ok(summary)
+        Ok(parsed?)
     }
 
     fn count(&self, counts: Vec<(u32, u64)>) {
@@ -168,11 +178,10 @@ impl Write<'_> {
         }
     }
 
-    fn end(&mut self) -> Result<(Summary, Vec<(u32, u64)>), WriteError> {
+    fn end(&mut self) -> Result<Summary, line::Error> {
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
         let mut resolver = Resolver { routes, shards: &self.engine.host.router.directories };
-        let summary = self.parser.finish(index, &mut resolver, &mut self.builder)?;
-        Ok((summary, self.builder.counts_by_plan().collect()))
+        self.parser.finish(index, &mut resolver, &mut self.builder)
     }
 }

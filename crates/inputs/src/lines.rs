@@ -153,8 +153,8 @@ impl<'s> Lines<'s> {
         let finite = |value: &Value| !matches!(value, Value::Float(float) if !float.is_finite());
         let fields = fields.iter().map(|(field, value)| (field.trim_matches(['\\', '\t', '\0']), value));
         let mut fields = fields.filter(|(field, value)| !field.is_empty() && finite(value)).peekable();
-        // White space and comments before a point count for nothing.
-        let measurement = name(&series.measurement).trim_start_matches(['\t', '\0', '#']);
+        // White space, byte order marks and comments before a point count for nothing.
+        let measurement = name(&series.measurement).trim_start_matches(['\t', '\0', '#', '\u{feff}']);
         if measurement.is_empty() {
             return Err(Error::Rejected("a point has no name".to_owned()));
         }

@@ -16,7 +16,7 @@ impl Default for Limits {
     }
 }
 
-/// A write was refused. Nothing of it is kept.
+/// A write was refused. Nothing of it is kept, except with [`Error::Partial`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("{message}")]
@@ -25,6 +25,9 @@ pub enum Error {
         message: String,
         count: u64,
     },
+    /// The valid lines are kept. Telegraf and other clients of InfluxDB recognize the wording.
+    #[error("partial write: {message} dropped={count}")]
+    Partial { message: String, count: u64 },
     #[error("line {line} is longer than {max} bytes; write shorter lines")]
     LineTooLong {
         /// Counted from 1.
@@ -115,14 +118,24 @@ impl BadLines {
         }
         // Writing to a String cannot fail.
         let _ = write!(self.message, "': {reason}");
+        if line.contains(&b'\r') && !line.contains(&b'\n') {
+            self.message.push_str(" (a carriage return alone does not end a line: use LF or CRLF)");
+        }
     }
 
     pub(crate) fn into_error(self) -> Error {
-        let BadLines { mut message, count, left_out } = self;
-        if left_out > 0 {
-            let _ = write!(message, "\nand {left_out} more lines that could not be parsed");
+        Error::BadLines { count: self.count, message: self.into_message() }
+    }
+
+    pub(crate) fn into_partial(self) -> Error {
+        Error::Partial { count: self.count, message: self.into_message() }
+    }
+
+    fn into_message(mut self) -> String {
+        if self.left_out > 0 {
+            let _ = write!(self.message, "\nand {} more lines that could not be parsed", self.left_out);
         }
-        Error::BadLines { message, count }
+        self.message
     }
 }
 

@@ -7,7 +7,7 @@ use crate::fields::{self, LineField};
 use crate::index::SeriesIndex;
 use crate::key;
 use crate::precision::Precision;
-use crate::scan::{LineScan, is_plain_key, skip_space};
+use crate::scan::{BYTE_ORDER_MARK, LineScan, is_plain_key, trim};
 use crate::slot::{LANE_NONE, Router, Slot};
 use crate::stamp::Stamps;
 use crate::strict;
@@ -27,12 +27,14 @@ pub struct Summary {
     /// Valid points, including those that no task wants.
     pub points: u64,
     pub bytes: u64,
+    /// Bytes that are not UTF-8 were replaced by U+FFFD. In a series key this is noticed only while the series is new.
+    pub has_invalid_utf8: bool,
 }
 
 /// Reads the body of a write, chunk by chunk.
 ///
-/// One bad line makes the whole write fail. The lines after it are still checked, because the error lists all
-/// bad lines, but no more points are kept. [`Parser::restart`] makes a parser ready for another write.
+/// One bad line makes the whole write fail, unless [`Parser::keep_valid_lines`] was called. The lines after it are still
+/// checked, because the error lists all bad lines. [`Parser::restart`] makes a parser ready for another write.
 #[derive(Debug)]
 pub struct Parser {
     clock: Clock,
@@ -44,6 +46,7 @@ pub struct Parser {
     lines: u64,
     summary: Summary,
     bad: BadLines,
+    keeps_valid_lines: bool,
     /// An error that ends the reading.
     fatal: Option<Error>,
 }
@@ -61,8 +64,14 @@ impl Parser {
             lines: 0,
             summary: Summary::default(),
             bad: BadLines::default(),
+            keeps_valid_lines: false,
             fatal: None,
         }
+    }
+
+    /// Lets the valid lines of this write count even if others are bad. The result is then [`Error::Partial`].
+    pub fn keep_valid_lines(&mut self) {
+        self.keeps_valid_lines = true;
     }
 
     pub fn restart(&mut self, precision: Precision, now: Time) {
@@ -74,7 +83,7 @@ impl Parser {
 
     /// True if the write will be refused. Reading on would only lengthen the message.
     pub fn is_refused(&self) -> bool {
-        self.fatal.is_some() || !self.bad.is_empty()
+        self.fatal.is_some() || self.ordinal().is_none()
     }
 
     /// True unless the last chunk ended within a line.
@@ -123,7 +132,8 @@ impl Parser {
         }
     }
 
-    /// Reads the last line and returns the result of the write. Clears the builder on an error.
+    /// Reads the last line and returns the result of the write. Clears the builder on any error but
+    /// [`Error::Partial`].
     pub fn finish<R: Router>(
         &mut self,
         index: &mut SeriesIndex,
@@ -145,6 +155,9 @@ impl Parser {
         let error = match self.fatal.take() {
             Some(error) => error,
             None if self.bad.is_empty() => return Ok(self.summary),
+            None if self.keeps_valid_lines && self.summary.points > 0 => {
+                return Err(std::mem::take(&mut self.bad).into_partial());
+            }
             None => std::mem::take(&mut self.bad).into_error(),
         };
         builder.clear();
@@ -211,8 +224,8 @@ impl Parser {
     /// only about series that have a valid line.
     fn first_sight<R: Router>(&mut self, rest: &[u8], bench: &mut Bench<'_, R>) -> Option<usize> {
         self.ordinal()?;
-        // Comments and indented lines are left to the strict reader.
-        if matches!(rest.first()?, b'#' | b' ' | b'\t' | b'\n' | 0) {
+        // Comments, indented lines and byte order marks are left to the strict reader.
+        if matches!(rest.first()?, b'#' | b' ' | b'\t' | b'\n' | 0) || rest.starts_with(BYTE_ORDER_MARK) {
             return None;
         }
         let key_end = key::end(rest)?;
@@ -223,13 +236,14 @@ impl Parser {
         let line = &rest[..len - 1];
         let key = key::parse(line).ok()?;
         let id = bench.add_series(line, &key);
+        self.check_encoding(line);
         self.fast_known(rest, (id, key_end), bench)
     }
 
-    /// The number of the next point. `None` after a bad line, when points are no longer kept.
+    /// The number of the next point. `None` if a bad line has made the write fail.
     #[inline]
     fn ordinal(&self) -> Option<u32> {
-        self.bad.is_empty().then_some(self.summary.points as u32)
+        (self.bad.is_empty() || self.keeps_valid_lines).then_some(self.summary.points as u32)
     }
 
     #[inline]
@@ -247,16 +261,20 @@ impl Parser {
         }
     }
 
+    fn check_encoding(&mut self, line: &[u8]) {
+        self.summary.has_invalid_utf8 |= simdutf8::basic::from_utf8(line).is_err();
+    }
+
     /// Reads one whole line, without its newline.
     fn strict<R: Router>(&mut self, block: &[u8], bench: &mut Bench<'_, R>) {
         self.lines += 1;
         self.check_length(block.len(), self.lines);
-        let start = skip_space(block, 0);
-        if self.fatal.is_some() || block.get(start).is_none_or(|&first| first == b'#') {
+        let line = trim(block);
+        if self.fatal.is_some() || line.first().is_none_or(|&first| first == b'#') {
             return;
         }
+        self.check_encoding(line);
         // A line can end with a newline only if a backslash precedes that newline.
-        let line = &block[start..];
         let line = line.strip_suffix(b"\n").unwrap_or(line);
         if let Err(reason) = self.strict_point(line, bench) {
             self.bad.push(line, &reason, self.limits.message_bytes_max);

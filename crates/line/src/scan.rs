@@ -58,6 +58,28 @@ pub(crate) fn is_plain_key(key: &[u8]) -> bool {
     scan.end(key).is_none() && !key.contains(&b'\n') && !scan.fields && scan.at == key.len()
 }
 
+pub(crate) const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+/// Removes the carriage return of a CRLF, and leading white space and byte order marks. Concatenated files have a mark
+/// before any line.
+pub(crate) fn trim(mut line: &[u8]) -> &[u8] {
+    while let Some(rest) = line.strip_suffix(b"\r") {
+        line = rest;
+    }
+    loop {
+        line = &line[skip_space(line, 0)..];
+        match line.strip_prefix(BYTE_ORDER_MARK) {
+            Some(rest) => line = rest,
+            None => return line,
+        }
+    }
+}
+
+/// True if a line has no point: it is blank or a comment.
+pub fn is_blank_or_comment(line: &[u8]) -> bool {
+    matches!(trim(line.strip_suffix(b"\n").unwrap_or(line)).first(), None | Some(b'#'))
+}
+
 /// The first byte from `at` on that is not white space.
 pub(crate) fn skip_space(bytes: &[u8], mut at: usize) -> usize {
     while let Some(b' ' | b'\t' | 0) = bytes.get(at) {

@@ -215,3 +215,37 @@ fn buffers_come_back() {
     bench.builder.shrink();
     assert_eq!(bench.builder.spare_bytes(), 0);
 }
+
+#[test]
+fn a_byte_order_mark_is_no_part_of_the_measurement() {
+    let clean = Bench::new(2).write([&b"m v=1 1\nm v=2 2\nm v=3 3\n"[..]], Precision::Nano).unwrap();
+    let marked = "\u{feff}m v=1 1\n\u{feff}# another file\n\u{feff}m v=2 2\r\nm v=3 3\n";
+    for chunk in [1, 2, 100] {
+        assert_eq!(Bench::new(2).write(marked.as_bytes().chunks(chunk), Precision::Nano).unwrap(), clean);
+    }
+}
+
+#[test]
+fn valid_lines_can_be_kept() {
+    let partial = "partial write: unable to parse 'm v=1,w=x 2': invalid boolean dropped=1";
+    for (body, expected, times) in [
+        ("m v=1 1\nm v=1,w=x 2\nm v=3 3\nm,new=a v=4 4", partial, &[1, 3, 4][..]),
+        ("bad", "unable to parse 'bad': missing fields", &[]),
+    ] {
+        for size in [1, 100] {
+            let Bench { mut index, mut router, mut builder, limits } = Bench::new(1);
+            let mut parser = line::Parser::new(Precision::Nano, 0, limits);
+            parser.keep_valid_lines();
+            body.as_bytes()
+                .chunks(size)
+                .for_each(|chunk| parser.feed(chunk, &mut index, &mut router, &mut builder));
+            assert_eq!(
+                parser.finish(&mut index, &mut router, &mut builder).unwrap_err().to_string(),
+                expected
+            );
+            let kept: Vec<i64> =
+                builder.take().flat_map(|(_, runs)| runs).flat_map(|run| run.times).collect();
+            assert_eq!(kept, times);
+        }
+    }
+}

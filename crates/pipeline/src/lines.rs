@@ -15,7 +15,7 @@ pub fn put<'v>(
     fields: impl Iterator<Item = (&'v Name, Value)>,
     time: Time,
 ) -> Result<Option<String>, String> {
-    if name.is_empty() || name.starts_with('#') {
+    if name.is_empty() || name.starts_with(['#', '\u{feff}']) {
         return Err(format!("no line of line protocol can have the measurement {name:?}"));
     }
     word(out, name, b", ", "measurement")?;

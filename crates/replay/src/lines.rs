@@ -67,8 +67,12 @@ impl LinePlayer {
     pub fn feed<W: World>(&mut self, mut text: &[u8], player: &mut Player<W>) -> Result<(), Error> {
         while !text.is_empty() {
             let mut len = text.len();
-            if player.due() < Time::MAX || self.together_max < i64::MAX {
-                let first = self.time(&text[..line_end(text)]);
+            let first_line = &text[..line_end(text)];
+            if line::scan::is_blank_or_comment(first_line) {
+                // It has no time to move the clock to.
+                len = first_line.len();
+            } else if player.due() < Time::MAX || self.together_max < i64::MAX {
+                let first = self.time(first_line);
                 player.move_clock(first)?;
                 len = self.lines_before(text, player.due().min(first.saturating_add(self.together_max)));
             }

@@ -5,19 +5,23 @@ mod read;
 pub mod v2;
 
 use self::check::Check;
-use self::read::Reader;
+use self::read::{Reader, Text};
 use crate::body::{self, Unreadable};
 use crate::call::Call;
 use crate::reply::Reply;
 use crate::routes::BASE;
 use engine::WriteError;
 use engine::incoming::NoRoom;
+use files::EncodingError;
 use http::header::{CONTENT_ENCODING, EXPECT};
 use http::{HeaderName, StatusCode};
 use line::{Precision, Summary};
 
 /// Seconds after which a write that was refused for lack of room is worth another try.
 const RETRY_AFTER: u32 = 1;
+
+const NOT_UTF8: &str =
+    "a write is not UTF-8: its invalid bytes were replaced by U+FFFD; have the client send UTF-8";
 
 /// Identifies a write, so that it may be sent again.
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -34,6 +38,7 @@ enum Refusal {
     NoRoom(NoRoom),
     Unreadable(Unreadable),
     Gzip(&'static str),
+    Encoding(EncodingError),
     Write(WriteError),
     Line(line::Error),
     NoDatabase,
@@ -81,6 +86,10 @@ async fn write_to(mut call: Call, destination: Destination) -> Reply {
                 if call.server.settings.write_tracing {
                     tracing::info!(%db, %rp, points = summary.points, bytes = summary.bytes, "accepted a write");
                 }
+                if summary.has_invalid_utf8 {
+                    tracing::warn!(%db, client = %call.address(), "{NOT_UTF8}");
+                    return Reply::no_content().warning(NOT_UTF8);
+                }
                 return Reply::no_content();
             }
             Err(refusal) => refusal,
@@ -88,12 +97,21 @@ async fn write_to(mut call: Call, destination: Destination) -> Reply {
     };
     // A client that sends `Expect` waits with its body until we begin to read.
     let sent = !announced || !call.parts.headers.contains_key(EXPECT);
-    if sent && let Refusal::TooLong(_) | Refusal::Gzip(_) | Refusal::NoRoom(NoRoom::Ever { .. }) = refusal {
+    if sent
+        && let Refusal::TooLong(_)
+        | Refusal::Gzip(_)
+        | Refusal::Encoding(_)
+        | Refusal::NoRoom(NoRoom::Ever { .. }) = refusal
+    {
         call.memory.release();
         body::drain(&mut call.body).await;
     }
     if let Refusal::Write(WriteError::Log(error)) = &refusal {
         call.server.health.log_failed(error);
+    }
+    if let Refusal::Write(WriteError::Line(line::Error::Partial { count, .. })) = &refusal {
+        call.server.health.log_written();
+        tracing::warn!(%db, client = %call.address(), lines = count, "dropped the invalid lines of a write");
     }
     let mut reply = explain(refusal);
     if !call.path.starts_with(BASE) {
@@ -121,17 +139,17 @@ async fn take(call: &mut Call, max: u64, destination: &Destination) -> Result<Su
             if !name.is_empty() {
                 write.name(name);
             }
+            if call.server.settings.partial_writes {
+                write.keep_valid_lines();
+            }
             Target::Write(write)
         }
     };
     let server = call.server.clone();
     let mut points = server.body_memory.reserve();
     let reader = Reader {
-        target: &mut target,
-        memory: &mut call.memory,
-        points: &mut points,
+        text: Text::new(&mut target, &mut call.memory, &mut points, max),
         cpu: server.cpu.begin(),
-        max,
         timeout: server.settings.timeouts.request_body,
     };
     match gzip {
@@ -156,6 +174,10 @@ fn explain(refusal: Refusal) -> Reply {
             Reply::text(status, &text).closing()
         }
         Refusal::Gzip(error) => bad(error),
+        Refusal::Encoding(error @ EncodingError::Binary(_)) => bad(&format!(
+            "cannot read the body: {error}. Send line protocol, plain or with Content-Encoding: gzip"
+        )),
+        Refusal::Encoding(error) => bad(&format!("cannot read the body: {error}")),
         Refusal::NoDatabase => bad("database is required"),
         Refusal::Line(error) | Refusal::Write(WriteError::Line(error)) => bad(&error.to_string()),
         Refusal::Write(error) => not_taken(&error),

@@ -126,6 +126,7 @@ impl Fixture {
             log_enabled: true,
             write_tracing: true,
             max_body_bytes: 0,
+            partial_writes: false,
             answer_bytes_max: u64::MAX,
             client_limits: ClientLimits::default(),
             timeouts: Timeouts {

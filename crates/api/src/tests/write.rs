@@ -1,6 +1,7 @@
-//! Accepted and refused writes. Nothing of a refused write is taken.
+//! Accepted and refused writes. Nothing of a refused write is taken, unless partial writes are enabled.
 
 use super::fixture::{Fixture, read_all, read_one};
+use crate::Settings;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures::future::Either;
@@ -42,6 +43,49 @@ async fn gzip_bodies() {
         assert_eq!(server.send("POST", "/write?db=d", &GZIP, &good[..len]).await.status, 400, "{len}");
     }
     assert_eq!(server.points(), 8);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bodies_from_windows() {
+    let server = Fixture::start(0).await;
+    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let task = r#"{"id": "t", "type": "stream", "dbrps": [{"db": "d", "rp": "r"}], "status": "enabled",
+        "script": "\ufeffstream|from().measurement('cpu').groupBy('h')|alert().crit(lambda: TRUE).topic('a')"}"#;
+    let created = server.send("POST", "/kapacitor/v1/tasks", &[], &utf16(&format!("\u{feff}{task}"))).await;
+    assert_eq!(created.status, 200, "{}", created.text());
+    for (headers, body) in [
+        (&[][..], "\u{feff}cpu,h=mark v=1 1\n".into()),
+        (&[], b"cpu,h=crlf v=1 1\r\n".to_vec()),
+        (&[], utf16("\u{feff}cpu,h=Köln v=1 1\r\n")),
+        (&GZIP, gzip(&utf16("cpu,h=gzip v=1 1"))),
+    ] {
+        let response = server.send("POST", "/write?db=d&rp=r", headers, &body).await;
+        assert_eq!((response.status, response.header("X-Farad-Warning")), (204, None), "{}", response.text());
+    }
+    test_support::until_async("an alert for each write", async || {
+        let events = server.get("/kapacitor/v1/alerts/topics/a/events").await;
+        ["mark", "crlf", "Köln", "gzip"].iter().all(|h| events.text().contains(&format!("\"cpu:h={h}\"")))
+    })
+    .await;
+    let latin = server.send("POST", "/write?db=d", &[], b"cpu,h=K\xf6ln v=1 1").await;
+    assert!(
+        latin.status == 204 && latin.header("X-Farad-Warning").is_some_and(|text| text.contains("not UTF-8"))
+    );
+    let undeclared = server.send("POST", "/write?db=d", &[], &gzip(b"cpu v=1")).await;
+    assert!(undeclared.status == 400 && undeclared.text().contains("Content-Encoding: gzip"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partial_writes_keep_the_valid_lines() {
+    let bad = "unable to parse 'm,n=2 v=nonsense 100': invalid number";
+    for (partial_writes, points, expected) in
+        [(true, 2, format!("partial write: {bad} dropped=1\n")), (false, 0, format!("{bad}\n"))]
+    {
+        let server = Fixture::start_as(|settings| Settings { partial_writes, ..settings }, None).await;
+        let body = "m,n=1 v=1 100\nm,n=2 v=nonsense 100\nm,n=3 v=1 100";
+        let response = server.post("/kapacitor/v1/write?db=d", body).await;
+        assert_eq!((response.status, response.text(), server.points()), (400, expected.as_str(), points));
+    }
 }
 
 /// The server has a single thread, so a body that does not yield holds up everything.

@@ -14,13 +14,8 @@ use std::time::Duration;
 const STEP_BYTES: usize = 64 << 10;
 
 pub struct Reader<'r, 'e> {
-    pub target: &'r mut Target<'e>,
-    pub memory: &'r mut Reservation,
-    /// Memory of the points beyond their text.
-    pub points: &'r mut Reservation,
+    pub text: Text<'r, 'e>,
     pub cpu: CpuSlice<'r>,
-    /// Longest body in bytes, before and after decompression; 0 for no limit.
-    pub max: u64,
     /// Longest pause of the client.
     pub timeout: Duration,
 }
@@ -29,22 +24,21 @@ impl Reader<'_, '_> {
     pub async fn plain(mut self, body: &mut Body) -> Result<(), Refusal> {
         while let Some(chunk) = next(&mut self.cpu, body, self.timeout).await? {
             for step in chunk.chunks(STEP_BYTES) {
-                feed(self.target, (self.memory, self.points), self.max, step)?;
+                self.text.feed(step)?;
                 self.cpu.yield_if_due().await;
             }
         }
-        Ok(())
+        self.text.finish()
     }
 
     /// Reads gzip, of any number of members.
     pub async fn gzip(mut self, body: &mut Body) -> Result<(), Refusal> {
-        let text =
-            Text { target: self.target, memory: (self.memory, self.points), max: self.max, refusal: None };
-        let mut decoder = MultiGzDecoder::new(text);
+        let max = self.text.max;
+        let mut decoder = MultiGzDecoder::new(self.text);
         let mut compressed = 0;
         while let Some(chunk) = next(&mut self.cpu, body, self.timeout).await? {
             compressed += chunk.len() as u64;
-            check(compressed, self.max)?;
+            check(compressed, max)?;
             let mut rest = &chunk[..];
             while !rest.is_empty() {
                 // The decoder returns as soon as its buffer of 32 KiB is full.
@@ -54,7 +48,8 @@ impl Reader<'_, '_> {
             }
         }
         let incomplete = if compressed == 0 { "EOF" } else { "unexpected EOF, or gzip: invalid checksum" };
-        decoder.try_finish().map_err(|_| refusal(&mut decoder, incomplete))
+        decoder.try_finish().map_err(|_| refusal(&mut decoder, incomplete))?;
+        decoder.get_mut().finish()
     }
 }
 
@@ -62,40 +57,66 @@ async fn next(cpu: &mut CpuSlice<'_>, body: &mut Body, timeout: Duration) -> Res
     cpu.idle(body::next(body, timeout)).await.map_err(Refusal::Unreadable)
 }
 
-/// `memory` is that of the body, and what its points take beyond it.
-fn feed(
-    target: &mut Target<'_>,
-    (memory, points): (&mut Reservation, &mut Reservation),
-    max: u64,
-    text: &[u8],
-) -> Result<(), Refusal> {
-    let beyond = write_bytes(text) - text.len();
-    if !memory.grow(text.len()) {
-        return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + text.len() + beyond)));
-    }
-    if !points.grow(beyond) {
-        return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + beyond)));
-    }
-    check(memory.bytes(), max)?;
-    target.feed(text);
-    Ok(())
-}
-
 fn check(bytes: u64, max: u64) -> Result<(), Refusal> {
     if max > 0 && bytes > max { Err(Refusal::TooLong(max)) } else { Ok(()) }
 }
 
-/// Takes decompressed text until the write is refused.
-struct Text<'r, 'e> {
+/// Decodes the uncompressed body and passes it on, until the write is refused.
+pub struct Text<'r, 'e> {
     target: &'r mut Target<'e>,
-    memory: (&'r mut Reservation, &'r mut Reservation),
+    decoder: files::Decoder,
+    /// Memory of the body.
+    memory: &'r mut Reservation,
+    /// Memory of the points beyond their text.
+    points: &'r mut Reservation,
+    /// Longest body in bytes, before and after decompression; 0 for no limit.
     max: u64,
+    received: u64,
     refusal: Option<Refusal>,
+}
+
+impl<'r, 'e> Text<'r, 'e> {
+    pub fn new(
+        target: &'r mut Target<'e>,
+        memory: &'r mut Reservation,
+        points: &'r mut Reservation,
+        max: u64,
+    ) -> Self {
+        Text { target, decoder: files::Decoder::default(), memory, points, max, received: 0, refusal: None }
+    }
+
+    fn feed(&mut self, chunk: &[u8]) -> Result<(), Refusal> {
+        self.received += chunk.len() as u64;
+        let text = self.decoder.feed(chunk).map_err(Refusal::Encoding)?;
+        self.parse(&text)
+    }
+
+    fn finish(&mut self) -> Result<(), Refusal> {
+        let rest = self.decoder.finish().map_err(Refusal::Encoding)?;
+        self.parse(&rest)
+    }
+
+    fn parse(&mut self, text: &[u8]) -> Result<(), Refusal> {
+        if text.is_empty() {
+            return Ok(());
+        }
+        let Text { memory, points, .. } = self;
+        let beyond = write_bytes(text) - text.len();
+        if !memory.grow(text.len()) {
+            return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + text.len() + beyond)));
+        }
+        if !points.grow(beyond) {
+            return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + beyond)));
+        }
+        check(self.received, self.max)?;
+        self.target.feed(text);
+        Ok(())
+    }
 }
 
 impl Write for Text<'_, '_> {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
-        feed(self.target, (&mut *self.memory.0, &mut *self.memory.1), self.max, text).map_err(|refusal| {
+        self.feed(text).map_err(|refusal| {
             self.refusal = Some(refusal);
             io::Error::other("refused")
         })?;
