@@ -1,41 +1,53 @@
 //! Reads what `sideload` nodes find in a folder: a place for each file, with the values of YAML and JSON. All errors are
 //! sentences for whoever enables the task, asks for a reload or runs a rule test.
 
-mod yaml;
-
-use pipeline::nodes::sideload::{Content, Datum, of_object};
-use std::fs::FileType;
+use files::Document;
+use pipeline::nodes::sideload::{Content, Sideload, of_object};
+use serde_json::Value;
 use std::io::Read as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Bytes of a source.
 pub const BYTES_MAX: u64 = 64 << 20;
 
-/// Files of a source.
+/// Files and directories of a source.
 const FILES_MAX: usize = 100_000;
 
 /// Folders in folders.
 const DEPTH_MAX: usize = 64;
 
-/// The bytes and files that may still be read of a source.
-struct Left {
-    bytes: u64,
-    files: usize,
-}
-
-/// Reads a folder. Only the values of `keys` are kept.
-pub fn folder(root: &Path, keys: &[String]) -> Result<Content, String> {
-    let mut content = Content::default();
-    let mut left = Left { bytes: BYTES_MAX, files: FILES_MAX };
+/// Reads a directory. Only the values that the node uses are kept.
+pub fn folder(root: &Path, node: &Sideload) -> Result<Content, String> {
     let failed = |why: String| {
         format!("failed to update sideload cache for source file {:?}: {why}", root.display().to_string())
     };
-    let kind = std::fs::symlink_metadata(root)
-        .map_err(|error| failed(format!("lstat {}", named(root, &error))))?
-        .file_type();
-    walk(root, root, kind, 0, &mut left, &mut |place, values| content.add(place, values, keys))
-        .map_err(failed)?;
-    Ok(content)
+    let metadata =
+        std::fs::metadata(root).map_err(|error| failed(format!("lstat {}", named(root, &error))))?;
+    if !metadata.is_dir() {
+        return Err(failed("the source must be a directory".to_owned()));
+    }
+    let (content, ancestors) = (Content::default(), Vec::new());
+    let mut walk = Walk { root, node, content, ancestors, bytes_left: BYTES_MAX, files_left: FILES_MAX };
+    walk.directory(root).map_err(failed)?;
+    Ok(walk.content)
+}
+
+/// Reads the response of an HTTP source.
+pub fn response(body: &[u8], node: &Sideload) -> Result<Content, String> {
+    Content::of_places(&files::to_utf8(body).map_err(|error| error.to_string())?, &node.keys)
+}
+
+/// Reads a mapping of file names to their values. `spelling` is the corresponding part of [`Document::spelling`].
+pub fn inline(places: &Value, spelling: &Value, node: &Sideload) -> Result<Content, String> {
+    let mut places = places.clone();
+    for (place, values) in places.as_object_mut().into_iter().flatten() {
+        for key in &node.string_keys {
+            if let Some(value) = values.get_mut(key) {
+                files::respell(value, &spelling[place][key]);
+            }
+        }
+    }
+    Content::of_places(places.to_string().as_bytes(), &node.keys)
 }
 
 fn named(path: &Path, error: &std::io::Error) -> String {
@@ -46,76 +58,84 @@ fn named(path: &Path, error: &std::io::Error) -> String {
     format!("{}: {}{rest}", path.display(), first.to_lowercase())
 }
 
-type Values = Vec<(String, Datum)>;
+/// Reads the files below a directory in the order of their names, and follows links.
+struct Walk<'w> {
+    root: &'w Path,
+    node: &'w Sideload,
+    content: Content,
+    /// The canonical paths of the directories that are being read, to detect cycles.
+    ancestors: Vec<PathBuf>,
+    bytes_left: u64,
+    files_left: usize,
+}
 
-/// Goes through the files in the order of their names. Links to folders are not followed, as in
-/// Kapacitor.
-fn walk(
-    root: &Path,
-    path: &Path,
-    kind: FileType,
-    depth: usize,
-    left: &mut Left,
-    add: &mut dyn FnMut(&str, Values),
-) -> Result<(), String> {
-    if kind.is_dir() {
-        if depth >= DEPTH_MAX {
+impl Walk<'_> {
+    fn directory(&mut self, path: &Path) -> Result<(), String> {
+        let canonical = path.canonicalize().map_err(|error| named(path, &error))?;
+        if self.ancestors.contains(&canonical) {
+            return Ok(());
+        }
+        if self.ancestors.len() >= DEPTH_MAX {
             return Err(format!("{}: directories are nested more than {DEPTH_MAX} deep", path.display()));
         }
         let entries = std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = entries.map_err(|error| named(path, &error))?;
+        // Such as `.git`, and the `..data` of a Kubernetes volume.
+        let hidden: &[u8] = if self.ancestors.is_empty() { b"." } else { b".." };
+        entries.retain(|entry| !entry.file_name().as_encoded_bytes().starts_with(hidden));
         entries.sort_by_key(std::fs::DirEntry::file_name);
-        for entry in entries {
-            let kind = entry.file_type().map_err(|error| named(path, &error))?;
-            walk(root, &entry.path(), kind, depth + 1, left, add)?;
+        self.ancestors.push(canonical);
+        for path in entries.iter().map(std::fs::DirEntry::path) {
+            let left = self.files_left.checked_sub(1);
+            self.files_left = left.ok_or_else(|| format!("there are more than {FILES_MAX} files"))?;
+            if path.is_dir() { self.directory(&path) } else { self.file(&path) }?;
         }
-        return Ok(());
+        self.ancestors.pop();
+        Ok(())
     }
-    left.files = left.files.checked_sub(1).ok_or_else(|| format!("there are more than {FILES_MAX} files"))?;
-    let values = read(path, left)?;
-    let relative = path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
-    if relative.is_empty() || relative.starts_with('.') {
-        return Err(format!(
-            "invalid relative path: {} (no file may be hidden, and the source must be a directory)",
-            path.display()
-        ));
-    }
-    add(&relative, values);
-    Ok(())
-}
 
-fn read(path: &Path, left: &mut Left) -> Result<Values, String> {
-    let shown = path.display().to_string();
-    let failed = |what: &str, why: String| format!("failed to {what} {shown:?}: {why}");
-    let ending = path.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
-    if !matches!(ending, "yaml" | "yml" | "json") {
-        // It is a place without values, as in Kapacitor.
-        return Ok(Values::new());
+    fn file(&mut self, path: &Path) -> Result<(), String> {
+        let mut file = self.read(path)?;
+        file.respell(|key| self.node.string_keys.iter().any(|string_key| string_key == key));
+        for warning in &file.warnings {
+            tracing::warn!(file = %path.display(), warning, "part of a sideload file has no effect");
+        }
+        let place = path.strip_prefix(self.root).unwrap_or(path).to_string_lossy();
+        self.content.add(&place, of_object(&file.values), &self.node.keys);
+        Ok(())
     }
-    let file = files::open(path).map_err(|why| failed("open values file", why.to_string()))?;
-    let mut bytes = Vec::new();
-    let got = file.take(left.bytes + 1).read_to_end(&mut bytes);
-    got.map_err(|error| failed("read values file", error.to_string()))?;
-    left.bytes = left
-        .bytes
-        .checked_sub(bytes.len() as u64)
-        .ok_or_else(|| format!("the files of the source have more than {} MB together", BYTES_MAX >> 20))?;
-    let values = match ending {
-        "json" => json(&bytes).map_err(|why| failed("unmarshal json values", why))?,
-        _ => yaml::values(&bytes).map_err(|why| failed("unmarshal yaml values", why))?,
-    };
-    Ok(values)
-}
 
-fn json(bytes: &[u8]) -> Result<Values, String> {
-    let read: Option<serde_json::Map<String, serde_json::Value>> =
-        serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
-    Ok(of_object(&read.unwrap_or_default()))
+    fn read(&mut self, path: &Path) -> Result<Document, String> {
+        let shown = path.display().to_string();
+        let failed = |what: &str, why: String| format!("failed to {what} {shown:?}: {why}");
+        let (parse, parsing): (fn(&str) -> _, _) = match files::extension(path).as_str() {
+            "json" => (Document::from_json, "unmarshal json values"),
+            "yaml" | "yml" => (Document::from_yaml, "unmarshal yaml values"),
+            // It is a place without values, as in Kapacitor.
+            _ => return Ok(Document::default()),
+        };
+        let file = files::open(path).map_err(|why| failed("open values file", why.to_string()))?;
+        let mut bytes = Vec::new();
+        let got = file.take(self.bytes_left + 1).read_to_end(&mut bytes);
+        got.map_err(|error| failed("read values file", error.to_string()))?;
+        let too_large = || format!("the files of the source have more than {} MB together", BYTES_MAX >> 20);
+        self.bytes_left = self.bytes_left.checked_sub(bytes.len() as u64).ok_or_else(too_large)?;
+        let text = files::decode(&bytes).map_err(|error| failed("read values file", error.to_string()))?;
+        parse(&text).map_err(|error| failed(parsing, error.to_string()))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pipeline::nodes::sideload::{Datum, Source};
+    use std::os::unix::fs::symlink;
+
+    fn node(keys: &[&str], string_keys: &[&str]) -> Sideload {
+        let owned = |keys: &[&str]| keys.iter().map(|key| (*key).to_owned()).collect();
+        let source = Source::Folder(String::new());
+        Sideload { node: "sideload2".into(), source, keys: owned(keys), string_keys: owned(string_keys) }
+    }
 
     fn at(dir: &Path, name: &str, text: &str) {
         let path = dir.join(name);
@@ -130,7 +150,7 @@ mod tests {
         at(dir.path(), "host/b.json", r#"{"v":"x","w":[1]}"#);
         at(dir.path(), "all.yaml", "");
         at(dir.path(), "readme.txt", "v: 1");
-        let content = folder(dir.path(), &["v".to_owned(), "w".to_owned()]).expect("it reads");
+        let content = folder(dir.path(), &node(&["v", "w"], &[])).expect("it reads");
         let places: Vec<&str> = content.places().into_iter().collect();
         assert_eq!(places, ["all.yaml", "host/a.yml", "host/b.json", "readme.txt"]);
         let of = |place: &str, key: &str| content.lookup(&[place.to_owned()], key).cloned();
@@ -144,21 +164,23 @@ mod tests {
     #[test]
     fn what_is_wrong_names_its_file() {
         for (name, text, expected) in [
-            (".hidden.yml", "v: 1", "invalid relative path"),
+            ("a.yml", "v: 1\nv: 2", "appears twice"),
             ("a.json", "{", "failed to unmarshal json values"),
             ("a.yml", "v: [", "failed to unmarshal yaml values"),
             ("a.yml", "- 1", "failed to unmarshal yaml values"),
         ] {
             let dir = tempfile::tempdir().expect("a folder");
             at(dir.path(), name, text);
-            let error = folder(dir.path(), &[]).expect_err(name);
+            let error = folder(dir.path(), &node(&[], &[])).expect_err(name);
             assert!(error.contains(expected) && error.contains(name), "{error}");
         }
         let dir = tempfile::tempdir().expect("a folder");
-        assert!(folder(&dir.path().join("none"), &[]).is_err());
+        assert!(folder(&dir.path().join("none"), &node(&[], &[])).is_err());
         at(dir.path(), "a.yml", "v: 1");
         assert!(
-            folder(&dir.path().join("a.yml"), &[]).expect_err("no folder").contains("must be a directory")
+            folder(&dir.path().join("a.yml"), &node(&[], &[]))
+                .expect_err("no folder")
+                .contains("must be a directory")
         );
     }
 
@@ -171,13 +193,13 @@ mod tests {
         };
         // Without an ending that we read it is not even opened.
         pipe("pipe");
-        assert!(folder(dir.path(), &[]).is_ok());
+        assert!(folder(dir.path(), &node(&[], &[])).is_ok());
         pipe("a.yml");
-        let error = folder(dir.path(), &[]).expect_err("a pipe");
+        let error = folder(dir.path(), &node(&[], &[])).expect_err("a pipe");
         assert!(error.contains("a.yml") && error.contains("not a regular file"), "{error}");
         std::fs::remove_file(dir.path().join("a.yml")).expect("it was there");
-        std::os::unix::fs::symlink("/dev/zero", dir.path().join("b.json")).expect("a link");
-        let error = folder(dir.path(), &[]).expect_err("a device");
+        symlink("/dev/zero", dir.path().join("b.json")).expect("a link");
+        let error = folder(dir.path(), &node(&[], &[])).expect_err("a device");
         assert!(error.contains("b.json") && error.contains("not a regular file"), "{error}");
     }
 
@@ -186,6 +208,50 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let file = std::fs::File::create(dir.path().join("a.yml")).expect("a file");
         file.set_len(BYTES_MAX + 1).expect("it grows");
-        assert!(folder(dir.path(), &[]).expect_err("it is too large").contains("more than 64 MB"));
+        assert!(
+            folder(dir.path(), &node(&[], &[])).expect_err("it is too large").contains("more than 64 MB")
+        );
+    }
+
+    #[test]
+    fn values_are_read_by_the_type_of_their_target() {
+        let text = |text: &str| Datum::Text(text.to_owned());
+        for (written, typed, string) in [
+            ("NO", Datum::Bool(false), text("NO")),
+            ("yes", Datum::Bool(true), text("yes")),
+            ("007", Datum::Number(7.0), text("007")),
+            ("017", Datum::Number(15.0), text("017")),
+            ("1.10", Datum::Number(1.1), text("1.10")),
+            ("1_000 # many", Datum::Number(1000.0), text("1_000")),
+            ("0x1f", Datum::Number(31.0), text("0x1f")),
+            ("1e3", Datum::Number(1000.0), text("1e3")),
+            ("&anchor -3", Datum::Number(-3.0), text("-3")),
+            ("'it''s'", text("it's"), text("it's")),
+            ("2020-01-02", text("2020-01-02"), text("2020-01-02")),
+            (">-\n  one\n  two", text("one two"), text("one two")),
+            ("{a: 1}", Datum::Map, Datum::Map),
+        ] {
+            let dir = tempfile::tempdir().expect("a directory");
+            at(dir.path(), "a.yml", &format!("v: {written}\n"));
+            for (string_keys, expected) in [(&[][..], typed), (&["v"], string)] {
+                let content = folder(dir.path(), &node(&["v"], string_keys)).expect(written);
+                assert_eq!(content.lookup(&["a.yml".to_owned()], "v"), Some(&expected), "{written}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_volume_of_kubernetes_with_files_from_windows() {
+        let dir = tempfile::tempdir().expect("a directory");
+        at(dir.path(), "..2026_01_01/host/a.JSON", "\u{feff}{\"v\": 1}\r\n");
+        at(dir.path(), ".DS_Store", "");
+        symlink("..2026_01_01", dir.path().join("..data")).expect("a link");
+        symlink("..data/host", dir.path().join("host")).expect("a link");
+        symlink(".", dir.path().join("cycle")).expect("a link");
+        for (root, place) in [("", "host/a.JSON"), ("host", "a.JSON")] {
+            let content = folder(&dir.path().join(root), &node(&["v"], &[])).expect("it is read");
+            assert_eq!(Vec::from_iter(content.places()), [place]);
+            assert_eq!(content.lookup(&[place.to_owned()], "v"), Some(&Datum::Number(1.0)));
+        }
     }
 }

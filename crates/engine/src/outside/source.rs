@@ -58,8 +58,8 @@ impl Outside {
         }
         let content = match &sideload.source {
             Source::Folder(path) => {
-                let (path, keys) = (path.clone(), sideload.keys.clone());
-                let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &keys));
+                let (path, node) = (path.clone(), sideload.clone());
+                let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &node));
                 read.await.map_err(|error| error.to_string())??
             }
             Source::Http { url, basic } => {
@@ -67,7 +67,7 @@ impl Outside {
                 let limit = usize::try_from(sideload::BYTES_MAX).unwrap_or(usize::MAX);
                 let got = handler::http::get(&self.clients, url, basic.as_ref(), TIMEOUT, limit);
                 let body = got.await.map_err(failed)?;
-                Content::of_places(&body, &sideload.keys).map_err(|why| {
+                sideload::response(&body, sideload).map_err(|why| {
                     failed(format!("failed to load body to update sideload cache for source {url:?}: {why}"))
                 })?
             }

@@ -82,7 +82,10 @@ impl Definer {
             self.fields.keys().chain(self.tags.keys()).map(|key| content::clean(key)).collect();
         keys.sort();
         keys.dedup();
-        Ok(Sideload { node: node.clone(), source, keys })
+        let typed = self.fields.iter().filter(|(_, default)| !matches!(default, tick::Value::String(_)));
+        let typed: Vec<String> = typed.map(|(key, _)| content::clean(key)).collect();
+        let string_keys = keys.iter().filter(|key| !typed.contains(key)).cloned().collect();
+        Ok(Sideload { node: node.clone(), source, keys, string_keys })
     }
 }
 

@@ -11,6 +11,8 @@ pub struct Sideload {
     pub source: Source,
     /// The keys that it looks for, sorted.
     pub keys: Vec<String>,
+    /// Those of the keys that only tags and string fields get their values from.
+    pub string_keys: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
