@@ -1,13 +1,18 @@
 //! Match expressions, which select the events for a topic handler.
 
+mod lint;
+
 use crate::Error;
 use lambda::{Env, FunctionSet, Lambda, Lookup, MatchCall, Scope, State};
-use model::{Event, Level, Time};
+use model::{Event, Level, Name, Time};
+use tick::ast::ExprKind;
 
 /// A compiled match expression: `level() >= WARNING AND "host" =~ /db/`.
 #[derive(Clone, Debug)]
 pub struct Matcher {
     lambda: Lambda,
+    /// The tags that an event must have: all in the expression, except those that it passes to `isPresent`.
+    required_tags: Vec<Name>,
 }
 
 impl Matcher {
@@ -21,21 +26,45 @@ impl Matcher {
             let reason = "it calls a function that remembers earlier events (count, sigma, spread), use one that does not";
             return Err(Error::Match(reason.to_owned()));
         }
-        Ok(Matcher { lambda })
+        let mut required_tags = lambda.references().to_vec();
+        lint::walk(&expression, &mut |expr| {
+            if let ExprKind::Call(call) = &expr.kind
+                && call.name.name == "isPresent"
+                && let Some(ExprKind::Reference(tag)) = call.args.first().map(|argument| &argument.kind)
+            {
+                required_tags.retain(|required| **required != **tag);
+            }
+        });
+        Ok(Matcher { lambda, required_tags })
+    }
+
+    /// Describes the comparisons that compile, but fail for every event.
+    pub fn warnings(text: &str) -> Vec<String> {
+        tick::parse_lambda(text).map(|expression| lint::warnings(&expression)).unwrap_or_default()
+    }
+
+    /// Fails if the event lacks any tag of the expression, even one that `isPresent` tests. Members of cluster version 2
+    /// require this before [`Self::matches`].
+    pub fn require_all_tags(&self, event: &Event) -> Result<(), String> {
+        require(self.lambda.references(), event)
     }
 
     /// True if the handler gets the event. `previous_level` is the event's level in the topic before.
     /// Times of day are in UTC, so that all members agree. An event that causes an error is not handled.
     pub fn matches(&self, event: &Event, previous_level: Level, now: Time) -> Result<bool, String> {
-        // As in Kapacitor, all tags in the expression must exist, even if they are not needed.
-        let missing = self.lambda.references().iter().find(|name| event.tags.get(name).is_none());
-        if let Some(name) = missing {
-            return Err(format!("no tag exists for {name}"));
-        }
+        // As in Kapacitor, the tags must exist even if evaluation does not reach them.
+        require(&self.required_tags, event)?;
         let scope = EventScope { event, previous_level };
         self.lambda
             .eval_bool(&scope, &mut State::default(), &Env::utc(now))
             .map_err(|error| error.to_string())
+    }
+}
+
+fn require(tags: &[Name], event: &Event) -> Result<(), String> {
+    match tags.iter().find(|name| event.tags.get(name).is_none()) {
+        Some(name) => Err(format!("no tag exists for {name}")),
+        None => Ok(()),
     }
 }
 
@@ -87,6 +116,11 @@ mod tests {
             (r#""host" == 'web'"#, Ok(false)),
             (r#""rack" == 'r1'"#, Err("no tag exists for rack")),
             (r#"changed() OR "rack" == 'r1'"#, Err("no tag exists for rack")),
+            (r#"isPresent("host")"#, Ok(true)),
+            (r#"!isPresent("rack")"#, Ok(true)),
+            (r#"isPresent("rack") AND "rack" == 'r1'"#, Ok(false)),
+            (r#"!isPresent("rack") OR "rack" == 'r1'"#, Ok(true)),
+            (r#"isPresent("host") AND "rack" == 'r1'"#, Err("no tag exists for rack")),
             ("1", Err("")),
         ] {
             let matcher = match Matcher::compile(text) {
@@ -109,6 +143,26 @@ mod tests {
         for text in ["", "level() >", "nope()", "level() == WORST", "count() > 2", "\"host\" =~ /(/"] {
             let error = Matcher::compile(text).expect_err(text).to_string();
             assert!(error.starts_with("invalid match expression: "), "{error}");
+        }
+    }
+
+    #[test]
+    fn comparisons_that_always_fail_are_reported() {
+        let mut event = event(0, 1, "e", Level::Critical);
+        event.tags = model::TagSet::new([("cpu", "1")]);
+        for (text, advice) in [
+            ("level() == 'CRITICAL'", "write CRITICAL without quotes"),
+            (r#"TRUE AND "warning" <= level()"#, "write WARNING without quotes"),
+            ("changed() == 'true'", "write TRUE or FALSE"),
+            ("alertDuration() > 300", "such as 5m"),
+            (r#""cpu" == 1"#, r#"write '1' or float("cpu")"#),
+        ] {
+            let found = Matcher::warnings(text);
+            assert!(matches!(&found[..], [only] if only.contains(advice)), "{text}: {found:?}");
+            assert!(Matcher::compile(text).expect(text).matches(&event, Level::Ok, 0).is_err(), "{text}");
+        }
+        for text in ["", "level() >= WARNING AND level() != 3", r#""cpu" == '1' OR alertDuration() > 5m"#] {
+            assert_eq!(Matcher::warnings(text), [""; 0], "{text}");
         }
     }
 }

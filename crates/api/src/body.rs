@@ -15,6 +15,8 @@ use serde_json::Value;
 use std::time::Duration;
 use tokio::time::timeout;
 
+pub const INVALID_JSON: &str = "invalid JSON: ";
+
 const JSON_BYTES_MAX: usize = 16 << 20;
 
 /// Limits the values in a JSON body, because each takes many times the memory of its text.
@@ -96,9 +98,23 @@ pub async fn json(call: &mut Call) -> Result<Result<Value, serde_json::Error>, R
     Ok(Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes)))
 }
 
-/// Reads a body, bounded in its length and in its number of JSON values.
+/// Does the same, and responds to invalid JSON with the position and the cause.
+pub async fn valid_json(call: &mut Call) -> Result<Value, Reply> {
+    let bytes = bytes(call).await?;
+    Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
+        .map_err(|error| invalid_json(&files::json::explain(&bytes, &error).to_string()))
+}
+
+/// Kapacitor responds with only the first two words.
+pub fn invalid_json(cause: &str) -> Reply {
+    Reply::bad_request(&format!("{INVALID_JSON}{cause}"))
+}
+
+/// Reads a body as UTF-8, bounded in its length and in its number of JSON values.
 pub async fn bytes(call: &mut Call) -> Result<Vec<u8>, Reply> {
-    let bytes = whole(call, JSON_BYTES_MAX).await?;
+    let text = files::decode(&whole(call, JSON_BYTES_MAX).await?);
+    let bytes =
+        text.map_err(|error| Reply::bad_request(&format!("cannot read the body: {error}")))?.into_bytes();
     if values(&bytes) > JSON_VALUES_MAX {
         return Err(too_large(&format!("the body has more than {JSON_VALUES_MAX} JSON values")));
     }

@@ -8,7 +8,7 @@ use tick::VarInfo;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Wrong {
-    /// It does not decode: Kapacitor says no more than `invalid JSON`.
+    /// It does not decode. [`shape_advice`] says why.
     Shape,
     /// It decodes, but type and value do not match.
     Value(String),
@@ -25,6 +25,29 @@ pub fn read(vars: &Value) -> Result<BTreeMap<String, Var>, Wrong> {
         Ok((name.clone(), together(var).map_err(wrong)?))
     });
     read.collect()
+}
+
+/// Names the first variable that does not decode, and shows the right form.
+pub fn shape_advice(vars: &Value) -> String {
+    let Some((name, var)) = vars.as_object().into_iter().flatten().find(|(_, var)| decode(var).is_err())
+    else {
+        return r#"vars must be an object such as {"limit": {"type": "float", "value": 90}}"#.to_owned();
+    };
+    let example = match member(var, "type").map(kind) {
+        Some(Err(_)) => {
+            return format!(
+                "the type of var {name} must be bool, int, float, string, regex, duration, lambda, list or star"
+            );
+        }
+        Some(Ok(Some(VarKind::Duration))) => r#"{"type": "duration", "value": "10m"}"#,
+        Some(Ok(Some(VarKind::Int))) => r#"{"type": "int", "value": 3}"#,
+        Some(Ok(Some(VarKind::Float))) => r#"{"type": "float", "value": 90.5}"#,
+        Some(Ok(Some(VarKind::List))) => {
+            r#"{"type": "list", "value": [{"type": "string", "value": "host"}]}"#
+        }
+        _ => r#"{"type": "string", "value": "text", "description": "optional"}"#,
+    };
+    format!("var {name} must have the form {example}")
 }
 
 /// A variable that has the right shape.

@@ -21,6 +21,7 @@ mod setting;
 mod size;
 mod suggest;
 pub mod tables;
+pub mod task_file;
 mod url_password;
 mod validate;
 

@@ -1,6 +1,6 @@
 //! The files of a load directory (`[load]`). The command line applies and exports the same layout.
 
-use serde::de::DeserializeOwned;
+use files::Document;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -51,7 +51,7 @@ impl File {
         let (folder, name) = path.split_once('/')?;
         let (_, kind, formats) = FOLDERS.iter().find(|(known, ..)| *known == folder)?;
         let (stem, ending) = name.rsplit_once('.')?;
-        let format = match ending {
+        let format = match ending.to_ascii_lowercase().as_str() {
             "tick" => Format::Tick,
             "flux" => Format::Flux,
             "yaml" | "yml" | "json" => Format::Yaml,
@@ -62,6 +62,22 @@ impl File {
         let (path, stem) = (path.to_owned(), stem.to_owned());
         counts.then_some(File { path, kind, format, stem, text })
     }
+
+    /// True for the tests of a script, which may lie beside it. A task or handler may be called `load_test` too.
+    pub fn is_rule_test(&self) -> bool {
+        let defines_something = |file: Document| {
+            file.values
+                .keys()
+                .any(|key| ["template-id", "kind"].iter().any(|own| own.eq_ignore_ascii_case(key)))
+        };
+        self.format == Format::Yaml
+            && self.stem.to_ascii_lowercase().ends_with("_test")
+            && match Document::from_yaml(&self.text) {
+                Ok(file) => !defines_something(file),
+                // A definition with a syntax error must be reported, not deleted.
+                Err(_) => self.text.lines().any(|line| line.starts_with("tests:")),
+            }
+    }
 }
 
 #[derive(Default)]
@@ -69,6 +85,8 @@ pub struct Contents {
     pub files: Vec<File>,
     /// Files and folders that cannot be read, with the reason.
     pub unreadable: Vec<(String, String)>,
+    /// Files and directories that look like definitions but are not loaded, with the reason.
+    pub ignored: Vec<(String, String)>,
 }
 
 impl Contents {
@@ -80,7 +98,7 @@ impl Contents {
     }
 }
 
-/// Reads all files but hidden ones and those with other endings. A directory without any of the three folders is an
+/// Reads all files but hidden ones, rule tests and those with other extensions. A directory without any of the three folders is an
 /// error: a volume that is not mounted must not delete all tasks.
 pub fn read(root: &Path) -> Result<Contents, String> {
     let mut contents = Contents::default();
@@ -114,19 +132,38 @@ pub fn read(root: &Path) -> Result<Contents, String> {
 
 impl Contents {
     fn add(&mut self, root: &Path, path: &str) {
-        let Some(file) = File::new(path, String::new()) else { return };
+        let Some(file) = File::new(path, String::new()) else {
+            return self.ignored.extend(why_ignored(root, path).map(|why| (path.to_owned(), why.to_owned())));
+        };
         match text(&root.join(path)) {
-            Ok(Some(text)) => self.files.push(File { text, ..file }),
+            Ok(Some(text)) => {
+                self.files.extend(Some(File { text, ..file }).filter(|file| !file.is_rule_test()))
+            }
             Ok(None) => {}
             Err(error) => self.unreadable.push((path.to_owned(), error)),
         }
     }
 }
 
-/// Reads YAML as Kapacitor does: a number that begins with a zero is octal, such as the mode of a file.
-pub fn yaml<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    let options = serde_saphyr::options! { legacy_octal_numbers: true };
-    serde_saphyr::from_str_with_options(text, options).map_err(|error| error.without_snippet().to_string())
+/// Why an entry is not loaded, if its author probably expects that it is.
+fn why_ignored(root: &Path, path: &str) -> Option<&'static str> {
+    let (folder, name) = path.split_once('/').filter(|(_, name)| !name.starts_with('.'))?;
+    let is_script = |path: &Path| matches!(files::extension(path).as_str(), "tick" | "flux");
+    if let Ok(entries) = fs::read_dir(root.join(path)) {
+        let mut names = entries.flatten().map(|entry| entry.path());
+        let is_handler =
+            |path: &Path| folder == "handlers" && matches!(files::extension(path).as_str(), "yaml" | "yml");
+        return names
+            .any(|path| is_script(&path) || is_handler(&path))
+            .then_some("subdirectories are not loaded: move its files up one level");
+    }
+    match path.rsplit_once('.')? {
+        (before, "txt") if File::new(before, String::new()).is_some() => {
+            Some("it is not loaded: remove .txt from its name")
+        }
+        _ if is_script(Path::new(name)) => Some("it is not loaded from this directory: move it to tasks"),
+        _ => None,
+    }
 }
 
 /// The text of a file, also behind a link. `None` if it is no file.
@@ -138,7 +175,7 @@ pub fn text(path: &Path) -> Result<Option<String>, String> {
     if about.len() > FILE_BYTES_MAX {
         return Err(format!("it has {} bytes, at most {FILE_BYTES_MAX} can be loaded", about.len()));
     }
-    fs::read_to_string(path).map(Some).map_err(|error| error.to_string())
+    files::read_text(path, FILE_BYTES_MAX).map(Some).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -146,9 +183,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_of_yaml_are_those_of_kapacitor() {
-        let read: Vec<u32> = yaml("[0644, 10, 0x10]").expect("it is read");
-        assert_eq!(read, [0o644, 10, 16]);
+    fn a_volume_of_kubernetes_with_rule_tests_and_files_from_windows() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let data = dir.path().join("..2026_01_01/tasks");
+        fs::create_dir_all(&data).expect("created");
+        for (name, text) in [
+            ("CPU.TICK", "\u{feff}stream\r\n"),
+            ("cpu_test.yaml", "script: CPU.TICK\ntests: []\n"),
+            ("disk.tick.txt", "stream"),
+            ("load_test.yaml", "template-id: load\n"),
+        ] {
+            fs::write(data.join(name), text).expect("written");
+        }
+        std::os::unix::fs::symlink("..2026_01_01", dir.path().join("..data")).expect("linked");
+        std::os::unix::fs::symlink("..data/tasks", dir.path().join("tasks")).expect("linked");
+        let contents = read(dir.path()).expect("it is read");
+        let files: Vec<_> = contents.files.iter().map(|file| (&*file.stem, &*file.text)).collect();
+        assert_eq!(files, [("CPU", "stream\n"), ("load_test", "template-id: load\n")]);
+        let why = "it is not loaded: remove .txt from its name";
+        assert_eq!(contents.ignored, [("tasks/disk.tick.txt".to_owned(), why.to_owned())]);
     }
 
     #[test]
@@ -196,6 +249,8 @@ mod tests {
         assert_eq!(contents.files[3].kind, Kind::Flux);
         let unreadable: Vec<&str> = contents.unreadable.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(unreadable, ["tasks/broken.tick", "tasks/latin.tick"]);
+        let ignored: Vec<&str> = contents.ignored.iter().map(|(path, _)| path.as_str()).collect();
+        assert_eq!(ignored, ["templates/d.flux", "tasks/below", "handlers/h.tick"]);
         for (path, gone) in [("tasks/b.tick", false), ("tasks/latin.tick", false), ("tasks/c.tick", true)] {
             assert_eq!(contents.is_gone(path), gone, "{path}");
         }

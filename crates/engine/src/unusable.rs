@@ -39,7 +39,7 @@ impl Engine {
         let posts = self.missing_endpoints(task).into_iter();
         let posts = posts.map(|(node, why)| format!("{node} posts nothing: {why}"));
         let specs = task.alerts.iter().flat_map(specs);
-        let alerts: BTreeSet<String> = specs.filter_map(|spec| self.handler_warning(&spec)).collect();
+        let alerts: BTreeSet<String> = specs.flat_map(|spec| self.handler_warnings(&spec)).collect();
         posts.chain(alerts).collect()
     }
 
@@ -66,11 +66,24 @@ impl Engine {
         missing.collect()
     }
 
-    /// Says that a handler cannot send anything as this server is configured.
-    pub fn handler_warning(&self, spec: &HandlerSpec) -> Option<String> {
-        let (_, Unusable { why, is_off }) = self.deliverer.unusable(spec)?;
-        let fate = if is_off { "are dropped" } else { "stay queued for a day" };
-        Some(format!("alerts for {} {fate}: {why}", spec.kind))
+    /// Says that a handler cannot send anything as this server is configured, and what its definition probably does not mean.
+    pub fn handler_warnings(&self, spec: &HandlerSpec) -> Vec<String> {
+        let unusable = self.deliverer.unusable(spec).map(|(_, Unusable { why, is_off })| {
+            let fate = if is_off { "are dropped" } else { "stay queued for a day" };
+            format!("alerts for {} {fate}: {why}", spec.kind)
+        });
+        unusable.into_iter().chain(handler::definition::warnings(spec)).collect()
+    }
+
+    /// The warnings about the handlers of the topics that a task's script names.
+    pub fn topic_handler_warnings(&self, task: &Task) -> Vec<String> {
+        let topics: BTreeSet<&str> = task.alerts.iter().filter_map(|alert| alert.named.as_deref()).collect();
+        let handlers = self.host.handlers().into_iter().filter(|(topic, _)| topics.contains(&**topic));
+        let warnings = handlers.flat_map(|(topic, spec)| {
+            let found = self.handler_warnings(&spec).into_iter();
+            found.map(move |warning| format!("handler {topic}/{}: {warning}", spec.id))
+        });
+        warnings.take(HANDLERS_MAX).collect()
     }
 }
 

@@ -56,6 +56,11 @@ pub static RULES: &[Rule] = &[
     Rule { code: "V016", about: "a notification for every point", check: alerts::repeated },
     Rule { code: "V017", about: "an unused variable", check: names::unused },
     Rule { code: "V018", about: "a database that the task does not receive", check: names::foreign_database },
+    Rule {
+        code: "V019",
+        about: "a template in a handler option that is not rendered",
+        check: alerts::unrendered,
+    },
 ];
 
 /// A script with what is known of the points between its nodes.

@@ -19,9 +19,6 @@ use tick::quote;
 pub enum EvalError {
     #[error("cannot have field and tags with same name {}", quote(.0))]
     Ambiguous(Name),
-    /// A match expression reads a tag that the event lacks.
-    #[error("no tag exists for {0}")]
-    NoTag(Name),
     /// A field is present but empty.
     #[error("referenced value {} is nil.", quote(.0))]
     Null(Name),

@@ -98,18 +98,12 @@ impl Lambda {
         Evaluation { point, env, names: &self.compiled.names, layout: &self.compiled.layout }
     }
 
-    /// Kapacitor reports these errors first, while it collects the names of an expression.
+    /// Kapacitor reports this error first, while it collects the names of an expression.
     fn check(&self, scope: &dyn Scope) -> Result<(), EvalError> {
-        for name in self.references() {
-            match scope.get(name) {
-                Lookup::Ambiguous => return Err(EvalError::Ambiguous(name.clone())),
-                Lookup::Missing if self.set == FunctionSet::Match => {
-                    return Err(EvalError::NoTag(name.clone()));
-                }
-                _ => {}
-            }
+        match self.references().iter().find(|name| matches!(scope.get(name), Lookup::Ambiguous)) {
+            Some(name) => Err(EvalError::Ambiguous(name.clone())),
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// Evaluates the expression for the active rows of a run. `out` becomes a column as long as the

@@ -285,7 +285,7 @@ fn match_expressions_ask_the_event() {
         ("alertDuration() >= 1m", Ok(true)),
         ("\"host\" == 'a'", Ok(true)),
         ("\"time\" == 'late'", Ok(true)),
-        ("changed() OR \"rack\" == 'x'", Err("no tag exists for rack")),
+        ("isPresent(\"rack\") AND \"rack\" == 'x'", Ok(false)),
         ("level()", Err("TypeGuard: expression returned unexpected type int, expected boolean")),
         (
             "changed(1)",

@@ -17,7 +17,7 @@ pub async fn check(call: Call) -> Reply {
 }
 
 async fn checked(mut call: Call) -> Result<Reply, Reply> {
-    let body = body::json(&mut call).await?.map_err(|_| Reply::bad_request("invalid JSON"))?;
+    let body = body::valid_json(&mut call).await?;
     check_shape(&body)?;
     let engine = &call.server.engine;
     let (mut templates, mut refused, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
@@ -61,13 +61,13 @@ fn judged(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>,
 }
 
 fn check_handler(engine: &Engine, given: &Value) -> Result<Vec<String>, String> {
-    let handlers::Asked { mut spec, topic } = handlers::read(given)?;
+    let handlers::Asked { mut spec, topic, ignored } = handlers::read(given)?;
     handlers::check_names(&topic, &spec)?;
     if let Ok(before) = handlers::known(engine, &topic, &spec.id) {
         handler::restore_secrets(&mut spec, &before);
     }
     engine.check_handler(&topic, &spec).map_err(|error| error.to_string())?;
-    Ok(engine.handler_warning(&spec).into_iter().collect())
+    Ok([ignored, engine.handler_warnings(&spec)].concat())
 }
 
 /// A list that may be missing.

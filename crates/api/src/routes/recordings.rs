@@ -168,7 +168,7 @@ pub async fn delete(call: Call) -> Reply {
 }
 
 pub(super) async fn read(call: &mut Call) -> Result<Value, Reply> {
-    let body = body::json(call).await?.map_err(|_| Reply::bad_request("invalid JSON"))?;
+    let body = body::valid_json(call).await?;
     check(&body)?;
     Ok(body)
 }

@@ -206,7 +206,7 @@ pub async fn delete(call: Call) -> Reply {
 }
 
 async fn read(call: &mut Call) -> Result<Request, Reply> {
-    let body = body::json(call).await?.map_err(|_| Reply::bad_request("invalid JSON"))?;
+    let body = body::valid_json(call).await?;
     Request::read(&body)
 }
 

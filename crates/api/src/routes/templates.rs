@@ -124,7 +124,7 @@ pub async fn delete(call: Call) -> Reply {
 
 /// Reads the id and the script of a request; both may be empty. The script says what type it has.
 async fn read(call: &mut Call) -> Result<(String, String), Reply> {
-    let body = body::json(call).await?.map_err(|_| Reply::bad_request("invalid JSON"))?;
+    let body = body::valid_json(call).await?;
     check(&body)?;
     Ok((text(&body, "id")?, text(&body, "script")?))
 }

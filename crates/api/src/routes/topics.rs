@@ -156,7 +156,7 @@ fn handler(engine: &Engine, catalog: &Catalog, name: &str, id: &str) -> Result<R
 
 /// A handler, with what keeps it from sending anything.
 fn whole_handler(engine: &Engine, topic: &str, spec: &HandlerSpec) -> Reply {
-    Reply::json(&with_warnings(show_handler(topic, spec), engine.handler_warning(spec)))
+    Reply::json(&with_warnings(show_handler(topic, spec), engine.handler_warnings(spec)))
 }
 
 fn unknown_handler(id: &str) -> Reply {

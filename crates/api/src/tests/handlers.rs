@@ -98,7 +98,10 @@ async fn the_life_of_a_handler() {
     ] {
         let (status, answer) =
             create(json!({"id": kind, "kind": kind, "options": options, "bogus": 1})).await;
-        assert_eq!((status, answer), (200, shown(kind, kind, options, "")));
+        let mut expected = shown(kind, kind, options, "");
+        expected["warnings"] =
+            json!(["the key \"bogus\" is ignored: a handler has topic, id, kind, match and options"]);
+        assert_eq!((status, answer), (200, expected));
     }
     let matching = "changed() == TRUE";
     let log = json!({"id": "h1", "kind": "log", "match": matching, "options": {"path": "/tmp/h.log"}});

@@ -1,4 +1,4 @@
-//! Definitions that are accepted although their alerts cannot be sent.
+//! Definitions that are accepted although their alerts cannot be sent, or although they do not mean what they seem to.
 
 use super::fixture::Fixture;
 use crate::Settings;
@@ -81,4 +81,42 @@ async fn files_of_the_load_directory() {
         "error": "topic is missing: specify the topic whose alerts the handler receives",
     }]);
     assert_eq!(report["failed"], failed);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn definitions_that_would_be_misread() {
+    let folder = tempfile::tempdir().expect("a directory");
+    for (file, text) in [
+        ("templates/t.tick", "dbrp \"a\".\"b\"\nstream|from()|alert().crit(lambda: TRUE).topic('ops')"),
+        ("tasks/t.yaml", "template-id: t\nstatus: disabled\n"),
+        ("tasks/t_test.yaml", "template: ../templates/t.tick\ntests: []\n"),
+        ("handlers/h.yaml", "topic: ops\nid: 1\nkind: escalate\noptions:\n  after: 900\n  topic: boss\n"),
+    ] {
+        let path = folder.path().join(file);
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("created");
+        std::fs::write(path, text).expect("written");
+    }
+    let load_dir = Some(Arc::new(LoadDir::new(folder.path().to_owned())));
+    let server = Fixture::start_as(|settings| Settings { load_dir, ..settings }, None).await;
+    let report: Value =
+        serde_json::from_slice(&server.post("/kapacitor/v1/load/reload", "").await.body).expect("JSON");
+    let status =
+        "the key \"status\" is ignored: to disable the task, remove the file or run kapacitor disable";
+    let unit = "after: 900 has no unit, so it means 900 nanoseconds: write a duration such as 900s";
+    let expected =
+        json!([{"file": "tasks/t.yaml", "warning": status}, {"file": "handlers/h.yaml", "warning": unit}]);
+    assert_eq!((&report["failed"], &report["warnings"]), (&json!([]), &expected));
+    let page = server.get("/console/tasks/t").await;
+    assert!(page.text().contains(&format!("handler ops/1: {unit}")), "{}", page.text());
+
+    let handler = json!({"id": "p", "kind": "escalate", "after": "1h", "match": "level() == 'CRITICAL'",
+        "options": {"after": "15m", "topic": "boss"}});
+    let expected = json!([
+        "the key \"after\" is ignored here: indent it below options",
+        "match: level() == 'CRITICAL' fails for every event: write CRITICAL without quotes",
+    ]);
+    assert_eq!(
+        warnings(&server, "POST", "/kapacitor/v1/alerts/topics/ops/handlers", &handler).await,
+        expected
+    );
 }

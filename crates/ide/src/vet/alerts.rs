@@ -108,6 +108,37 @@ pub fn nobody(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
+pub fn unrendered(flow: &Flow<'_>, found: &mut Found) {
+    for (_, step) in alerts(flow) {
+        let mut options: &[handler::OptionDef] = &[];
+        for call in &step.properties {
+            let mut kinds = handler::KINDS.iter();
+            let opened = kinds.find(|kind| kind.method.as_ref().is_some_and(|method| call.is(method.name)));
+            let is_literal = match opened {
+                Some(kind) => {
+                    options = kind.options;
+                    // The arguments may set any of its options.
+                    options.iter().all(handler::definition::is_literal)
+                }
+                None => options.iter().any(|option| {
+                    handler::definition::is_literal(option)
+                        && option.properties.iter().any(|name| call.is(name))
+                }),
+            };
+            if is_literal && call.texts().any(handler::definition::looks_like_template) {
+                found.at(
+                    call,
+                    format!(
+                        ".{}() does not render templates: {{{{ … }}}} is used as it is written.",
+                        call.name.name
+                    ),
+                    "Write a fixed value, or move the template to .message() or .details().",
+                );
+            }
+        }
+    }
+}
+
 pub fn no_level(flow: &Flow<'_>, found: &mut Found) {
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "alert") {
         if LEVELS.iter().all(|level| step.property(level).is_none()) {

@@ -1,5 +1,6 @@
 //! The body of requests that define or change a task.
 
+use crate::body::invalid_json;
 use crate::reply::Reply;
 use crate::routes::member;
 use crate::var_json::{self, Wrong};
@@ -56,33 +57,29 @@ impl Request {
 
 /// Refuses a body that is no object.
 pub fn check(body: &Value) -> Result<(), Reply> {
-    if body.is_object() || body.is_null() { Ok(()) } else { Err(invalid()) }
-}
-
-fn invalid() -> Reply {
-    Reply::bad_request("invalid JSON")
+    if body.is_object() || body.is_null() { Ok(()) } else { Err(invalid_json("the body must be an object")) }
 }
 
 pub fn text(object: &Value, name: &str) -> Result<String, Reply> {
     match member(object, name) {
         None | Some(Value::Null) => Ok(String::new()),
-        Some(Value::String(text)) => Ok(text.clone()),
-        Some(_) => Err(invalid()),
+        // Other clients pass on the byte order mark of a script's file.
+        Some(Value::String(text)) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
+        Some(_) => Err(invalid_json(&format!("{name} must be a string"))),
     }
 }
 
 fn word<T: Copy>(object: &Value, name: &str, words: &[(&str, T)]) -> Result<Option<T>, Reply> {
-    match member(object, name) {
-        None | Some(Value::Null) => Ok(None),
-        Some(Value::String(given)) => {
-            let found = words.iter().find(|(word, _)| word == given);
-            found.map(|(_, value)| Some(*value)).ok_or_else(invalid)
-        }
-        Some(_) => Err(invalid()),
-    }
+    let Some(given) = member(object, name).filter(|given| !given.is_null()) else { return Ok(None) };
+    let found = words.iter().find(|(word, _)| given == word).map(|(_, value)| Some(*value));
+    found.ok_or_else(|| {
+        let words: Vec<String> = words.iter().map(|(word, _)| format!("{word:?}")).collect();
+        invalid_json(&format!("{name} must be {}", words.join(" or ")))
+    })
 }
 
 fn dbrps(object: &Value) -> Result<Vec<Dbrp>, Reply> {
+    let invalid = || invalid_json(r#"dbrps must be a list such as [{"db": "telegraf", "rp": "autogen"}]"#);
     let list = match member(object, "dbrps") {
         None | Some(Value::Null) => return Ok(Vec::new()),
         Some(Value::Array(list)) => list,
@@ -101,7 +98,7 @@ fn vars(object: &Value) -> Result<BTreeMap<String, Var>, Reply> {
     match member(object, "vars") {
         None | Some(Value::Null) => Ok(BTreeMap::new()),
         Some(given) => var_json::read(given).map_err(|wrong| match wrong {
-            Wrong::Shape => invalid(),
+            Wrong::Shape => invalid_json(&var_json::shape_advice(given)),
             Wrong::Value(text) => Reply::bad_request(&text),
         }),
     }

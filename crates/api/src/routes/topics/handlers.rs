@@ -1,12 +1,13 @@
 //! Defines, changes and deletes the handlers of topics.
 
-use super::{PREFIX, whole_handler};
+use super::{PREFIX, show_handler};
 use crate::body;
 use crate::call::Call;
 use crate::go_json;
 use crate::json_patch::{Patch, kind};
 use crate::reply::Reply;
 use crate::routes::member;
+use crate::task_json::with_warnings;
 use alert::HandlerSpec;
 use engine::{Engine, TaskError};
 use http::StatusCode;
@@ -16,6 +17,8 @@ use serde_json::{Map, Value, json};
 pub struct Asked {
     pub spec: HandlerSpec,
     pub topic: String,
+    /// Warnings about keys that have no effect.
+    pub ignored: Vec<String>,
 }
 
 /// POST /alerts/topics/T/handlers
@@ -31,7 +34,7 @@ async fn created(mut call: Call) -> Result<Reply, Reply> {
     check(&topic, &asked.spec)?;
     let defined = call.server.engine.define_handler(&topic, asked.spec.clone()).await;
     defined.map_err(|error| failed("create", &error))?;
-    Ok(whole_handler(&call.server.engine, &topic, &asked.spec))
+    Ok(accepted(&call.server.engine, &topic, asked))
 }
 
 /// PUT /alerts/topics/T/handlers/H
@@ -46,7 +49,7 @@ async fn replaced(mut call: Call) -> Result<Reply, Reply> {
     let invalid = |why: String| Reply::bad_request(&format!("failed to unmarshal JSON: {why}"));
     let mut asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
     handler::restore_secrets(&mut asked.spec, &before);
-    update(&call.server.engine, &topic, &id, asked.spec).await
+    update(&call.server.engine, &topic, &id, asked).await
 }
 
 /// PATCH /alerts/topics/T/handlers/H
@@ -72,7 +75,7 @@ async fn patched(mut call: Call) -> Result<Reply, Reply> {
         check(&asked.topic, &asked.spec)?;
         return Err(Reply::bad_request("failed to update handler: cannot change topic in update"));
     }
-    update(&call.server.engine, &topic, &id, asked.spec).await
+    update(&call.server.engine, &topic, &id, asked).await
 }
 
 pub async fn delete(engine: &Engine, topic: &str, id: &str) -> Reply {
@@ -82,11 +85,20 @@ pub async fn delete(engine: &Engine, topic: &str, id: &str) -> Reply {
     }
 }
 
-async fn update(engine: &Engine, topic: &str, id: &str, spec: HandlerSpec) -> Result<Reply, Reply> {
-    check(topic, &spec)?;
-    let replaced = engine.replace_handler(topic, id, spec.clone()).await;
+async fn update(engine: &Engine, topic: &str, id: &str, asked: Asked) -> Result<Reply, Reply> {
+    check(topic, &asked.spec)?;
+    let replaced = engine.replace_handler(topic, id, asked.spec.clone()).await;
     replaced.map_err(|error| failed("update", &error))?;
-    Ok(whole_handler(engine, topic, &spec))
+    Ok(accepted(engine, topic, asked))
+}
+
+/// Logs the warnings about a definition, and responds with both.
+fn accepted(engine: &Engine, topic: &str, Asked { spec, ignored, .. }: Asked) -> Reply {
+    let warnings = [ignored, engine.handler_warnings(&spec)].concat();
+    for warning in &warnings {
+        tracing::warn!(topic, handler = &*spec.id, warning, "a handler may not work as intended");
+    }
+    Reply::json(&with_warnings(show_handler(topic, &spec), warnings))
 }
 
 /// The topic and the handler in a path; empty when missing.
@@ -162,5 +174,6 @@ pub fn read(value: &Value) -> Result<Asked, String> {
         Some(other) => return Err(wrong("options", other, "map[string]interface {}")),
     };
     let spec = HandlerSpec::new(&text("id")?, &text("kind")?, options);
-    Ok(Asked { spec: HandlerSpec { matching: text("match")?, ..spec }, topic: text("topic")? })
+    let ignored = value.as_object().map(handler::definition::ignored_keys).unwrap_or_default();
+    Ok(Asked { spec: HandlerSpec { matching: text("match")?, ..spec }, topic: text("topic")?, ignored })
 }
