@@ -8,13 +8,12 @@ pub mod server;
 use crate::dbrp::Dbrp;
 use crate::vars::{self, Format};
 use config::load_dir::{self, File, Kind};
+use config::task_file::KEYS as TASK_KEYS;
+use handler::definition::KEYS as HANDLER_KEYS;
 use serde_json::{Map, Value, json};
 
 /// Stands in answers of the server for secret options.
 const HIDDEN: &str = "(hidden)";
-
-const TASK_KEYS: [&str; 4] = ["id", "template-id", "dbrps", "vars"];
-const HANDLER_KEYS: [&str; 5] = ["topic", "id", "kind", "match", "options"];
 
 pub struct Definition {
     pub kind: Kind,
@@ -31,8 +30,8 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// Reads a file by the rules of the load directory.
-    pub fn read(file: &File) -> Result<Definition, String> {
+    /// Reads a file by the rules of the load directory, and adds to `warnings` what it says without effect.
+    pub fn read(file: &File, warnings: &mut Vec<String>) -> Result<Definition, String> {
         let (id, request) = match (file.kind, file.format) {
             (Kind::Template | Kind::Task, load_dir::Format::Tick) => {
                 let program = tick::parse(&file.text).map_err(|wrong| wrong.one_line(&file.text))?;
@@ -43,7 +42,7 @@ impl Definition {
                 }
                 (file.stem.clone(), Map::from_iter([("script".to_owned(), json!(file.text))]))
             }
-            (Kind::Handler, _) => handler(&file.text)?,
+            (Kind::Handler, _) => read_handler(&file.text, warnings)?,
             (Kind::Flux, _) | (_, load_dir::Format::Flux) => {
                 let options = ::flux::Options::read(&file.text);
                 let options = options.map_err(|why| format!("invalid options: {why}"))?;
@@ -52,6 +51,7 @@ impl Definition {
             (_, load_dir::Format::Yaml) => {
                 let task = vars::read_task_file(&file.text, Format::Yaml)?;
                 check_keys(&file.text, &TASK_KEYS)?;
+                warnings.extend(task.warnings);
                 if !task.settings.contains_key("template-id") {
                     return Err(
                         "template-id is missing: a task with a script of its own is a .tick file".to_owned()
@@ -98,26 +98,23 @@ impl Definition {
     }
 }
 
-fn handler(text: &str) -> Result<(String, Map<String, Value>), String> {
+fn read_handler(text: &str, warnings: &mut Vec<String>) -> Result<(String, Map<String, Value>), String> {
     check_keys(text, &HANDLER_KEYS)?;
-    let object = vars::read_object(text, Format::Yaml)?;
+    let file = handler::definition::read(vars::read_document(text, Format::Yaml)?);
+    warnings.extend(file.warnings.iter().cloned());
+    let (topic, spec) = handler::definition::spec(&file)?;
     // As in Go, the case of the names does not matter.
-    let member = |name: &&str| object.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
+    let member = |name: &&str| file.values.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
     let request: Map<String, Value> = HANDLER_KEYS
         .iter()
         .filter_map(|name| member(name).map(|(_, value)| ((*name).to_owned(), value.clone())))
         .collect();
-    let text = |name: &str| {
-        let text = request.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
-        text.ok_or_else(|| format!("it has no {name}; it needs topic, id and kind as strings"))
-    };
-    text("kind")?;
-    Ok((format!("{}/{}", text("topic")?, text("id")?), request))
+    Ok((format!("{topic}/{}", spec.id), request))
 }
 
-/// Unknown keys are ignored, as in Kapacitor, unless they look misspelt.
+/// Rejects unknown keys that look misspelt. Others only get a warning.
 fn check_keys(text: &str, known: &[&str]) -> Result<(), String> {
-    for key in vars::read_object(text, Format::Yaml)?.keys() {
+    for key in vars::read_document(text, Format::Yaml)?.values.keys() {
         let is_known = known.iter().any(|known| known.eq_ignore_ascii_case(key));
         if let Some(meant) = tick::did_you_mean(key, known.iter().copied()).filter(|_| !is_known) {
             return Err(format!("unknown key {key}: did you mean {meant}?"));

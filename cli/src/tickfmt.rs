@@ -53,7 +53,7 @@ fn run(
     let stdin = ["-".to_owned()];
     let paths = if parsed.rest.is_empty() { &stdin } else { parsed.rest.as_slice() };
     for path in paths {
-        let text = if path == "-" { input() } else { fs::read_to_string(path) };
+        let text = if path == "-" { input() } else { files::read_given(path) };
         let done = match text {
             Err(error) => Err(format!("cannot read {path}: {error}")),
             Ok(text) => match tick::parse(&text) {

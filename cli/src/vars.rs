@@ -1,14 +1,17 @@
 //! Variables of tasks: the files that hold them, and how a value is shown.
 
-use std::path::Path;
 use std::time::Duration;
 
+use files::Document;
 use serde_json::{Map, Value};
 
 use crate::go;
 use crate::shapes::Var;
 
 const TYPES: [&str; 9] = ["bool", "int", "float", "string", "regex", "duration", "lambda", "list", "star"];
+
+/// A variable, for error messages.
+const EXAMPLE: &str = r#"{"type": "float", "value": 90}"#;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Format {
@@ -19,7 +22,7 @@ pub enum Format {
 impl Format {
     /// The format that the extension of a file names.
     pub fn of(path: &str) -> Option<Format> {
-        match Path::new(path).extension()?.to_str()? {
+        match files::extension(path).as_str() {
             "json" => Some(Format::Json),
             "yaml" | "yml" => Some(Format::Yaml),
             _ => None,
@@ -41,24 +44,27 @@ pub struct TaskFile {
     pub id: String,
     /// `template-id`, `dbrps` and `vars`, as the API takes them.
     pub settings: Map<String, Value>,
+    pub warnings: Vec<String>,
 }
 
-/// Reads a file for `-vars`: the variables themselves, or a task file with a `vars` key.
-pub fn read_vars(text: &str) -> Result<Map<String, Value>, String> {
-    let object = read_object(text, Format::Json)?;
-    match check_vars(&object) {
-        Ok(()) => Ok(object),
-        Err(problem) => match object.get("vars") {
-            Some(Value::Object(vars)) => check_vars(vars).map(|()| vars.clone()),
-            _ => Err(problem),
-        },
-    }
+/// Reads a file for `-vars`: the variables themselves, or a task file with a `vars` key. Also returns warnings.
+pub fn read_vars(text: &str, format: Format) -> Result<(Map<String, Value>, Vec<String>), String> {
+    let Document { values, spelling, mut warnings } = read_document(text, format)?;
+    let (mut vars, spelling) = match values.get("vars") {
+        Some(vars @ Value::Object(_)) if check_vars(&values).is_err() => (vars.clone(), &spelling["vars"]),
+        _ => (Value::Object(values), &spelling),
+    };
+    warnings.extend(config::task_file::read_vars(&mut vars, spelling));
+    let vars = vars.as_object().cloned().unwrap_or_default();
+    check_vars(&vars).map(|()| (vars, warnings))
 }
 
 /// Reads a file for `-file`.
 pub fn read_task_file(text: &str, format: Format) -> Result<TaskFile, String> {
-    let mut file = TaskFile::default();
-    for (key, value) in read_object(text, format)? {
+    let Document { values, warnings, .. } = config::task_file::read(read_document(text, format)?);
+    let mut file = TaskFile { warnings, ..TaskFile::default() };
+    for (key, value) in values {
+        let key = key.to_ascii_lowercase();
         match (key.as_str(), value) {
             ("id", Value::String(id)) => file.id = id,
             ("vars", Value::Object(vars)) => {
@@ -69,9 +75,13 @@ pub fn read_task_file(text: &str, format: Format) -> Result<TaskFile, String> {
                 file.settings.insert(key, value);
             }
             (_, Value::Null) => {}
-            ("id" | "vars" | "template-id" | "dbrps", _) => {
-                return Err(format!("{key} has the wrong type"));
+            ("id" | "template-id", _) => return Err(format!("{key} must be a string")),
+            ("dbrps", _) => {
+                return Err(
+                    r#"dbrps must be a list such as [{"db": "telegraf", "rp": "autogen"}]"#.to_owned()
+                );
             }
+            ("vars", _) => return Err(format!("vars must be a mapping such as {{\"limit\": {EXAMPLE}}}")),
             // Kapacitor's decoder ignores other keys.
             _ => {}
         }
@@ -79,22 +89,19 @@ pub fn read_task_file(text: &str, format: Format) -> Result<TaskFile, String> {
     Ok(file)
 }
 
-pub fn read_object(text: &str, format: Format) -> Result<Map<String, Value>, String> {
-    let value = match format {
-        Format::Json => serde_json::from_str(text).map_err(|error| error.to_string()),
-        Format::Yaml => config::load_dir::yaml(text),
+pub fn read_document(text: &str, format: Format) -> Result<Document, String> {
+    let document = match format {
+        Format::Json => Document::from_json(text),
+        Format::Yaml => Document::from_yaml(text),
     };
-    match value? {
-        Value::Object(object) => Ok(object),
-        _ => Err("an object is needed".to_owned()),
-    }
+    document.map_err(|error| error.to_string())
 }
 
 fn check_vars(vars: &Map<String, Value>) -> Result<(), String> {
     for (name, var) in vars {
         let kind = var.get("type").and_then(Value::as_str);
         let Some(kind) = kind else {
-            return Err(format!("variable {name:?} lacks its type and value"));
+            return Err(format!("variable {name:?} lacks its type and value: write {EXAMPLE}"));
         };
         if !TYPES.contains(&kind) {
             return Err(format!("unknown VarType {kind} of variable {name:?}; one of {}", TYPES.join(", ")));
@@ -198,12 +205,13 @@ mod tests {
 
     #[test]
     fn files_of_variables() {
+        let read_vars = |text: &str| read_vars(text, Format::Json).map(|(vars, _)| vars);
         let vars = r#"{"a": {"type": "int", "value": 1}}"#;
         assert_eq!(read_vars(vars).unwrap(), *json!({"a": {"type": "int", "value": 1}}).as_object().unwrap());
         assert_eq!(read_vars(&format!(r#"{{"template-id": "t", "vars": {vars}}}"#)), read_vars(vars));
         for (text, problem) in [
-            ("[]", "an object is needed"),
-            (r#"{"a": 1}"#, "variable \"a\" lacks its type and value"),
+            ("[]", "it must be a mapping of keys to values"),
+            (r#"{"a": 1}"#, r#"variable "a" lacks its type and value: write {"type": "float", "value": 90}"#),
             (r#"{"a": {"type": "int", "value": 1.5}}"#, "invalid var \"a\": expected int value"),
             (
                 r#"{"a": {"type": "duration", "value": "1 week"}}"#,
@@ -229,7 +237,10 @@ mod tests {
         );
         for format in [Format::Json, Format::Yaml] {
             let wrong = read_task_file(r#"{"dbrps": 1}"#, format);
-            assert_eq!(wrong, Err("dbrps has the wrong type".to_owned()));
+            assert_eq!(
+                wrong,
+                Err(r#"dbrps must be a list such as [{"db": "telegraf", "rp": "autogen"}]"#.to_owned())
+            );
         }
     }
 }

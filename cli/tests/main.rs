@@ -5,6 +5,7 @@ mod kapacitor;
 mod kapacitorctl;
 mod lsp;
 mod questions;
+mod saved_files;
 mod support;
 mod terminal;
 mod tickfmt;

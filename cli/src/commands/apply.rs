@@ -9,7 +9,7 @@ use serde_json::json;
 
 use self::change::Change;
 use super::Command;
-use super::define::excerpt;
+use super::define::{excerpt, tell_file_warnings};
 use super::switch::{tell_new, tell_warnings};
 use crate::client::ClientError;
 use crate::definition::{Definition, files, server};
@@ -99,22 +99,27 @@ fn run(session: &mut Session<'_>, given: &Parsed, is_diff: bool) -> Result<(), F
 
 /// Reads all files. One mistake is enough to change nothing.
 fn read(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<Definition>, Failure> {
-    let mut files = Vec::new();
+    let (mut files, mut ignored) = (Vec::new(), Vec::new());
     for path in given.all("f") {
-        let found = files::read(path, session.surroundings);
+        let found = files::read(path, session.surroundings, &mut ignored);
         files.extend(found.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?);
     }
     if given.all("f").next().is_none() {
         return Err(Failure::Arguments("Must specify files with -f".to_owned()));
     }
+    for (path, why) in ignored {
+        tell_file_warnings(session, &escape(&path, Lines::One), &[why])?;
+    }
     let (mut definitions, mut wrong): (Vec<Definition>, usize) = (Vec::new(), 0);
     for file in &files {
-        let read = Definition::read(file).and_then(|new| {
+        let mut warnings = Vec::new();
+        let read = Definition::read(file, &mut warnings).and_then(|new| {
             match definitions.iter().find(|other| (other.kind, &other.id) == (new.kind, &new.id)) {
                 Some(other) => Err(format!("{} defines the same ID: remove one of the two", other.path)),
                 None => Ok(new),
             }
         });
+        tell_file_warnings(session, &file.path, &warnings)?;
         match read {
             Ok(definition) => definitions.push(definition),
             Err(why) => {

@@ -9,6 +9,7 @@ use crate::client::{ClientError, task_path};
 use crate::dbrp::Dbrp;
 use crate::excerpt::Mistake;
 use crate::flags::{self, Flag, Kind, Parsed};
+use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
 
@@ -20,7 +21,7 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Text,
         doc: "The ID of the template that provides the task's script",
     },
-    Flag { name: "vars", kind: Kind::Text, doc: "Optional path to a JSON vars file" },
+    Flag { name: "vars", kind: Kind::Text, doc: "Optional path to a JSON or YAML vars file" },
     Flag {
         name: "file",
         kind: Kind::Text,
@@ -72,14 +73,14 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let (id, parsed) = split(args, FLAGS, "Must provide a task ID.")?;
     let script = read_script(parsed.text("tick"))?;
     let mut settings = match parsed.text("file") {
-        "" => settings(&parsed, script.as_deref())?,
+        "" => settings(session, &parsed, script.as_deref())?,
         file => {
             for flag in FLAGS.iter().filter(|flag| !matches!(flag.name, "file" | "no-reload" | "reset")) {
                 if parsed.all(flag.name).next().is_some() {
                     writeln!(session.err, "-{} has no effect together with -file", flag.name)?;
                 }
             }
-            file_settings(file, id)?
+            file_settings(session, file, id)?
         }
     };
     let existing = match session.client.task(id, "") {
@@ -137,7 +138,11 @@ pub(super) fn read(path: &str) -> Result<String, Failure> {
     files::read_given(path).map_err(|error| Failure::Failed(format!("failed to open file {path}: {error}")))
 }
 
-fn settings(parsed: &Parsed, script: Option<&str>) -> Result<Map<String, Value>, Failure> {
+fn settings(
+    session: &mut Session<'_>,
+    parsed: &Parsed,
+    script: Option<&str>,
+) -> Result<Map<String, Value>, Failure> {
     let mut settings = Map::new();
     if let Some(kind) = kind(parsed.text("type"))? {
         settings.insert("type".to_owned(), json!(kind));
@@ -161,8 +166,11 @@ fn settings(parsed: &Parsed, script: Option<&str>) -> Result<Map<String, Value>,
     }
     let file = parsed.text("vars");
     if !file.is_empty() {
-        let vars = vars::read_vars(&read(file)?)
-            .map_err(|why| Failure::Failed(format!("invalid JSON in file {file}: {why}")))?;
+        let format = Format::of(file).unwrap_or(Format::Json);
+        let (vars, warnings) = vars::read_vars(&read(file)?, format).map_err(|why| {
+            Failure::Failed(format!("invalid {} in file {file}: {why}", format.name().to_ascii_uppercase()))
+        })?;
+        tell_file_warnings(session, file, &warnings)?;
         if !vars.is_empty() {
             settings.insert("vars".to_owned(), Value::Object(vars));
         }
@@ -184,7 +192,7 @@ pub(super) fn format(path: &str) -> Result<Format, Failure> {
     Format::of(path).ok_or_else(|| Failure::Failed("bad file extension. Must be YAML or JSON".to_owned()))
 }
 
-fn file_settings(path: &str, id: &str) -> Result<Map<String, Value>, Failure> {
+fn file_settings(session: &mut Session<'_>, path: &str, id: &str) -> Result<Map<String, Value>, Failure> {
     let format = format(path)?;
     let file = vars::read_task_file(&read(path)?, format).map_err(|why| {
         Failure::Failed(format!("failed to unmarshal {} task vars file {path:?}: {why}", format.name()))
@@ -192,7 +200,18 @@ fn file_settings(path: &str, id: &str) -> Result<Map<String, Value>, Failure> {
     if !file.id.is_empty() && file.id != id {
         return Err(Failure::Failed(format!("Task id given on command line does not match id in {path}")));
     }
+    tell_file_warnings(session, path, &file.warnings)?;
     Ok(file.settings)
+}
+
+/// Prints warnings that quote a file, which may have control characters.
+pub(super) fn tell_file_warnings(
+    session: &mut Session<'_>,
+    path: &str,
+    warnings: &[String],
+) -> Result<(), Failure> {
+    let escaped: Vec<String> = warnings.iter().map(|warning| escape(warning, Lines::One)).collect();
+    tell_warnings(session, path, &escaped)
 }
 
 /// An excerpt of the script around an error of the server.

@@ -1,7 +1,7 @@
 //! `kapacitor define-topic-handler`: puts a handler on a topic, or changes one.
 
 use super::Command;
-use super::define::{format, read};
+use super::define::{format, read, tell_file_warnings};
 use super::switch::tell_warnings;
 use crate::flags;
 use crate::session::{Failure, Session};
@@ -36,19 +36,19 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return Err(Failure::Arguments("Must provide a path to a handler file.".to_owned()));
     };
     let format = format(path)?;
-    let handler = vars::read_object(&read(path)?, format).map_err(|why| {
+    let file = vars::read_document(&read(path)?, format).map_err(|why| {
         Failure::Failed(format!("failed to unmarshal {} handler file {path:?}: {why}", format.name()))
     })?;
-    let text = |name: &str| {
-        // As in Go, the case of the names does not matter.
-        let found = handler.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
-        let text = found.and_then(|(_, value)| value.as_str()).filter(|text| !text.is_empty());
-        text.ok_or_else(|| {
-            Failure::Failed(format!("{path} has no {name}; it needs topic, id and kind as strings"))
-        })
-    };
-    let (topic, id) = (text("topic")?, text("id")?);
-    text("kind")?;
-    let warnings = session.client.define_topic_handler(topic, id, &Value::Object(handler.clone()))?;
-    tell_warnings(session, id, &warnings)
+    let file = handler::definition::read(file);
+    tell_file_warnings(session, path, &file.warnings)?;
+    let (topic, spec) = handler::definition::spec(&file).map_err(|why| {
+        Failure::Failed(
+            why.strip_prefix("it ").map_or_else(|| format!("{path}: {why}"), |rest| format!("{path} {rest}")),
+        )
+    })?;
+    let mut warnings =
+        session.client.define_topic_handler(topic, &spec.id, &Value::Object(file.values.clone()))?;
+    // The server reports ignored keys too.
+    warnings.retain(|warning| !file.warnings.contains(warning));
+    tell_warnings(session, &spec.id, &warnings)
 }

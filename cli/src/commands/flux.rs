@@ -9,7 +9,6 @@ use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use reqwest::Method;
 use serde_json::{Value, json};
-use std::fs;
 use table::{print_table, text};
 
 pub(super) const FLUX: Command = Command {
@@ -130,7 +129,7 @@ fn limit(given: &Parsed, name: &str, usual: u32) -> Result<String, Failure> {
 fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<String, Failure> {
     let file = first(given, &["file", "f"]);
     let of_file = |path: &str| {
-        fs::read_to_string(path).map_err(|error| Failure::Failed(format!("cannot read {path}: {error}")))
+        files::read_given(path).map_err(|error| Failure::Failed(format!("cannot read {path}: {error}")))
     };
     match (file, words) {
         ("", [] | ["-"]) => {

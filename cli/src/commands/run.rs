@@ -12,12 +12,12 @@ use line::Precision;
 use offline::input::{Progress, Source};
 use offline::suite::busiest;
 use offline::{
-    Error, Fact, Happened, Listener, Places, Prepared, Run, Script, ScriptError, Setup, Watched, What,
-    failures, functions,
+    Columns, Error, Fact, Happened, Listener, Places, Prepared, Run, Script, ScriptError, Setup, Watched,
+    What, failures, functions,
 };
 use serde_json::{Map, Value, json};
 
-use super::define::read;
+use super::define::{read, tell_file_warnings};
 use super::jobs::CLEAR;
 use super::{Command, JSON};
 use crate::dbrp::Dbrp;
@@ -65,7 +65,7 @@ pub(super) const RUN: Command = Command {
     summary: "Run a script over points, without a server.",
     usage: "Usage: kapacitor run [options] <script> <file>...
 
-	Run a script over line protocol, and print its alerts and results. No notifications are sent. The clock follows the
+	Run a script over line protocol or CSV, and print its alerts and results. No notifications are sent. The clock follows the
 	timestamps of the points, which should be in time order.
 
 		$ kapacitor run cpu.tick points.lp.gz
@@ -73,6 +73,7 @@ pub(super) const RUN: Command = Command {
 		$ tail -f points.lp | kapacitor run cpu.tick -
 
 	Files may be compressed with gzip or zstd. Recordings (.srpl and .brpl) are also accepted, and - is standard input.
+	CSV files end in .csv or .tsv, and need a header with a time column.
 
 	Without -node, the results are the output of the last node of each chain, unless that node has side effects.
 ",
@@ -81,6 +82,16 @@ pub(super) const RUN: Command = Command {
             name: "node",
             kind: Kind::Many,
             doc: "Print the results of this node, such as mean3. The flag can be specified multiple times.",
+        },
+        Flag {
+            name: "measurement",
+            kind: Kind::Text,
+            doc: "The measurement of CSV rows. Defaults to the name column, or else the measurement that the script reads.",
+        },
+        Flag {
+            name: "tag",
+            kind: Kind::Many,
+            doc: "A CSV column that is a tag. The flag can be specified multiple times. Defaults to all columns of strings.",
         },
         DBRP,
         VARS,
@@ -102,7 +113,11 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             "Must specify files with points, or - for standard input.".to_owned(),
         ));
     }
-    let (script, precision) = (script(path, &given)?, precision(&given)?);
+    let (script, precision) = (script(session, path, &given)?, precision(&given)?);
+    let columns = Columns {
+        measurement: given.text("measurement").to_owned(),
+        tags: given.all("tag").map(str::to_owned).collect(),
+    };
     let nodes: Vec<String> = given.all("node").map(str::to_owned).collect();
     let watched = Watched { leaves: nodes.is_empty(), nodes, conditions: false };
     let prepared = script.prepare(&watched).map_err(|wrong| failure(session, Error::Script(wrong)))?;
@@ -128,7 +143,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         for file in files {
             let source = match file.as_str() {
                 "-" => standard_input(session.surroundings.stdin.as_deref()),
-                path => Source::open(Path::new(path)),
+                path => Source::open(Path::new(path), &columns),
             };
             let before = printer.borrow().points;
             let played = run.play(source.map_err(Error::Data)?, precision, now, &mut |points, progress| {
@@ -186,7 +201,7 @@ fn standard_input(input: Option<&std::fs::File>) -> Result<Source, String> {
 }
 
 /// Reads a script and what the options give it.
-pub(super) fn script(path: &str, given: &Parsed) -> Result<Script, Failure> {
+pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> Result<Script, Failure> {
     let mut script = Script::read(path, |file| files::read_given(file)).map_err(Failure::Failed)?;
     let pairs = given.all("dbrp").map(|text| {
         let pair = Dbrp::parse(text).map_err(|why| {
@@ -198,9 +213,12 @@ pub(super) fn script(path: &str, given: &Parsed) -> Result<Script, Failure> {
     let file = given.text("vars");
     if !file.is_empty() {
         // JSON is YAML as well.
-        let vars = vars::read_object(&read(file)?, Format::Yaml)
+        let vars = vars::read_document(&read(file)?, Format::Yaml)
             .map_err(|why| Failure::Failed(format!("cannot use {file}: {why}")))?;
-        script.vars = vars.into_iter().collect();
+        let mut values = vars.values.into_iter().collect();
+        let warnings = [vars.warnings, script.read_vars(&mut values, &vars.spelling)].concat();
+        tell_file_warnings(session, file, &warnings)?;
+        script.vars = values;
     }
     let config = given.text("config");
     if !config.is_empty() {

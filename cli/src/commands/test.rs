@@ -168,7 +168,7 @@ impl Tests<'_> {
         path: &Path,
         coverage: &mut Coverage,
     ) -> Result<Vec<Outcome>, Failure> {
-        let mistake = |error: &Error| match error {
+        let mistake = |session: &Session<'_>, error: &Error| match error {
             Error::Script(wrong) => Failure::Mistake(wrong.to_string(), excerpt(session, wrong)),
             other => Failure::Mistake(other.to_string(), Vec::new()),
         };
@@ -177,12 +177,15 @@ impl Tests<'_> {
             suite.timeout = self.timeout.unwrap_or(suite.timeout);
             Ok::<Suite, Error>(suite)
         };
-        let suite = read().map_err(|error| mistake(&error))?;
+        let suite = read().map_err(|error| mistake(session, &error))?;
         self.files.extend(suite.files.iter().cloned());
+        for warning in &suite.warnings {
+            writeln!(session.err, "{}", escape(warning, Lines::One))?;
+        }
         let is_wanted = |name: &str| self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(name));
         let cases = suite.cases.iter().filter(|case| is_wanted(&case.name));
         let outcomes = cases.map(|case| suite.run(case, coverage)).collect::<Result<Vec<Outcome>, Error>>();
-        let mut outcomes = outcomes.map_err(|error| mistake(&error))?;
+        let mut outcomes = outcomes.map_err(|error| mistake(session, &error))?;
         if outcomes.is_empty() {
             return Ok(outcomes);
         }
@@ -202,10 +205,12 @@ impl Tests<'_> {
             let name = escape(&outcome.name, Lines::One);
             match outcome.passed() {
                 true => writeln!(session.out, "  ok    {name}")?,
-                false => write!(session.out, "  FAIL  {name} (line {})\n{}", outcome.row, outcome.explain())?,
-            }
-            for note in &outcome.notes {
-                writeln!(session.out, "        {}", escape(note, Lines::One))?;
+                false => write!(
+                    session.out,
+                    "  FAIL  {name} (line {})\n{}",
+                    outcome.row,
+                    escape(&outcome.explain(), Lines::Many)
+                )?,
             }
         }
         Ok(outcomes)

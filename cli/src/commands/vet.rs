@@ -1,8 +1,9 @@
 //! `kapacitor vet`: finds mistakes in scripts without a server.
 
-use std::fs;
+mod definitions;
+
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ariadne::Color;
 use ide::{Diagnostic, Severity};
@@ -11,7 +12,9 @@ use serde_json::{Value, json};
 use super::{Command, JSON};
 use crate::excerpt::Mistake;
 use crate::flags::{self, Flag, Kind};
+use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
+use crate::vars::Format;
 
 const FLAGS: &[Flag] =
     &[Flag { name: "strict", kind: Kind::Switch, doc: "Also exit with 1 if there are warnings." }, JSON];
@@ -23,6 +26,7 @@ pub(super) const VET: Command = Command {
 
 	Report what the server would reject in the scripts, and warn about code that is valid but probably wrong.
 	No server is needed. Directories are searched recursively for *.tick files; - is standard input.
+	YAML and JSON files that define handlers or tasks are checked too.
 
 		$ kapacitor vet cpu.tick
 		$ kapacitor vet -strict tasks/
@@ -45,6 +49,21 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let (mut has_mistake, mut rows) = (false, Vec::new());
     for path in &parsed.rest {
         for (name, text) in read(session, path)? {
+            if Format::of(&name).is_some() {
+                for (severity, message) in definitions::findings(&text, name == *path) {
+                    has_mistake |= parsed.on("strict") || severity == Severity::Error;
+                    match session.json {
+                        true => rows.push(file_row(&name, severity, &message)),
+                        false => writeln!(
+                            session.out,
+                            "{name}: {}: {}",
+                            title(severity).0,
+                            escape(&message, Lines::One)
+                        )?,
+                    }
+                }
+                continue;
+            }
             for found in ide::diagnostics(&text) {
                 has_mistake |= parsed.on("strict") || found.severity == Severity::Error;
                 match session.json {
@@ -60,42 +79,33 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if has_mistake { Err(Failure::Differs) } else { Ok(()) }
 }
 
-/// The scripts of an argument, with their names.
+/// The scripts and possible definitions of an argument, with their names.
 fn read(session: &Session<'_>, path: &str) -> Result<Vec<(String, String)>, Failure> {
     let failed = |path: &str, error: io::Error| Failure::Failed(format!("cannot read {path}: {error}"));
     if path == "-" {
         let text = session.surroundings.read_input().map_err(|error| failed("standard input", error))?;
         return Ok(vec![("stdin".to_owned(), text)]);
     }
-    let mut files = vec![PathBuf::from(path)];
-    if Path::new(path).is_dir() {
-        files.clear();
-        collect(Path::new(path), &mut files).map_err(|error| failed(path, error))?;
-        if files.is_empty() {
-            return Err(Failure::Failed(format!("{path} has no files that end in .tick")));
-        }
-    }
-    let text = |file: PathBuf| {
+    let text = |file: &Path| {
         let name = file.display().to_string();
-        let text = files::read_given(&file).map_err(|error| failed(&name, error))?;
+        let text = files::read_given(file).map_err(|error| failed(&name, error))?;
         Ok((name, text))
     };
-    files.into_iter().map(text).collect()
-}
-
-/// Finds the scripts in a folder, by name. Links to folders are not followed, as they may lead in a circle.
-fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
-    let mut entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let path = entry.path();
-        if entry.file_type()?.is_dir() {
-            collect(&path, files)?;
-        } else if path.extension().is_some_and(|ending| ending == "tick") && path.is_file() {
-            files.push(path);
-        }
+    if !Path::new(path).is_dir() {
+        return Ok(vec![text(Path::new(path))?]);
     }
-    Ok(())
+    let is_script = |file: &Path| files::extension(file) == "tick";
+    let is_wanted =
+        |file: &Path| (is_script(file) || Format::of(&file.to_string_lossy()).is_some()) && file.is_file();
+    let found = files::find(Path::new(path), is_wanted).map_err(|error| failed(path, error))?;
+    // A YAML or JSON file that is not text belongs to another program.
+    let read =
+        found.iter().filter_map(|file| Some(text(file)).filter(|read| read.is_ok() || is_script(file)));
+    let read = read.collect::<Result<Vec<_>, Failure>>()?;
+    if read.is_empty() {
+        return Err(Failure::Failed(format!("{path} has no files that end in .tick")));
+    }
+    Ok(read)
 }
 
 fn title(severity: Severity) -> (&'static str, Color) {
@@ -111,6 +121,14 @@ fn write(session: &mut Session<'_>, name: &str, text: &str, found: Diagnostic) -
     let mistake = Mistake { span, message: found.message, help: found.help };
     let title = format!("{title} {}", found.code);
     Ok(mistake.write_as((&title, color), name, text, session.surroundings.colored_output, session.out)?)
+}
+
+/// A finding about a definition as a whole.
+fn file_row(name: &str, severity: Severity, message: &str) -> Value {
+    json!({
+        "file": name, "line": 1, "char": 1, "end-line": 1, "end-char": 1,
+        "severity": title(severity).0, "code": "definition", "message": message, "help": null,
+    })
 }
 
 fn row(name: &str, text: &str, found: &Diagnostic) -> Value {

@@ -59,7 +59,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         _ => return Err(Failure::Arguments("cannot use both files and -influxdb".to_owned())),
     };
     let zone = session.surroundings.zone.clone();
-    let timelines = what_if(&script(old, &given)?, &script(new, &given)?, &data, &setup(session, &given));
+    let scripts = (script(session, old, &given)?, script(session, new, &given)?);
+    let timelines = what_if(&scripts.0, &scripts.1, &data, &setup(session, &given));
     let ([before, after], doubt) = timelines.map_err(|error| failure(session, error))?;
     if let Some(doubt) = doubt {
         writeln!(session.err, "{}", escape(&doubt, Lines::One))?;

@@ -6,7 +6,6 @@ use super::{Command, Given};
 use crate::client::ClientError;
 use crate::flags::{Flag, Kind};
 use serde_json::{Map, Value, json};
-use std::fs;
 
 const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "normal, or admin for full access." };
 const PERMISSIONS: Flag = Flag {
@@ -143,7 +142,7 @@ fn password(session: &Session<'_>, given: &Given, name: &str) -> Result<String, 
     let (file, surroundings) = (given.flags.text("password-file"), session.surroundings);
     let failed = |error| Failure::Failed(format!("cannot read the password: {error}"));
     let text = if !file.is_empty() {
-        fs::read_to_string(file)
+        files::read_given(file)
     } else if surroundings.is_interactive() {
         let ask = |what: &str| rpassword::prompt_password(format!("{what} for {name}: ")).map_err(failed);
         let password = ask("Password")?;

@@ -7,8 +7,12 @@ use serde_json::Value;
 use std::path::{self, Path};
 
 /// Reads a folder with the layout of the load directory, one file of such a folder, or a text that `export` has printed.
-/// A lone dash stands for standard input.
-pub fn read(given: &str, surroundings: &Surroundings) -> Result<Vec<File>, String> {
+/// A lone dash stands for standard input. Adds the files that are skipped to `ignored`, each with the reason.
+pub fn read(
+    given: &str,
+    surroundings: &Surroundings,
+    ignored: &mut Vec<(String, String)>,
+) -> Result<Vec<File>, String> {
     if given == "-" {
         return printed(&surroundings.read_input().map_err(|error| error.to_string())?);
     }
@@ -18,6 +22,9 @@ pub fn read(given: &str, surroundings: &Surroundings) -> Result<Vec<File>, Strin
         if let Some((file, error)) = contents.unreadable.first() {
             return Err(format!("cannot read {file}: {error}"));
         }
+        ignored.extend(
+            contents.ignored.into_iter().map(|(path, why)| (place.join(path).display().to_string(), why)),
+        );
         let below = |file: File| File { path: place.join(&file.path).display().to_string(), ..file };
         return Ok(contents.files.into_iter().map(below).collect());
     }
@@ -27,16 +34,20 @@ pub fn read(given: &str, surroundings: &Surroundings) -> Result<Vec<File>, Strin
     let folder = whole.parent().and_then(Path::file_name).unwrap_or_default();
     let name = whole.file_name().unwrap_or_default();
     match File::new(&format!("{}/{}", folder.display(), name.display()), String::new()) {
-        Some(file) => Ok(vec![File { text, path: given.to_owned(), ..file }]),
-        None if given.ends_with(".flux") => Err("it must be in a tasks directory".to_owned()),
-        None if given.ends_with(".tick") => Err("it must be in a tasks or templates directory".to_owned()),
+        Some(file) => Ok(Vec::from_iter(
+            Some(File { text, path: given.to_owned(), ..file }).filter(|file| !file.is_rule_test()),
+        )),
+        None if files::extension(given) == "flux" => Err("it must be in a tasks directory".to_owned()),
+        None if files::extension(given) == "tick" => {
+            Err("it must be in a tasks or templates directory".to_owned())
+        }
         None => printed(&text),
     }
 }
 
 /// Reads an object with the text of each file under its path.
 fn printed(text: &str) -> Result<Vec<File>, String> {
-    let files = vars::read_object(text, Format::Yaml)?.into_iter().map(|(path, content)| {
+    let files = vars::read_document(text, Format::Yaml)?.values.into_iter().map(|(path, content)| {
         // The content of a YAML file may stand there as it is, because JSON is YAML as well.
         let text = if let Value::String(text) = content { text } else { content.to_string() };
         File::new(&path, text).ok_or_else(|| {

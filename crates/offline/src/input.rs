@@ -1,5 +1,7 @@
 //! Opens the files that a run plays.
 
+use crate::table::{Columns, is_table};
+use files::Utf8Reader;
 use flate2::read::MultiGzDecoder;
 use memchr::memrchr;
 use recording::{QueryReader, StreamReader};
@@ -16,6 +18,9 @@ const CHUNK_BYTES: usize = 512 << 10;
 
 /// Bytes of a chunk without the end of a line. The parser refuses lines that are shorter.
 const LINE_BYTES_MAX: usize = 32 << 20;
+
+/// A table is read as a whole, because any row may decide how the others are read.
+const TABLE_BYTES_MAX: u64 = 256 << 20;
 
 /// Chunks that wait while the pipeline is busy.
 const CHUNKS_WAITING: usize = 4;
@@ -49,17 +54,24 @@ pub enum Source {
         /// More may come later, so what is there is played at once.
         waits: bool,
     },
+    Table {
+        name: String,
+        text: String,
+        columns: Columns,
+    },
 }
 
 impl Source {
-    /// Opens a recording (`.srpl`, `.brpl`), or line protocol, also if gzip or zstd has compressed it.
-    pub fn open(path: &Path) -> Result<Source, String> {
-        match path.extension().and_then(|ending| ending.to_str()) {
-            Some("srpl") => {
+    /// Opens a recording (`.srpl`, `.brpl`), a table (`.csv`, `.tsv`) or line protocol. gzip or zstd may have compressed text.
+    pub fn open(path: &Path, columns: &Columns) -> Result<Source, String> {
+        let mut extension = files::extension(path);
+        match extension.as_str() {
+            "gz" | "zst" => extension = files::extension(path.with_extension("")),
+            "srpl" => {
                 let reader = StreamReader::open(path).map_err(|error| error.to_string())?;
                 return Ok(Source::Stream(Box::new(reader)));
             }
-            Some("brpl") => {
+            "brpl" => {
                 return QueryReader::open_all(path).map(Source::Batches).map_err(|error| error.to_string());
             }
             _ => {}
@@ -71,7 +83,14 @@ impl Source {
             return Err(format!("{} is a directory: specify the files in it", path.display()));
         }
         let bytes = if data.is_file() { data.len() } else { 0 };
-        Ok(Source::of_file(file, path.display().to_string(), bytes))
+        match Source::of_file(file, path.display().to_string(), bytes) {
+            Source::Lines { name, input, .. } if is_table(&extension) => {
+                let text = files::up_to(input, TABLE_BYTES_MAX).and_then(|bytes| Ok(files::decode(&bytes)?));
+                let text = text.map_err(|error| format!("cannot read {name}: {error}"))?;
+                Ok(Source::Table { name, text, columns: columns.clone() })
+            }
+            lines => Ok(lines),
+        }
     }
 
     /// Standard input, which may come slowly.
@@ -83,7 +102,8 @@ impl Source {
     fn of_file(file: File, name: String, bytes: u64) -> Source {
         let progress = Progress { read: Arc::default(), bytes };
         let counted = Counted { file, read: progress.read.clone() };
-        let input = Box::new(Unpacked { packed: Some(counted), text: Box::new(io::empty()) });
+        let input =
+            Box::new(Utf8Reader::new(Unpacked { packed: Some(counted), text: Box::new(io::empty()) }));
         Source::Lines { name, input, progress, waits: bytes == 0 }
     }
 }

@@ -6,6 +6,7 @@
 //! the task does ([`Happened`]). [`suite`] reads test files and runs them. [`what_if()`] returns the alerts of two versions.
 
 mod agents;
+mod export;
 mod fact;
 pub mod input;
 mod notation;
@@ -14,6 +15,7 @@ mod probe;
 mod run;
 mod script;
 pub mod suite;
+mod table;
 mod what_if;
 mod world;
 
@@ -22,6 +24,7 @@ pub use fact::Fact;
 pub use past::Past;
 pub use run::{Places, Run, Setup, failures, points};
 pub use script::{Prepared, Script, ScriptError, Watched};
+pub use table::Columns;
 pub use what_if::{Data, what_if};
 pub use world::{Happened, Listener, Sink, What};
 

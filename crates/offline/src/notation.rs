@@ -8,11 +8,10 @@
 
 use crate::Fact;
 use model::{Time, Value};
-use std::collections::BTreeMap;
 use std::str::SplitWhitespace;
 
 /// Points in one test. More is a case for `kapacitor run`.
-const POINTS_MAX: usize = 1_000_000;
+pub(crate) const POINTS_MAX: usize = 1_000_000;
 
 /// Times before this are most likely meant to be seconds, or values of a series.
 const TIME_MIN: i64 = 1_000_000_000_000_000;
@@ -23,6 +22,13 @@ pub struct Clock {
     pub start: Time,
     /// Between the points of a series.
     pub interval: i64,
+}
+
+impl Default for Clock {
+    /// 2026-01-01T00:00:00Z, a Thursday, and Telegraf's interval.
+    fn default() -> Clock {
+        Clock { start: 1_767_225_600_000_000_000, interval: 10_000_000_000 }
+    }
 }
 
 impl Clock {
@@ -236,7 +242,8 @@ impl<'a> Series<'a> {
     }
 }
 
-const TOO_MANY: &str = "a test has at most 1,000,000 points: use kapacitor run for larger files";
+pub(crate) const TOO_MANY: &str =
+    "a test or table has at most 1,000,000 points: use kapacitor run with line protocol for more";
 
 /// The values of one part of a series. Missing ones are `None`.
 fn values(text: &str) -> Result<Vec<Option<String>>, String> {
@@ -273,65 +280,6 @@ fn values(text: &str) -> Result<Vec<Option<String>>, String> {
         }
         _ => Err(wrong()),
     }
-}
-
-/// How the columns of a CSV table become points.
-#[derive(Clone, Debug, Default)]
-pub struct Columns {
-    /// Of tables without a column `name`.
-    pub measurement: String,
-    pub tags: Vec<String>,
-}
-
-/// Adds the points of a CSV table: a column `time`, others for tags and fields. Takes what `influx -format csv` prints.
-pub fn table(text: &str, columns: &Columns, clock: Clock, out: &mut Vec<Line>) -> Result<(), String> {
-    let mut reader = csv::ReaderBuilder::new().trim(csv::Trim::All).from_reader(text.as_bytes());
-    let header = reader.headers().map_err(|error| error.to_string())?.clone();
-    if let Some(missing) = columns.tags.iter().find(|tag| !header.iter().any(|name| name == *tag)) {
-        return Err(format!("the table has no column {missing:?}"));
-    }
-    for (row, record) in reader.records().enumerate() {
-        let record = record.map_err(|error| error.to_string())?;
-        let point = of_record(&header, &record, columns, clock);
-        out.push(point.map_err(|why| format!("row {}: {why}", row + 1))?);
-        if out.len() > POINTS_MAX {
-            return Err(TOO_MANY.to_owned());
-        }
-    }
-    Ok(())
-}
-
-fn of_record(
-    header: &csv::StringRecord,
-    record: &csv::StringRecord,
-    columns: &Columns,
-    clock: Clock,
-) -> Result<Line, String> {
-    let (mut name, mut time) = (columns.measurement.as_str(), None);
-    let (mut tags, mut fields) = (BTreeMap::new(), BTreeMap::new());
-    for (column, cell) in header.iter().zip(record).filter(|(_, cell)| !cell.is_empty()) {
-        match column {
-            "time" => time = Some(clock.time(cell)?),
-            "name" if columns.measurement.is_empty() => name = cell,
-            // As influx prints the tags that a query groups by.
-            "tags" if columns.tags.is_empty() => {
-                tags.extend(cell.split(',').filter_map(|tag| tag.split_once('=')));
-            }
-            _ if columns.tags.iter().any(|tag| tag == column) => drop(tags.insert(column, cell)),
-            _ => {
-                let value = value_from(cell).unwrap_or_else(|| Value::str(cell));
-                fields.insert(model::Name::from(column), value);
-            }
-        }
-    }
-    let time = time.ok_or("it has no time")?;
-    if name.is_empty() {
-        return Err("it has no measurement: name it beside the table, as in measurement: cpu".to_owned());
-    }
-    let (mut line, tags) = (Vec::new(), model::TagSet::new(tags));
-    let fields = fields.iter().map(|(name, value)| (name, value.clone()));
-    pipeline::lines::put(&mut line, name, &tags, fields, time)?;
-    Ok((time, String::from_utf8_lossy(&line).trim_end().to_owned()))
 }
 
 #[cfg(test)]
@@ -403,25 +351,6 @@ mod tests {
             let fact = fact(line, CLOCK).expect(line);
             let time_of = fact.time.map(|time| crate::fact::after(CLOCK.start, time));
             assert_eq!((fact.to_string().as_str(), time_of.as_deref()), (shown, time));
-        }
-    }
-
-    #[test]
-    fn tables() {
-        let columns = Columns { measurement: "cpu".into(), tags: vec!["host".into()] };
-        let mut out = Vec::new();
-        table("time,host,usage,state\n0s,a,10,\"on, off\"\n1m,b,,up\n", &columns, CLOCK, &mut out)
-            .expect("a table");
-        let (start, later) = (CLOCK.start, CLOCK.start + 60_000_000_000);
-        assert_eq!(out[0].1, format!("cpu,host=a state=\"on, off\",usage=10.0 {start}"));
-        assert_eq!(out[1].1, format!("cpu,host=b state=\"up\" {later}"));
-        out.clear();
-        let printed = "name,tags,time,mean\ncpu,\"host=a,dc=x\",1700000000000000000,1.5\n";
-        table(printed, &Columns::default(), CLOCK, &mut out).expect("a table");
-        assert_eq!(out[0].1, format!("cpu,dc=x,host=a mean=1.5 {start}"));
-        for (text, part) in [("time,v\nx,1\n", "row 1"), ("v\n1\n", "no time"), ("time,v\n0s\n", "")] {
-            let error = table(text, &Columns::default(), CLOCK, &mut out).expect_err(text);
-            assert!(error.contains(part), "{error}");
         }
     }
 }

@@ -1,7 +1,10 @@
 //! Runs a task once, in a shard of its own.
 
 use crate::agents::Agents;
+use crate::export::Preamble;
 use crate::input::{Progress, Source, chunks};
+use crate::notation::Clock;
+use crate::table::{self, Columns, Defaults};
 use crate::world::{Sink, Watch};
 use crate::{Error, Prepared};
 use alert::{HandlerSpec, Topics};
@@ -37,8 +40,11 @@ pub enum Places {
     #[default]
     Source,
     Folder(PathBuf),
-    /// An object of places with values.
-    Given(serde_json::Value),
+    /// An object of places with values, and how they were written.
+    Given {
+        values: serde_json::Value,
+        spelling: serde_json::Value,
+    },
 }
 
 #[derive(Clone)]
@@ -77,6 +83,9 @@ pub struct Run<'s> {
     place: (Name, Name),
     together_max: i64,
     stopped: &'static AtomicBool,
+    zone: TimeZone,
+    /// About the first file that is not UTF-8.
+    encoding_warning: Option<String>,
 }
 
 impl<'s> Run<'s> {
@@ -96,7 +105,14 @@ impl<'s> Run<'s> {
         let collects = setup.handlers.iter().any(|(_, handler)| alert::waits(&handler.kind));
         let together_max = if collects || text.contains("now()") { TOGETHER } else { i64::MAX };
         let player = Player::new(shard, task, recorder, setup.times);
-        Ok(Run { player, place, together_max, stopped: setup.stopped })
+        Ok(Run {
+            player,
+            place,
+            together_max,
+            stopped: setup.stopped,
+            zone: setup.zone.clone(),
+            encoding_warning: None,
+        })
     }
 
     pub fn player(&mut self) -> &mut Player<Watch<'s>> {
@@ -125,7 +141,7 @@ impl<'s> Run<'s> {
     ) -> Result<(), Error> {
         let asks = !self.player.task().queries.is_empty();
         match source {
-            Source::Stream(_) | Source::Lines { .. } if asks => Err(Error::Data(
+            Source::Stream(_) | Source::Lines { .. } | Source::Table { .. } if asks => Err(Error::Data(
                 "the script queries InfluxDB, but the data are points: record what its queries return, \
                  with kapacitor record batch"
                     .to_owned(),
@@ -135,7 +151,14 @@ impl<'s> Run<'s> {
             }
             Source::Stream(reader) => Ok(play_stream(*reader, &mut self.player)?),
             Source::Batches(readers) => Ok(play_batches(readers, &mut self.player)?),
+            Source::Table { name, text, columns } => {
+                let lines = self.table_lines(&text, &columns, precision);
+                let lines = lines.map_err(|why| Error::Line(format!("{name}: {why}")))?;
+                told(lines.len() as u64, &Progress::default());
+                self.lines(lines.join("\n").as_bytes(), now)
+            }
             Source::Lines { name, input, progress, waits } => {
+                let mut preamble = Preamble::default();
                 let mut lines = self.line_player(precision, now);
                 let named = |error| match error {
                     replay::Error::Line { number, why } => {
@@ -144,7 +167,14 @@ impl<'s> Run<'s> {
                     other => other.into(),
                 };
                 for chunk in chunks(input, waits, self.stopped) {
-                    let chunk = chunk.map_err(|error| Error::Data(format!("cannot read {name}: {error}")))?;
+                    let mut chunk =
+                        chunk.map_err(|error| Error::Data(format!("cannot read {name}: {error}")))?;
+                    preamble.comment_out(&mut chunk);
+                    if self.encoding_warning.is_none() && std::str::from_utf8(&chunk).is_err() {
+                        self.encoding_warning = Some(format!(
+                            "{name} is not UTF-8, so some characters were replaced by U+FFFD: save it as UTF-8"
+                        ));
+                    }
                     // It may have taken long to come.
                     self.player.progress(progress.done().unwrap_or_default());
                     if let Err(error) = lines.feed(&chunk, &mut self.player) {
@@ -162,14 +192,42 @@ impl<'s> Run<'s> {
         }
     }
 
-    /// Says why the data are probably not what was meant: the script reads none of them, or their times have another unit.
+    /// The rows of a table as line protocol, in the order of their times.
+    fn table_lines(
+        &self,
+        text: &str,
+        columns: &Columns,
+        precision: Precision,
+    ) -> Result<Vec<String>, String> {
+        let selected: BTreeSet<&Name> =
+            self.player.task().selections().filter_map(|(.., name)| name).collect();
+        let defaults = Defaults {
+            clock: Clock::default(),
+            zone: &self.zone,
+            precision: Some(precision).filter(|precision| *precision != Precision::Nano),
+            measurement: selected.first().filter(|_| selected.len() == 1).map_or("", |name| name),
+            strings_are_tags: true,
+        };
+        let mut lines = table::points(text, columns, &defaults)?;
+        lines.sort_by_key(|(time, _)| *time);
+        Ok(lines.into_iter().map(|(_, line)| line).collect())
+    }
+
+    /// Says why the data are probably not what was meant: the script reads none of them, their times have another unit, or
+    /// they have another encoding.
     pub fn doubt(&self, precision: Precision) -> Option<String> {
         let task = self.player.task();
         if !task.queries.is_empty() {
             return None;
         }
         let in_1970 = precision == Precision::Nano && (1..YEAR).contains(&self.player.clock());
-        nothing_read(task).or_else(|| in_1970.then(|| "the timestamps are in 1970: -precision s?".to_owned()))
+        let unread = nothing_read(task)
+            .or_else(|| in_1970.then(|| "the timestamps are in 1970: -precision s?".to_owned()));
+        self.encoding_warning
+            .clone()
+            .into_iter()
+            .chain(unread)
+            .reduce(|first, second| format!("{first}; {second}"))
     }
 
     /// Has the nodes send on what they still hold, unless the run is stopped.
@@ -185,7 +243,7 @@ impl<'s> Run<'s> {
 /// What a `sideload` node finds. Nothing is asked over the network.
 fn content(node: &Sideload, places: &Places) -> Result<Content, String> {
     let folder = match (places, &node.source) {
-        (Places::Given(places), _) => return Content::of_places(places.to_string().as_bytes(), &node.keys),
+        (Places::Given { values, spelling }, _) => return sideload::inline(values, spelling, node),
         (Places::Folder(folder), _) => folder.as_path(),
         (Places::Source, nodes::Source::Folder(folder)) => Path::new(folder),
         (Places::Source, nodes::Source::Http { .. }) => {
@@ -195,7 +253,7 @@ fn content(node: &Sideload, places: &Places) -> Result<Content, String> {
             ));
         }
     };
-    sideload::folder(folder, &node.keys).map_err(|why| format!("{}: {why}", node.node))
+    sideload::folder(folder, node).map_err(|why| format!("{}: {why}", node.node))
 }
 
 /// The topics of the run, with the handlers of the script and those of the setup.

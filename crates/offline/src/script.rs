@@ -107,6 +107,29 @@ impl Script {
         Ok(Script { path: path.to_owned(), text, ..Script::default() })
     }
 
+    /// Reads the values of variables by the types that they have here, and returns warnings. `spelling` is the
+    /// corresponding part of [`files::Document::spelling`].
+    pub fn read_vars(&self, vars: &mut BTreeMap<String, Json>, spelling: &Json) -> Vec<String> {
+        // An invalid script is reported when it is prepared.
+        let Ok(program) = tick::parse(&self.text) else { return Vec::new() };
+        let mut warnings = Vec::new();
+        for declared in tick::declared_vars(&program) {
+            let name = &declared.name.name;
+            let Some(given) = vars.get_mut(name) else { continue };
+            let kind = given["type"].as_str().or(declared.value_type.map(|kind| kind.declared_name()));
+            match kind.and_then(VarKind::parse) {
+                Some(VarKind::String | VarKind::Regex | VarKind::List) => {
+                    files::respell(given, &spelling[name])
+                }
+                Some(VarKind::Duration) => {
+                    warnings.extend(files::bare_duration_warning(name, given.get("value").unwrap_or(given)));
+                }
+                _ => {}
+            }
+        }
+        warnings
+    }
+
     fn error(&self, diagnostic: Diagnostic) -> ScriptError {
         let message = diagnostic.one_line(&self.text);
         ScriptError { diagnostic: Some(Box::new(diagnostic)), ..self.refused(message) }

@@ -45,28 +45,16 @@ pub fn find(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
     let mut found = Vec::new();
     for path in paths {
         match path.is_dir() {
-            true => walk(path, &mut found)?,
+            true => found.extend(
+                files::find(path, is_test).map_err(|error| format!("cannot read the directory {error}"))?,
+            ),
             false => found.push(path.clone()),
         }
     }
     Ok(found)
 }
 
-fn walk(folder: &Path, found: &mut Vec<PathBuf>) -> Result<(), String> {
-    let failed = |error: std::io::Error| format!("cannot read the directory {}: {error}", folder.display());
-    let entries = std::fs::read_dir(folder).map_err(failed)?;
-    let mut entries = entries.collect::<Result<Vec<_>, _>>().map_err(failed)?;
-    entries.sort_by_key(std::fs::DirEntry::file_name);
-    for entry in entries {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        // Links to folders may lead in a circle.
-        if entry.file_type().map_err(failed)?.is_dir() {
-            if !name.starts_with('.') {
-                walk(&path, found)?;
-            }
-        } else if ENDINGS.iter().any(|ending| name.ends_with(ending)) {
-            found.push(path);
-        }
-    }
-    Ok(())
+fn is_test(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    ENDINGS.iter().any(|ending| name.ends_with(ending))
 }

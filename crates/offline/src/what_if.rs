@@ -1,7 +1,7 @@
 //! Runs two versions of a script over the same data.
 
 use crate::input::Source;
-use crate::{Error, Happened, Past, Prepared, Run, Script, Setup, Watched, What};
+use crate::{Columns, Error, Happened, Past, Prepared, Run, Script, Setup, Watched, What};
 use line::Precision;
 use std::path::PathBuf;
 use timeline::Timeline;
@@ -48,7 +48,12 @@ pub fn what_if(
         match past.filter(|_| !prepared.task.queries.is_empty()) {
             Some(past) => past.play_queries(&mut run)?,
             None => files.iter().try_for_each(|file| {
-                run.play(Source::open(file).map_err(Error::Data)?, precision, 0, &mut |_, _| {})
+                run.play(
+                    Source::open(file, &Columns::default()).map_err(Error::Data)?,
+                    precision,
+                    0,
+                    &mut |_, _| {},
+                )
             })?,
         }
         let doubt = run.doubt(precision).map(|why| format!("{}: {why}", script.path));

@@ -55,10 +55,10 @@ fn run(case: &Case) -> Vec<(String, String)> {
     for path in find(&[dir.path().to_owned()]).expect("a folder") {
         match outcomes(&path, &mut coverage) {
             Ok((suite, outcomes)) => {
+                suite.warnings.iter().for_each(|warning| report += &format!("{warning}\n"));
                 for outcome in &outcomes {
                     let result = if outcome.passed() { "ok" } else { "FAIL" };
                     report += &format!("{result} {}\n{}", outcome.name, outcome.explain());
-                    outcome.notes.iter().for_each(|note| report += &format!("  note: {note}\n"));
                 }
                 updated = suite.updated(&outcomes);
                 files.push((path.display().to_string(), outcomes));

@@ -2,25 +2,21 @@
 
 use super::Mistake;
 use super::yaml::{self, Many, Record, TextOr};
-use crate::notation::{Clock, Columns, Line, expand, fact, table};
+use crate::export::Preamble;
+use crate::notation::{Clock, Line, POINTS_MAX, TOO_MANY, expand, fact};
+use crate::table::{self, Columns, Defaults, is_table};
 use crate::{Fact, Places, Script};
 use alert::HandlerSpec;
+use files::{Document, SyntaxError};
 use jiff::tz::TimeZone;
 use model::{Level, Name, Time, Value};
-use serde::Deserialize;
 use serde_json::Value as Json;
-use serde_saphyr::{Location, MessageFormatter, UserMessageFormatter};
+use serde_saphyr::Location;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// 2026-01-01T00:00:00Z, a Thursday: the start of tests that say nothing else.
-const START: Time = 1_767_225_600_000_000_000;
-
-/// Telegraf's interval.
-const INTERVAL: i64 = 10_000_000_000;
 
 /// Far more than a test should need.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,6 +36,8 @@ pub struct Suite {
     pub cases: Vec<Case>,
     /// Everything that was read for it.
     pub files: Vec<PathBuf>,
+    /// What these files probably do not mean, each with its path.
+    pub warnings: Vec<String>,
 }
 
 /// A test.
@@ -73,6 +71,8 @@ pub(super) struct Answered {
 pub(super) struct Expected {
     pub row: usize,
     pub lists: Vec<Wanted>,
+    /// Parts of the errors that nodes report.
+    pub errors: Vec<String>,
 }
 
 /// The subject of a list.
@@ -98,38 +98,42 @@ pub(super) struct Wanted {
     pub rows: Vec<usize>,
 }
 
-#[derive(Deserialize)]
-struct HandlerFile {
-    topic: String,
-    id: String,
-    kind: String,
-    #[serde(default, rename = "match")]
-    matching: String,
-    #[serde(default)]
-    options: serde_json::Map<String, Json>,
-}
-
 /// The file while it is read.
 struct Reader<'t> {
     path: &'t Path,
     rows: Vec<&'t str>,
     clock: Clock,
+    zone: TimeZone,
     files: Vec<PathBuf>,
+    warnings: Vec<String>,
+    /// The file as it was written.
+    spelling: Json,
 }
 
 impl Suite {
     pub fn read(path: &Path) -> Result<Suite, Mistake> {
         let text = read(path).map_err(|error| whole(path, format!("cannot be read: {error}")))?;
-        let file: yaml::File = serde_saphyr::from_str(&text).map_err(|error| of_yaml(path, &error))?;
-        let clock = Clock { start: START, interval: INTERVAL };
-        let mut reader = Reader { path, rows: text.lines().collect(), clock, files: vec![path.to_owned()] };
+        let file: yaml::File = files::yaml::parse(&text).map_err(|error| of_yaml(path, error))?;
+        let Document { spelling, warnings, .. } = Document::from_yaml(&text).unwrap_or_default();
+        let clock = Clock::default();
+        let rows = text.lines().collect();
+        let mut reader = Reader {
+            path,
+            rows,
+            clock,
+            zone: TimeZone::UTC,
+            files: vec![path.to_owned()],
+            warnings: Vec::new(),
+            spelling,
+        };
+        reader.warn(path, warnings);
         if let Some(start) = &file.start {
             reader.clock.start = reader.at(start.referenced, clock.time(&start.value))?;
         }
         if let Some(interval) = &file.interval {
             reader.clock.interval = reader.at(interval.referenced, length(&interval.value))?;
         }
-        let zone = match &file.time_zone {
+        reader.zone = match &file.time_zone {
             None => TimeZone::UTC,
             Some(zone) => {
                 let found = TimeZone::get(&zone.value);
@@ -141,16 +145,20 @@ impl Suite {
         };
         let script = reader.script(&file)?;
         let handlers = reader.handlers(file.handlers)?;
-        let cases = file.tests.into_iter().map(|case| reader.case(case.referenced, case.value));
+        let cases = file.tests.into_iter().enumerate().map(|(at, mut case)| {
+            let spelling = reader.spelling["tests"][at]["vars"].clone();
+            reader.read_vars(&script, &mut case.value.vars, &spelling);
+            reader.case(case.referenced, case.value)
+        });
         let cases = cases.collect::<Result<Vec<Case>, Mistake>>()?;
-        let Reader { clock, files, .. } = reader;
+        let Reader { clock, zone, files, warnings, spelling, .. } = reader;
         let places = match file.sideload {
             None => Places::Source,
             Some(Json::String(folder)) => Places::Folder(beside(path, &folder)),
-            Some(places) => Places::Given(places),
+            Some(values) => Places::Given { values, spelling: spelling["sideload"].clone() },
         };
         let (path, timeout) = (path.to_owned(), TIMEOUT);
-        Ok(Suite { path, script, clock, zone, handlers, places, timeout, cases, files, text })
+        Ok(Suite { path, script, clock, zone, handlers, places, timeout, cases, files, warnings, text })
     }
 }
 
@@ -174,16 +182,8 @@ fn whole(path: &Path, why: String) -> Mistake {
     Mistake { path: path.display().to_string(), row: 0, column: 0, why }
 }
 
-fn of_yaml(path: &Path, error: &serde_saphyr::Error) -> Mistake {
-    let place = error.location();
-    let (row, column) = place.map_or((0, 0), |place| (place.line() as usize, place.column() as usize));
-    let why = UserMessageFormatter.format_message(error.original_error()).escape_debug().to_string();
-    Mistake {
-        path: path.display().to_string(),
-        row,
-        column,
-        why: why.replace("\\'", "'").replace("\\\"", "\""),
-    }
+fn of_yaml(path: &Path, error: SyntaxError) -> Mistake {
+    Mistake { path: path.display().to_string(), row: error.line, column: error.column, why: error.message }
 }
 
 impl Reader<'_> {
@@ -195,6 +195,15 @@ impl Reader<'_> {
         read.map_err(|why| self.mistake(place.line() as usize, place.column() as usize, why))
     }
 
+    fn warn(&mut self, path: &Path, warnings: impl IntoIterator<Item = String>) {
+        self.warnings
+            .extend(warnings.into_iter().map(|warning| format!("{}: warning: {warning}", path.display())));
+    }
+
+    fn read_vars(&mut self, script: &Script, vars: &mut BTreeMap<String, Json>, spelling: &Json) {
+        self.warn(self.path, script.read_vars(vars, spelling));
+    }
+
     fn resolve(&self, path: &str) -> PathBuf {
         beside(self.path, path)
     }
@@ -204,7 +213,9 @@ impl Reader<'_> {
         let mut script = self.at(file.script.referenced, Script::read(&path, |file| read(file)))?;
         self.files
             .push(path.rsplit_once(".md#").map_or(path.clone(), |(file, _)| format!("{file}.md")).into());
-        script.vars = file.vars.clone();
+        let (mut vars, spelling) = (file.vars.clone(), self.spelling["vars"].clone());
+        self.read_vars(&script, &mut vars, &spelling);
+        script.vars = vars;
         if let Some(config) = &file.config {
             let path = self.resolve(&config.value);
             script.functions = Arc::new(self.at(config.referenced, crate::functions(&path))?);
@@ -237,10 +248,11 @@ impl Reader<'_> {
             let path = self.resolve(&name);
             let text = read(&path).map_err(|error| format!("cannot read {name}: {error}"));
             let text = self.at(place, text)?;
-            let handler: HandlerFile =
-                serde_saphyr::from_str(&text).map_err(|error| of_yaml(&path, &error))?;
-            let HandlerFile { topic, id, kind, matching, options } = handler;
-            handlers.push((topic.into(), HandlerSpec { matching, ..HandlerSpec::new(&id, &kind, options) }));
+            let file =
+                handler::definition::read(Document::from_yaml(&text).map_err(|error| of_yaml(&path, error))?);
+            let (topic, spec) = handler::definition::spec(&file).map_err(|why| whole(&path, why))?;
+            self.warn(&path, [file.warnings.clone(), handler::definition::warnings(&spec)].concat());
+            handlers.push((topic.into(), spec));
             self.files.push(path);
         }
         Ok(handlers)
@@ -290,7 +302,7 @@ impl Reader<'_> {
         let columns = Columns { measurement, tags };
         let name = match (file, csv) {
             (None, Some(text)) => {
-                return self.at(place, table(&text, &columns, self.clock, lines)).map(|()| None);
+                return self.at(place, self.rows_of(&text, &columns, lines)).map(|()| None);
             }
             (Some(name), None) => name,
             _ => {
@@ -300,8 +312,8 @@ impl Reader<'_> {
         };
         let path = self.resolve(&name);
         self.files.push(path.clone());
-        let ending = path.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
-        if matches!(ending, "srpl" | "brpl") {
+        let extension = files::extension(&path);
+        if matches!(extension.as_str(), "srpl" | "brpl") {
             let opened = files::open(&path).map_err(|error| format!("cannot read {name}: {error}"));
             self.at(place, opened)?;
             let alone = "a recording is the whole input: its first point comes at the start of the test";
@@ -309,13 +321,31 @@ impl Reader<'_> {
         }
         let text = read(&path).map_err(|error| format!("cannot read {name}: {error}"));
         let text = self.at(place, text)?;
-        let read = match ending {
-            "csv" => table(&text, &columns, self.clock, lines),
-            _ => text.lines().enumerate().try_for_each(|(row, line)| {
-                expand(line, self.clock, lines).map_err(|why| format!("{name}:{}: {why}", row + 1))
-            }),
+        let mut preamble = Preamble::default();
+        let read = match is_table(&extension) {
+            true => self.rows_of(&text, &columns, lines).map_err(|why| format!("{name}: {why}")),
+            false => text
+                .lines()
+                .enumerate()
+                .filter(|(_, line)| !preamble.is_statement(line.as_bytes()))
+                .try_for_each(|(row, line)| {
+                    expand(line, self.clock, lines).map_err(|why| format!("{name}:{}: {why}", row + 1))
+                }),
         };
         self.at(place, read.map(|()| None))
+    }
+
+    /// Adds the points of CSV.
+    fn rows_of(&self, text: &str, columns: &Columns, lines: &mut Vec<Line>) -> Result<(), String> {
+        let defaults = Defaults {
+            clock: self.clock,
+            zone: &self.zone,
+            precision: None,
+            measurement: "",
+            strings_are_tags: false,
+        };
+        lines.extend(table::points(text, columns, &defaults)?);
+        if lines.len() > POINTS_MAX { Err(TOO_MANY.to_owned()) } else { Ok(()) }
     }
 
     /// Reads the lines of a text. A mistake names the row in the file.
@@ -376,7 +406,7 @@ impl Reader<'_> {
             TextOr::Other(expect) => expect,
             TextOr::Text(word) if word == "silence" => {
                 let silence = Wanted { of: Of::Events, row, facts: Vec::new(), rows: Vec::new() };
-                return Ok(Expected { row, lists: vec![silence] });
+                return Ok(Expected { row, lists: vec![silence], errors: Vec::new() });
             }
             TextOr::Text(other) => {
                 let why = format!(
@@ -405,10 +435,12 @@ impl Reader<'_> {
             let (facts, rows) = self.facts(points.referenced, points.value, false)?;
             lists.push(Wanted { of, row: points.referenced.line() as usize, facts, rows });
         }
-        if lists.is_empty() {
+        let errors = expect.errors.map_or_else(Vec::new, |errors| errors.value.list(errors.referenced));
+        let errors: Vec<String> = errors.into_iter().map(|(_, part)| part).collect();
+        if lists.is_empty() && errors.is_empty() {
             return self.at(place, Err("nothing is expected: write silence if that is meant".to_owned()));
         }
-        Ok(Expected { row, lists })
+        Ok(Expected { row, lists, errors })
     }
 
     fn record(&self, record: Record, is_delivery: bool) -> Result<Fact, String> {

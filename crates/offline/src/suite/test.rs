@@ -7,7 +7,7 @@ use super::file::{Answered, Case, Of, Suite, option};
 use crate::fact::after;
 use crate::input::Source;
 use crate::notation::{Clock, fact};
-use crate::{Error, Fact, Happened, Prepared, Run, Setup, Watched, What, failures, points, script};
+use crate::{Columns, Error, Fact, Happened, Prepared, Run, Setup, Watched, What, failures, points, script};
 use alert::Delivery;
 use line::Precision;
 use model::{Column, Event, Level, Name, TagSet, Time, Value};
@@ -31,8 +31,8 @@ pub struct Outcome {
     pub error: Option<String>,
     /// The likely reason for the differences.
     pub cause: Option<String>,
-    /// Points that nodes could not use.
-    pub notes: Vec<String>,
+    /// Errors of nodes that the test does not expect, and expected ones that did not occur.
+    pub node_errors: Vec<String>,
     pub(super) start: Time,
 }
 
@@ -53,7 +53,7 @@ impl List {
 
 impl Outcome {
     pub fn passed(&self) -> bool {
-        self.error.is_none() && self.lists.iter().all(List::fits)
+        self.error.is_none() && self.node_errors.is_empty() && self.lists.iter().all(List::fits)
     }
 
     /// Says what is wrong: the differences on the time line, and their likely cause. Empty if the test has passed.
@@ -66,6 +66,10 @@ impl Outcome {
             if let Some(why) = why {
                 text += &format!("  {what}{why}\n");
             }
+        }
+        // The cause may be one of them.
+        for error in self.node_errors.iter().filter(|error| Some(*error) != self.cause.as_ref()) {
+            text += &format!("  {error}\n");
         }
         text
     }
@@ -95,16 +99,18 @@ impl Suite {
             let expected = list.facts.clone();
             List { rows: align(&expected, &came), of: list.of.clone(), expected, came }
         });
-        let note = |(node, count, why): (usize, u64, String)| {
+        let describe = |(node, count, why): (usize, u64, String)| {
             format!("{} could not use {}: {why}", place(&script.text, task, node), points(count))
         };
+        let occurred: Vec<String> = failures(task).into_iter().map(describe).collect();
+        let expected_errors = case.expected.as_ref().map_or(&[][..], |expected| &expected.errors);
         let mut outcome = Outcome {
             name: case.name.clone(),
             row: case.row,
             lists: lists.collect(),
             error,
             cause: None,
-            notes: failures(task).into_iter().map(note).collect(),
+            node_errors: compare_errors(&occurred, expected_errors),
             start: self.clock.start,
         };
         if case.expected.is_none() && outcome.error.is_none() {
@@ -113,9 +119,11 @@ impl Suite {
             let came = came(&Of::Changes, &happened, task, self.clock);
             outcome.lists =
                 vec![List { of: Of::Changes, expected: Vec::new(), rows: align(&[], &came), came }];
-        } else if !outcome.passed() && outcome.error.is_none() {
-            outcome.cause = cause(&script.text, &prepared, case, &outcome, &happened);
-            outcome.notes.retain(|note| Some(note) != outcome.cause.as_ref());
+        } else if outcome.error.is_none() {
+            outcome.cause = match outcome.lists.iter().all(List::fits) {
+                true => outcome.node_errors.first().cloned(),
+                false => cause(&script.text, &prepared, case, &outcome, &happened),
+            };
         }
         Ok(outcome)
     }
@@ -173,7 +181,8 @@ impl Suite {
     fn feed(&self, case: &Case, run: &mut Run<'_>) -> Result<(), Error> {
         let (start, task) = (self.clock.start, run.player().task().clone());
         if let Some(recording) = &case.recording {
-            let source = Source::open(recording).map_err(|why| self.mistake(case.row, &why))?;
+            let source =
+                Source::open(recording, &Columns::default()).map_err(|why| self.mistake(case.row, &why))?;
             run.play(source, Precision::Nano, start, &mut |_, _| {})?;
         } else {
             match (task.queries.is_empty(), case.lines.is_empty(), case.answers.is_empty()) {
@@ -203,6 +212,16 @@ impl Suite {
         case.until.map_or(Ok(()), |until| run.player().move_clock(until))?;
         Ok(())
     }
+}
+
+/// The differences between the errors that occurred and the expected ones, which are parts of their text.
+fn compare_errors(occurred: &[String], expected: &[String]) -> Vec<String> {
+    let unexpected = occurred.iter().filter(|error| !expected.iter().any(|part| error.contains(part)));
+    let missing = expected.iter().filter(|part| !occurred.iter().any(|error| error.contains(*part)));
+    unexpected
+        .cloned()
+        .chain(missing.map(|part| format!("no node reported an error with {part:?}")))
+        .collect()
 }
 
 /// The number of a query. Its node must be named if there are several.

@@ -46,7 +46,13 @@ impl Suite {
                     {
                         let (old, depth) = (lines[key].clone(), depth(&lines[key]));
                         let end = end_of_block(&lines, key, depth);
-                        lines.splice(key..end, whole(&outcome.lists, depth, self.clock.start));
+                        let errors = (!expected.errors.is_empty()).then(|| {
+                            format!("{}  errors: {}", " ".repeat(depth), serde_json::json!(expected.errors))
+                        });
+                        lines.splice(
+                            key..end,
+                            whole(&outcome.lists, depth, self.clock.start).into_iter().chain(errors),
+                        );
                         // It may be the first key of the test, behind the dash.
                         lines[key].replace_range(..depth, &old[..depth]);
                         if let Some(anchor) = old.split_whitespace().find(|word| word.starts_with('&')) {

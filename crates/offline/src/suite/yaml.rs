@@ -79,6 +79,8 @@ pub struct Expect {
     /// By database and retention policy.
     #[serde(default)]
     pub written: BTreeMap<String, Spanned<Many<String>>>,
+    /// Parts of the errors that nodes report.
+    pub errors: Option<Spanned<Many<String>>>,
 }
 
 /// An event, or that somebody is told of it. Only what is named is compared.
