@@ -5,6 +5,7 @@
 # make soak          seeded faults on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak,
 #                    then many simulated clusters: FARAD_SEEDS=5000 make soak
 # make api-fuzz      ten minutes of requests generated from the API's description
+# make fuzz          five minutes of cargo-fuzz for each parser; TARGETS="tickscript influxql" and FARAD_FUZZ_SECONDS=10 select less
 # make check         format, lints (Rust, Python, JavaScript) and tests
 # make deny          licences, sources and advisories of the dependencies
 # make fresh         the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
@@ -23,7 +24,7 @@ TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"targ
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
 .PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all upgrade-test \
-	deb dist soak api-fuzz bench release-server load load-cluster load-fleet load-growth fmt lint deny fresh proto check
+	deb dist soak api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
@@ -59,6 +60,9 @@ soak: prerequisites-test
 
 api-fuzz: prerequisites-test
 	FARAD_FUZZ_SECONDS=$(or $(FARAD_FUZZ_SECONDS),600) $(CARGO) test --workspace --test node api_fuzz::
+
+fuzz: prerequisites
+	./fuzz/run.sh $(or $(FARAD_FUZZ_SECONDS),300) $(TARGETS)
 
 bench: prerequisites
 	$(CARGO) bench $(foreach crate,$(if $(BENCH),$(BENCH),line lambda template pipeline store influx),-p farad-$(crate)) --bench '*'
