@@ -211,6 +211,7 @@ impl<'r> State<'r, '_> {
             values.push(self.validate(last, *parameter, false)?);
         }
         match (method.call)(receiver, &values) {
+            Some(Value::Time(time)) => Ok(Value::Time(method::in_zone(name, time, self.zone))),
             Some(value) => Ok(value),
             None => {
                 self.at = At::Arg(arg);
@@ -265,6 +266,9 @@ impl<'r> State<'r, '_> {
         match result {
             Ok(value) => {
                 self.charge_text(value.text().map_or(0, str::len))?;
+                if let (Some(marker), Some(text)) = (&mut self.marker, value.text()) {
+                    marker.called(function, given.args.first(), text);
+                }
                 Ok(value)
             }
             Err(message) => {

@@ -2,9 +2,12 @@
 
 use std::borrow::Cow;
 
+use jiff::tz::TimeZone;
+
 use crate::ast::{Action, Arg, Branch, Call, Command, Node, Pipe, Pos, Tree};
 use crate::error::Error;
 use crate::format;
+use crate::marked::{Marked, Marker, Origin};
 use crate::quote;
 use crate::template::Limits;
 use crate::value::Value;
@@ -57,6 +60,10 @@ pub(crate) struct State<'r, 'o> {
     /// `json` returns a safe string instead of a plain one.
     pub html: bool,
     pub out: &'o mut String,
+    /// Set if the caller asked which parts of the output are values.
+    pub marker: Option<&'o mut Marker>,
+    /// The zone of `.Local`; `None` is UTC.
+    pub zone: Option<&'r TimeZone>,
     /// The length of `out` at which rendering stops.
     pub out_max: usize,
     pub limits: Limits,
@@ -186,7 +193,16 @@ impl<'r> State<'r, '_> {
             return Ok(());
         }
         self.at = At::Action(action);
-        match &value {
+        let start = self.out.len();
+        self.print(&value)?;
+        if let Some(marker) = &mut self.marker {
+            marker.printed(start, &self.out[start..]);
+        }
+        Ok(())
+    }
+
+    fn print(&mut self, value: &Value<'r>) -> Run<()> {
+        match value {
             Value::Nil => self.write("<no value>"),
             Value::Str(text) | Value::Safe(_, text) => self.write(text),
             value => {
@@ -345,6 +361,11 @@ impl<'r> State<'r, '_> {
             value = Some(self.command(dot, command, value)?);
         }
         let value = value.unwrap_or(Value::Nil);
+        if let (Some(marker), [command]) = (&mut self.marker, &*pipe.cmds)
+            && let [Arg::Str { text, .. }] = &*command.args
+        {
+            marker.produced(Marked::new(Origin::Author, text));
+        }
         for name in &pipe.decl {
             if pipe.assign {
                 self.set_var(name, value.clone(), false)?;

@@ -15,6 +15,7 @@ pub(crate) enum Function {
     Print,
     Printf,
     Println,
+    Raw,
     Slice,
     UrlQuery,
     Eq,
@@ -59,6 +60,7 @@ const FUNCTIONS: &[(&str, Function, usize, usize)] = &[
     ("print", Function::Print, 0, usize::MAX),
     ("printf", Function::Printf, 1, usize::MAX),
     ("println", Function::Println, 0, usize::MAX),
+    ("raw", Function::Raw, 1, 1),
     ("slice", Function::Slice, 1, usize::MAX),
     ("urlquery", Function::UrlQuery, 0, usize::MAX),
 ];

@@ -1,4 +1,4 @@
-//! `Time.Format`: Go's reference-time layouts ("Mon Jan 2 15:04:05 MST 2006") in UTC.
+//! `Time.Format`: Go's reference-time layouts ("Mon Jan 2 15:04:05 MST 2006").
 
 use std::fmt::Write as _;
 
@@ -49,7 +49,7 @@ enum Part {
     Noon,
     NoonLower,
     Zone,
-    /// A numeric offset, with its text in UTC.
+    /// A numeric offset, with its layout.
     Offset(&'static str),
     /// A fraction of a second: the separator, the number of digits, and whether trailing zeros
     /// stay.
@@ -80,16 +80,16 @@ const PARTS: &[(&str, Part)] = &[
     ("5", Part::Second),
     ("PM", Part::Noon),
     ("pm", Part::NoonLower),
-    ("-07:00:00", Part::Offset("+00:00:00")),
-    ("-070000", Part::Offset("+000000")),
-    ("-07:00", Part::Offset("+00:00")),
-    ("-0700", Part::Offset("+0000")),
-    ("-07", Part::Offset("+00")),
-    ("Z07:00:00", Part::Offset("Z")),
-    ("Z070000", Part::Offset("Z")),
-    ("Z07:00", Part::Offset("Z")),
-    ("Z0700", Part::Offset("Z")),
-    ("Z07", Part::Offset("Z")),
+    ("-07:00:00", Part::Offset("-07:00:00")),
+    ("-070000", Part::Offset("-070000")),
+    ("-07:00", Part::Offset("-07:00")),
+    ("-0700", Part::Offset("-0700")),
+    ("-07", Part::Offset("-07")),
+    ("Z07:00:00", Part::Offset("Z07:00:00")),
+    ("Z070000", Part::Offset("Z070000")),
+    ("Z07:00", Part::Offset("Z07:00")),
+    ("Z0700", Part::Offset("Z0700")),
+    ("Z07", Part::Offset("Z07")),
 ];
 
 pub(crate) fn format(out: &mut String, time: Time, layout: &str) {
@@ -174,13 +174,24 @@ fn put(out: &mut String, time: Time, civil: &Civil, part: Part) {
         Part::YearShort => write!(out, "{:02}", civil.year.unsigned_abs() % 100),
         Part::Noon => out.write_str(if afternoon { "PM" } else { "AM" }),
         Part::NoonLower => out.write_str(if afternoon { "pm" } else { "am" }),
-        Part::Zone => out.write_str("UTC"),
-        Part::Offset(text) => out.write_str(text),
+        Part::Zone => out.write_str(time.abbreviation()),
+        Part::Offset(layout) => put_offset(out, time.offset(), layout),
         Part::Fraction(separator, count, keep) => {
             put_fraction(out, civil.nanos, separator, count, keep);
             Ok(())
         }
     };
+}
+
+fn put_offset(out: &mut String, offset: i64, layout: &str) -> std::fmt::Result {
+    if offset == 0 && layout.starts_with('Z') {
+        return out.write_str("Z");
+    }
+    let (sign, seconds) = (if offset < 0 { '-' } else { '+' }, offset.abs());
+    let separator = if layout.contains(':') { ":" } else { "" };
+    write!(out, "{sign}{:02}", seconds / 3600)?;
+    let mut smaller = [seconds / 60 % 60, seconds % 60].into_iter().take(layout.matches("00").count());
+    smaller.try_for_each(|part| write!(out, "{separator}{part:02}"))
 }
 
 fn put_fraction(out: &mut String, nanos: u32, separator: char, count: usize, keep: bool) {

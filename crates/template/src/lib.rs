@@ -28,6 +28,7 @@
 //! # Ok::<(), template::Error>(())
 //! ```
 
+mod address;
 mod ast;
 mod builtin;
 mod compare;
@@ -43,6 +44,7 @@ pub mod json;
 mod layout;
 mod lex;
 mod literal;
+mod marked;
 mod method;
 pub mod number;
 mod parse;
@@ -53,6 +55,8 @@ mod time;
 mod value;
 
 pub use error::Error;
+pub use jiff::tz::TimeZone;
+pub use marked::{Marked, Origin};
 pub use template::{Limits, Template};
 pub use time::Time;
 pub use value::{

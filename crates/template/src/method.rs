@@ -1,5 +1,7 @@
 //! The methods of Go's `time.Time`, `time.Duration` and named integers.
 
+use jiff::tz::TimeZone;
+
 use crate::duration::{self, HOUR, MINUTE, SECOND};
 use crate::layout;
 use crate::number;
@@ -62,6 +64,22 @@ pub(crate) fn find(receiver: &Value<'_>, name: &str) -> Option<&'static Method> 
     methods.iter().find(|method| method.name == name)
 }
 
+/// Puts the time that the method `name` returned into its zone. A local time that moved may have another offset.
+pub(crate) fn in_zone(name: &str, time: Time, zone: Option<&TimeZone>) -> Time {
+    match name {
+        "Local" => time.in_zone(zone),
+        "UTC" => time.in_zone(None),
+        _ if !time.is_local() => time,
+        // The time of day stays across a change of the offset.
+        "AddDate" => time.add((time.offset() - time.in_zone(zone).offset()) * 1_000_000_000).in_zone(zone),
+        _ => time.in_zone(zone),
+    }
+}
+
+fn order(value: &Value<'_>, args: &[Value<'_>]) -> std::cmp::Ordering {
+    time(value).moment().cmp(&arg_time(args).moment())
+}
+
 fn time(value: &Value<'_>) -> Time {
     match value {
         Value::Time(time) => *time,
@@ -91,13 +109,13 @@ const TIME: &[Method] = &[
         let part = |index: usize| args.get(index).map_or(0, nanos);
         time(value).add_date(part(0), part(1), part(2)).map(Value::Time)
     }),
-    of("After", &[Parameter::Time], |value, args| Some(Value::Bool(time(value) > arg_time(args)))),
-    of("Before", &[Parameter::Time], |value, args| Some(Value::Bool(time(value) < arg_time(args)))),
+    of("After", &[Parameter::Time], |value, args| Some(Value::Bool(order(value, args).is_gt()))),
+    of("Before", &[Parameter::Time], |value, args| Some(Value::Bool(order(value, args).is_lt()))),
     many("Clock", Results::Three),
-    of("Compare", &[Parameter::Time], |value, args| native(time(value).cmp(&arg_time(args)) as i64)),
+    of("Compare", &[Parameter::Time], |value, args| native(order(value, args) as i64)),
     many("Date", Results::Three),
     of("Day", &[], |value, _| native(time(value).civil().day)),
-    of("Equal", &[Parameter::Time], |value, args| Some(Value::Bool(time(value) == arg_time(args)))),
+    of("Equal", &[Parameter::Time], |value, args| Some(Value::Bool(order(value, args).is_eq()))),
     of("Format", &[Parameter::Text], |value, args| {
         let mut out = String::new();
         layout::format(&mut out, time(value), args.first().and_then(Value::text).unwrap_or(""));
@@ -106,9 +124,9 @@ const TIME: &[Method] = &[
     of("GoString", &[], |value, _| Some(Value::owned(go_string(time(value))))),
     of("Hour", &[], |value, _| native(time(value).civil().hour)),
     many("ISOWeek", Results::Two("int")),
-    of("IsDST", &[], |_, _| Some(Value::Bool(false))),
-    of("IsZero", &[], |value, _| Some(Value::Bool(time(value) == Time::ZERO))),
-    // The local zone is UTC too, because rendering does not read the machine's zone.
+    of("IsDST", &[], |value, _| Some(Value::Bool(time(value).is_dst()))),
+    of("IsZero", &[], |value, _| Some(Value::Bool(time(value).moment() == Time::ZERO.moment()))),
+    // `in_zone` does the work of `Local` and `UTC`.
     of("Local", &[], |value, _| Some(value.clone())),
     of("Minute", &[], |value, _| native(time(value).civil().minute)),
     of("Month", &[], |value, _| Some(Value::Named(&MONTH, time(value).civil().month.into()))),
@@ -168,8 +186,9 @@ pub(crate) fn time_string(time: Time) -> String {
 pub(crate) fn go_string(time: Time) -> String {
     let civil = time.civil();
     let month = MONTH.text(civil.month.into());
+    let zone = if time.is_local() { "Local" } else { "UTC" };
     format!(
-        "time.Date({}, time.{month}, {}, {}, {}, {}, {}, time.UTC)",
+        "time.Date({}, time.{month}, {}, {}, {}, {}, {}, time.{zone})",
         civil.year, civil.day, civil.hour, civil.minute, civil.second, civil.nanos
     )
 }

@@ -6,6 +6,7 @@ use crate::exec::{At, State};
 use crate::flat::Flat;
 use crate::function::Functions;
 use crate::html;
+use crate::marked::{Marked, Marker};
 use crate::parse;
 use crate::value::{Object, Value};
 
@@ -137,6 +138,20 @@ impl Template {
     /// # Errors
     /// [`Error::Execute`], [`Error::Escape`] or [`Error::Limit`].
     pub fn render_value(&self, data: Value<'_>, out: &mut String) -> Result<(), Error> {
+        self.run(data, out, None)
+    }
+
+    /// Renders a text template and records which parts of the result are inserted values.
+    ///
+    /// # Errors
+    /// [`Error::Execute`] or [`Error::Limit`].
+    pub fn render_marked(&self, data: &dyn Object) -> Result<Marked, Error> {
+        let (mut text, mut marker) = (String::new(), Marker::default());
+        self.run(Value::Object(data), &mut text, Some(&mut marker))?;
+        Ok(marker.finish(text))
+    }
+
+    fn run(&self, data: Value<'_>, out: &mut String, marker: Option<&mut Marker>) -> Result<(), Error> {
         self.check()?;
         let Some(tree) = self.trees.first() else {
             return Ok(());
@@ -150,6 +165,8 @@ impl Template {
             html: self.html,
             out_max: start.saturating_add(self.limits.output_bytes),
             out,
+            marker,
+            zone: if let Value::Object(root) = data { root.zone() } else { None },
             limits: self.limits,
             steps: 0,
             depth: 0,

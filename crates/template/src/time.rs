@@ -1,4 +1,7 @@
-//! A time in UTC, its civil date, and Go's text formats for it.
+//! A time with its zone, its civil date, and Go's text formats for it.
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 
 use crate::number::Sink;
 
@@ -6,11 +9,22 @@ use crate::number::Sink;
 const ZERO_TO_UNIX: i64 = 62_135_596_800;
 const DAY: i64 = 86_400;
 
-/// A moment in UTC with nanosecond precision.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A moment with nanosecond precision. It is shown in UTC unless a template calls `.Local`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Time {
     seconds: i64,
     nanos: u32,
+    local: Option<Local>,
+}
+
+/// The rules of the local zone at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Local {
+    /// Seconds east of UTC.
+    offset: i32,
+    is_dst: bool,
+    /// Padded with zeros. The time zone database uses at most six characters.
+    abbreviation: [u8; 6],
 }
 
 /// A civil date and time of day.
@@ -27,15 +41,51 @@ pub(crate) struct Civil {
 
 impl Time {
     /// Go's zero time, 0001-01-01T00:00:00Z, which is the value of an unset time.
-    pub const ZERO: Time = Time { seconds: -ZERO_TO_UNIX, nanos: 0 };
+    pub const ZERO: Time = Time { seconds: -ZERO_TO_UNIX, nanos: 0, local: None };
 
     #[inline]
     pub fn from_unix_nanos(nanos: i64) -> Time {
-        Time { seconds: nanos.div_euclid(1_000_000_000), nanos: nanos.rem_euclid(1_000_000_000) as u32 }
+        let (seconds, nanos) = (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000) as u32);
+        Time { seconds, nanos, local: None }
     }
 
-    fn from_parts(seconds: i64, nanos: u32) -> Time {
-        Time { seconds, nanos }
+    /// The same moment in `zone`, or in UTC without one.
+    pub(crate) fn in_zone(self, zone: Option<&TimeZone>) -> Time {
+        let local = zone.zip(Timestamp::from_second(self.seconds).ok()).map(|(zone, moment)| {
+            let info = zone.to_offset_info(moment);
+            let mut abbreviation = [0; 6];
+            abbreviation.iter_mut().zip(info.abbreviation().bytes()).for_each(|(slot, byte)| *slot = byte);
+            Local { offset: info.offset().seconds(), is_dst: info.dst().is_dst(), abbreviation }
+        });
+        Time { local, ..self }
+    }
+
+    pub(crate) fn is_local(self) -> bool {
+        self.local.is_some()
+    }
+
+    pub(crate) fn is_dst(self) -> bool {
+        self.local.is_some_and(|local| local.is_dst)
+    }
+
+    /// Seconds east of UTC.
+    pub(crate) fn offset(self) -> i64 {
+        self.local.map_or(0, |local| local.offset.into())
+    }
+
+    pub(crate) fn abbreviation(&self) -> &str {
+        let Some(local) = &self.local else { return "UTC" };
+        std::str::from_utf8(&local.abbreviation).unwrap_or_default().trim_end_matches('\0')
+    }
+
+    /// Orders times regardless of their zones.
+    pub(crate) fn moment(self) -> (i64, u32) {
+        (self.seconds, self.nanos)
+    }
+
+    /// Seconds since 1970 on the wall clock of the zone.
+    fn wall_seconds(self) -> i64 {
+        self.seconds.wrapping_add(self.offset())
     }
 
     /// Whole seconds since the Unix epoch.
@@ -60,12 +110,12 @@ impl Time {
     }
 
     fn days(self) -> i64 {
-        self.seconds.div_euclid(DAY)
+        self.wall_seconds().div_euclid(DAY)
     }
 
     pub(crate) fn civil(self) -> Civil {
         let (year, month, day) = civil_from_days(self.days());
-        let second = self.seconds.rem_euclid(DAY) as u32;
+        let second = self.wall_seconds().rem_euclid(DAY) as u32;
         Civil {
             year,
             month,
@@ -98,7 +148,7 @@ impl Time {
         let sum = i64::from(self.nanos) + nanos % 1_000_000_000;
         let seconds = self.seconds.wrapping_add(nanos / 1_000_000_000);
         let seconds = seconds.wrapping_add(sum.div_euclid(1_000_000_000));
-        Time::from_parts(seconds, sum.rem_euclid(1_000_000_000) as u32)
+        Time { seconds, nanos: sum.rem_euclid(1_000_000_000) as u32, ..self }
     }
 
     /// `Time.AddDate`: months overflow into years and days into months, as Go normalises them.
@@ -112,8 +162,8 @@ impl Time {
         }
         let first = days_from_civil(year, month.rem_euclid(12) as u32 + 1, 1);
         let day = first.checked_add(i64::from(civil.day) - 1)?.checked_add(days)?;
-        let seconds = day.checked_mul(DAY)?.checked_add(self.seconds.rem_euclid(DAY))?;
-        Some(Time::from_parts(seconds, self.nanos))
+        let seconds = day.checked_mul(DAY)?.checked_add(self.wall_seconds().rem_euclid(DAY))?;
+        Some(Time { seconds: seconds.checked_sub(self.offset())?, ..self })
     }
 
     /// `self - other` in nanoseconds, saturating.
@@ -141,7 +191,7 @@ impl Time {
     /// Appends the text of Go's `Time.String`: `2020-01-02 03:04:05.6 +0000 UTC`.
     pub fn put_string<S: Sink>(self, out: &mut S) {
         let civil = self.civil();
-        if !(0..=9999).contains(&civil.year) {
+        if self.is_local() || !(0..=9999).contains(&civil.year) {
             let mut text = String::new();
             crate::layout::format(&mut text, self, crate::layout::STRING);
             return out.put(&text);
@@ -155,7 +205,7 @@ impl Time {
     /// Appends the time in RFC 3339 format, without trailing zeros in the fraction.
     pub fn put_rfc3339nano<S: Sink>(self, out: &mut S) {
         let civil = self.civil();
-        if !(0..=9999).contains(&civil.year) {
+        if self.is_local() || !(0..=9999).contains(&civil.year) {
             let mut text = String::new();
             crate::layout::format(&mut text, self, "2006-01-02T15:04:05.999999999Z07:00");
             return out.put(&text);

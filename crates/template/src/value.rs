@@ -3,6 +3,8 @@
 
 use std::borrow::Cow;
 
+use jiff::tz::TimeZone;
+
 use crate::time::Time;
 
 /// A value that a template can read, compare and print. Cloning is cheap unless the text is owned.
@@ -21,7 +23,6 @@ pub enum Value<'a> {
     Str(Cow<'a, str>),
     /// A string that an html template may use unescaped in places that fit its content.
     Safe(Content, Cow<'a, str>),
-    /// In UTC.
     Time(Time),
     /// In nanoseconds.
     Duration(i64),
@@ -176,6 +177,10 @@ pub trait Object {
     fn type_name(&self) -> &str;
     /// Returns an exported field, which may belong to an embedded struct.
     fn field(&self, name: &str) -> Option<Value<'_>>;
+    /// The zone that `.Local` converts times to, UTC by default. Only the root object is asked.
+    fn zone(&self) -> Option<&TimeZone> {
+        None
+    }
     /// Calls a method without arguments.
     fn method(&self, _name: &str) -> Option<Value<'_>> {
         None

@@ -4,4 +4,5 @@ mod fast;
 mod fixture;
 mod go;
 mod limits;
+mod marked;
 mod numbers;

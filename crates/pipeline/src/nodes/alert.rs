@@ -129,6 +129,13 @@ pub struct Alert {
     receiver: Receiver,
 }
 
+impl Alert {
+    /// The source of the message template.
+    pub fn message_template(&self) -> &str {
+        &self.message
+    }
+}
+
 impl Default for Alert {
     fn default() -> Alert {
         Alert {

@@ -15,7 +15,7 @@ use model::{Column, Name, Row, Rows, Time};
 use pending::{Pending, What};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use template::Template;
+use template::{Template, TimeZone};
 
 pub static KIND: Kind = Kind {
     name: "httpPost",
@@ -195,11 +195,11 @@ struct Post {
 }
 
 impl Post {
-    fn request(&self, row: &Row) -> Result<Request, String> {
+    fn request(&self, row: &Row, zone: &TimeZone) -> Result<Request, String> {
         if let Some(why) = &self.missing {
             return Err(why.clone());
         }
-        let view = row::View::new(row);
+        let view = row::View::new(row, zone);
         let mut body = String::new();
         match &self.body {
             Some(template) => template
@@ -208,8 +208,7 @@ impl Post {
             None => row::json(row, &mut body)
                 .map_err(|error| format!("failed to marshal row data json: {error}"))?,
         }
-        let mut url = String::new();
-        self.url.render(&view, &mut url).map_err(|error| {
+        let url = self.url.render_marked(&view).map(|url| url.to_url()).map_err(|error| {
             format!("failed to marshal row data json: failed to execute url template: {error}")
         })?;
         let (headers, basic, timeout) = (self.headers.clone(), self.basic.clone(), self.timeout);
@@ -219,7 +218,7 @@ impl Post {
     /// Requests the post of a row. Returns the index and sequence of the call, or `None` if there is nothing
     /// that could be posted, which counts as an error.
     fn call(&self, cx: &mut Cx<'_>, row: &Row) -> Option<(u64, u32)> {
-        let request = match self.request(row) {
+        let request = match self.request(row, &cx.env.zone) {
             Ok(request) => request,
             Err(why) => {
                 cx.error(1, || format!("{FAILED}: {why}"));

@@ -6,7 +6,7 @@ mod details;
 use crate::node::Server;
 use crate::tag_map::TagMap;
 use model::{Level, Name, TagSet, Time};
-use template::{Element, Encoded, Map, Object, Slot, Template, Value};
+use template::{Element, Encoded, Map, Object, Slot, Template, TimeZone, Value};
 
 pub(super) struct Templates {
     id: Template,
@@ -40,6 +40,8 @@ pub(super) struct Happening<'a> {
     pub time: Time,
     /// Time since the alert left OK, nanoseconds.
     pub duration: i64,
+    /// The zone of `.Time.Local`.
+    pub zone: &'a TimeZone,
 }
 
 impl Templates {
@@ -183,6 +185,10 @@ impl Object for MessageInfo<'_> {
         "kapacitor.messageInfo"
     }
 
+    fn zone(&self) -> Option<&TimeZone> {
+        Some(self.happening.zone)
+    }
+
     fn field(&self, name: &str) -> Option<Value<'_>> {
         match name {
             "ID" => Some(Value::from(self.id)),
@@ -209,6 +215,10 @@ static DETAILS_INFO: [Slot; 2] = [Slot::Embedded("messageInfo", &MESSAGE_INFO), 
 impl Object for DetailsInfo<'_> {
     fn type_name(&self) -> &str {
         "kapacitor.detailsInfo"
+    }
+
+    fn zone(&self) -> Option<&TimeZone> {
+        self.info.zone()
     }
 
     fn field(&self, name: &str) -> Option<Value<'_>> {

@@ -1,6 +1,7 @@
 //! Converts a row to the body of a post, and to the data for its templates.
 
 use crate::tag_map::TagMap;
+use jiff::tz::TimeZone;
 use model::{Name, Row, Value};
 use template::json::{Unsupported, encode, put_string};
 use template::{Element, List, Map, Object, Slot, Value as Shown};
@@ -73,10 +74,11 @@ pub(super) struct View<'a> {
     name: &'a str,
     tags: TagMap<'a>,
     values: Points<'a>,
+    zone: &'a TimeZone,
 }
 
 impl<'a> View<'a> {
-    pub fn new(row: &'a Row) -> View<'a> {
+    pub fn new(row: &'a Row, zone: &'a TimeZone) -> View<'a> {
         // If a column appears twice, the last one counts.
         let mut order: Vec<usize> = (0..row.columns.len()).collect();
         order.sort_by(|&a, &b| row.columns[a].cmp(&row.columns[b]).then(b.cmp(&a)));
@@ -86,13 +88,17 @@ impl<'a> View<'a> {
             Cells(order.iter().map(cell).collect())
         };
         let values = Points(row.values.iter().map(point).collect());
-        View { name: &row.name, tags: TagMap(&row.tags), values }
+        View { name: &row.name, tags: TagMap(&row.tags), values, zone }
     }
 }
 
 impl Object for View<'_> {
     fn type_name(&self) -> &str {
         "*kapacitor.mappedRow"
+    }
+
+    fn zone(&self) -> Option<&TimeZone> {
+        Some(self.zone)
     }
 
     fn field(&self, name: &str) -> Option<Shown<'_>> {

@@ -31,8 +31,8 @@ impl Operator {
             return false;
         }
         let subject = Subject { name: about.name, task: cx.task, group: &group, tags: about.tags };
-        let happening =
-            Happening { fields: &about.fields, level: turn.level, time: turn.time, duration: turn.duration };
+        let (level, time, duration) = (turn.level, turn.time, turn.duration);
+        let happening = Happening { fields: &about.fields, level, time, duration, zone: &cx.env.zone };
         let rendered = self.templates.id(subject, &mut context.scratch).and_then(|id| {
             let (message, details) = self.templates.texts(&id, subject, happening, &mut context.scratch)?;
             Ok((id, message, details))

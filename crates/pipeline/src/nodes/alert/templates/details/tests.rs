@@ -92,7 +92,8 @@ proptest! {
         let fields: Vec<(Name, Value)> =
             BTreeMap::into_iter(fields).map(|(name, value)| (name.into(), value)).collect();
         let subject = Subject { name: &name, task: &task, group: &group, tags: &tags };
-        let happening = Happening { fields: &fields, level, time, duration };
+        let zone = template::TimeZone::UTC;
+        let happening = Happening { fields: &fields, level, time, duration, zone: &zone };
         let info = DetailsInfo { info: templates.message_info(&id, subject, happening), message: &message };
         let at_once = render(&templates.details, &info);
         prop_assert_eq!(&at_once, &render(&templates.details, &Walked(&info)));

@@ -1,0 +1,161 @@
+//! Rendered text that remembers which parts a template inserted, so that they can be escaped for their destination.
+
+use std::ops::Range;
+
+use crate::ast::Arg;
+use crate::function::Function;
+
+/// Where a part of a rendered text came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// Literal text of the template, a string constant, or the result of `raw`.
+    Author,
+    /// A value from the data.
+    Value,
+    /// A value that went through `urlquery`.
+    UrlEncoded,
+}
+
+/// A text and the origin of each of its parts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Marked {
+    text: String,
+    /// The parts that the author did not write, in order and without overlaps.
+    values: Vec<(Range<usize>, Origin)>,
+}
+
+impl Marked {
+    /// A text that consists of one part.
+    pub fn new(origin: Origin, text: &str) -> Marked {
+        let mut marked = Marked::default();
+        marked.push(origin, text);
+        marked
+    }
+
+    pub fn push(&mut self, origin: Origin, text: &str) {
+        let start = self.text.len();
+        self.text.push_str(text);
+        if origin != Origin::Author && !text.is_empty() {
+            self.values.push((start..self.text.len(), origin));
+        }
+    }
+
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// The parts in order. None is empty.
+    pub fn parts(&self) -> Vec<(Origin, &str)> {
+        let (mut parts, mut end) = (Vec::new(), 0);
+        for (range, origin) in &self.values {
+            parts.push((Origin::Author, &self.text[end..range.start]));
+            parts.push((*origin, &self.text[range.clone()]));
+            end = range.end;
+        }
+        parts.push((Origin::Author, &self.text[end..]));
+        parts.retain(|(_, text)| !text.is_empty());
+        parts
+    }
+
+    /// Marks another rendering of the same template, in which values may differ. Returns `None` if `text` lacks a
+    /// part that the author wrote.
+    pub fn transfer(&self, text: &str) -> Option<Marked> {
+        if self.text == text {
+            return Some(self.clone());
+        }
+        let parts = self.parts();
+        let (mut marked, mut rest, mut after_value) = (Marked::default(), text, false);
+        for (index, (origin, part)) in parts.iter().enumerate() {
+            if *origin != Origin::Author {
+                after_value = true;
+                continue;
+            }
+            let start = match after_value {
+                false => rest.starts_with(part).then_some(0)?,
+                true if index + 1 == parts.len() => rest.strip_suffix(part)?.len(),
+                true => rest.find(part)?,
+            };
+            marked.push(Origin::Value, &rest[..start]);
+            marked.push(Origin::Author, part);
+            (rest, after_value) = (&rest[start + part.len()..], false);
+        }
+        marked.push(Origin::Value, rest);
+        Some(marked)
+    }
+}
+
+/// Collects the origins of the output during one rendering.
+///
+/// Values carry no origin through variables and function calls, so results are recognized by their text. Data that
+/// happens to equal such a result only yields text that the template produces anyway.
+#[derive(Default)]
+pub(crate) struct Marker {
+    values: Vec<(Range<usize>, Origin)>,
+    known: Vec<Marked>,
+}
+
+/// Results that are remembered. A loop may produce any number, and the latest ones are those that get printed.
+const KNOWN_MAX: usize = 64;
+
+impl Marker {
+    /// Notes the origin of a result that may be printed later.
+    pub fn produced(&mut self, result: Marked) {
+        self.known.retain(|known| known.text != result.text);
+        if self.known.len() == KNOWN_MAX {
+            self.known.remove(0);
+        }
+        self.known.push(result);
+    }
+
+    /// Notes the result of a function. `first` is its first argument as written.
+    pub fn called(&mut self, function: Function, first: Option<&Arg>, result: &str) {
+        match (function, first) {
+            (Function::Raw, _) => self.produced(Marked::new(Origin::Author, result)),
+            (Function::UrlQuery, _) => self.produced(Marked::new(Origin::UrlEncoded, result)),
+            (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, result),
+            _ => {}
+        }
+    }
+
+    /// Notes the result of `printf` with a constant format, whose literal text the author wrote.
+    fn formatted(&mut self, format: &str, result: &str) {
+        let (mut pattern, mut rest) = (Marked::default(), format);
+        while let Some((literal, verb)) = rest.split_once('%') {
+            pattern.push(Origin::Author, literal);
+            let end =
+                verb.find(|c: char| c.is_ascii_alphabetic() || c == '%').map_or(verb.len(), |at| at + 1);
+            pattern.push(if verb.starts_with('%') { Origin::Author } else { Origin::Value }, "%");
+            rest = &verb[end..];
+        }
+        pattern.push(Origin::Author, rest);
+        let Some(parts) = pattern.transfer(result) else { return };
+        let mut marked = Marked::default();
+        for (origin, text) in parts.parts() {
+            match self.find(text).filter(|_| origin != Origin::Author) {
+                Some(known) => known.parts().into_iter().for_each(|(origin, text)| marked.push(origin, text)),
+                None => marked.push(origin, text),
+            }
+        }
+        self.produced(marked);
+    }
+
+    fn find(&self, text: &str) -> Option<&Marked> {
+        self.known.iter().find(|known| known.text == text)
+    }
+
+    /// Notes that an action printed `text` at the offset `start`.
+    pub fn printed(&mut self, start: usize, text: &str) {
+        let values = match self.find(text) {
+            Some(known) => known.values.clone(),
+            None if text.is_empty() => return,
+            None => vec![(0..text.len(), Origin::Value)],
+        };
+        let moved =
+            values.into_iter().map(|(range, origin)| (start + range.start..start + range.end, origin));
+        self.values.extend(moved);
+    }
+
+    pub fn finish(self, text: String) -> Marked {
+        Marked { text, values: self.values }
+    }
+}
