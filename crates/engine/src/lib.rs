@@ -36,6 +36,7 @@ mod local;
 pub mod looks;
 pub mod member;
 mod membership;
+mod message_templates;
 mod open;
 pub mod options;
 mod outlet;

@@ -127,6 +127,7 @@ impl Engine {
             alone: Mutex::new(alone::left_over(&data_dir.alone_dir())),
             closed: watch::Sender::new(false),
         });
+        crate::message_templates::attach(&host);
         let opened: Result<Arc<dyn Membership>, Error> = match cluster.zip(peers) {
             None => Local::open(&host, me, data_dir.clone(), &mut threads).map(|local| local as _),
             Some((options, runtime)) => Member::open(&host, options, runtime).map(|member| member as _),

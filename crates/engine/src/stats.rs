@@ -141,6 +141,7 @@ impl Engine {
                 handler: id.clone(),
                 kind: kind.clone(),
                 delivered: 0,
+                fallbacks: 0,
                 failed: 0,
                 retried: 0,
                 dropped: lane.dropped.values().sum(),

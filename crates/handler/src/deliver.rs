@@ -8,9 +8,10 @@ mod queue;
 mod runner;
 mod stats;
 
+pub(crate) use runner::sleep_until;
 pub use stats::LaneStats;
 
-use crate::{Handlers, Service, ServiceTest, Services, Unusable, service_test};
+use crate::{Handlers, Retry, Service, ServiceTest, Services, Unusable, service_test};
 use alert::spec::Options;
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use arc_swap::ArcSwap;
@@ -122,6 +123,15 @@ impl Deliverer {
         self.shared.handlers.load().build(spec).map(|_| ())
     }
 
+    /// Names the source of message templates, by task ID and node name. Handlers need them to tell inserted values
+    /// from the author's markup.
+    pub fn set_message_templates(
+        &self,
+        lookup: impl Fn(&str, &str) -> Option<String> + Send + Sync + 'static,
+    ) {
+        self.shared.handlers.load().messages().set(Box::new(lookup));
+    }
+
     pub fn is_disabled(&self, kind: &str) -> bool {
         self.shared.handlers.load().is_disabled(kind)
     }
@@ -140,7 +150,12 @@ impl Deliverer {
     pub async fn try_once(&self, delivery: Delivery) -> Result<(), String> {
         let handler = self.shared.handlers.load().build(&delivery.handler);
         let handler = handler.map_err(|error| error.to_string())?;
-        runner::attempt(delivery, handler).await.map_err(|error| error.to_string())
+        let mut retry = Retry::default();
+        runner::attempt(&delivery, &*handler, &mut retry).await.map_err(|error| error.to_string())?;
+        if let Some(refusal) = &retry.refusal {
+            lane::log_fallback(&delivery.topic, &delivery.handler, refusal);
+        }
+        Ok(())
     }
 
     pub fn service_tests(&self) -> Vec<ServiceTest> {
@@ -163,7 +178,8 @@ impl Deliverer {
             Ok(handler) => handler,
             Err(error) => return Some(Err(error.to_string())),
         };
-        Some(runner::attempt(delivery, handler).await.map_err(|error| error.error))
+        // Without the fallback, which would hide a refusal.
+        Some(runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.error))
     }
 
     /// Takes a delivery. Those of one handler must come in the order of their numbers. One that the lane

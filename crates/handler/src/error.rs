@@ -44,6 +44,16 @@ fn hint(nearest: &Option<String>) -> String {
     nearest.as_ref().map(|name| format!("; did you mean {name:?}?")).unwrap_or_default()
 }
 
+/// What the deliverer can do about a failure, apart from retrying.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    Other,
+    /// The receiver refused what the notification contains, and may accept a minimal one.
+    Content,
+    /// The receiver gets too many requests.
+    RateLimit,
+}
+
 /// A delivery that did not arrive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {error}{}", suffix(.context))]
@@ -52,6 +62,9 @@ pub struct DeliveryError {
     pub retryable: bool,
     /// The receiver asked not to be tried again before this time has passed.
     pub retry_after: Option<Duration>,
+    pub cause: Cause,
+    /// The recipients that have the notification, if only others failed.
+    pub reached: Box<[String]>,
     /// The message of the log line, in Kapacitor's words.
     pub what: &'static str,
     pub error: String,
@@ -62,12 +75,24 @@ pub struct DeliveryError {
 impl DeliveryError {
     /// A failure that may pass.
     pub fn retryable(what: &'static str, error: impl ToString) -> DeliveryError {
-        DeliveryError { retryable: true, retry_after: None, what, error: error.to_string(), context: None }
+        DeliveryError {
+            retryable: true,
+            retry_after: None,
+            cause: Cause::Other,
+            reached: Box::default(),
+            what,
+            error: error.to_string(),
+            context: None,
+        }
     }
 
     /// A failure that stays.
     pub fn lasting(what: &'static str, error: impl ToString) -> DeliveryError {
         DeliveryError { retryable: false, ..DeliveryError::retryable(what, error) }
+    }
+
+    pub fn caused_by(self, cause: Cause) -> DeliveryError {
+        DeliveryError { cause, ..self }
     }
 
     /// Adds a field to the log line.

@@ -27,8 +27,10 @@ mod telegram;
 mod victorops;
 mod zenoss;
 
+use crate::destination::{Destination, Destinations};
 use crate::http::{Clients, Endpoints};
 use crate::mail::Mailer;
+use crate::message::MessageTemplates;
 use crate::options::Options;
 use crate::service_test::{self, TestOption};
 use crate::settings;
@@ -109,11 +111,32 @@ pub struct Limits {
 /// An attempt under way. Dropping it stops the attempt.
 pub type Attempt<'a> = Pin<Box<dyn Future<Output = Result<(), DeliveryError>> + Send + 'a>>;
 
+/// What earlier attempts of a delivery imply for the next one. It is not persisted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Retry {
+    /// Why the receiver refused the full notification.
+    pub refusal: Option<String>,
+    /// The recipients that already have it.
+    pub reached: Box<[String]>,
+}
+
+impl Retry {
+    /// The event is the minimal fallback. The handler sends it without markup and optional parts.
+    pub fn is_plain(&self) -> bool {
+        self.refusal.is_some()
+    }
+}
+
 pub trait Handler: Send + Sync {
     fn limits(&self) -> Limits;
 
     /// Makes one attempt.
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a>;
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a>;
+
+    /// The receiver whose rate limit applies, if it can have one.
+    fn destination(&self) -> Option<&Arc<Destination>> {
+        None
+    }
 
     /// Why no attempt can succeed as the server is configured.
     fn unusable(&self) -> Option<&Unusable> {
@@ -131,6 +154,8 @@ pub struct Services {
     /// Named receivers of `post` (`[[httppost]]`).
     pub endpoints: Endpoints,
     pub clients: Clients,
+    pub destinations: Destinations,
+    pub messages: MessageTemplates,
     pub mailer: Mailer,
     pub kafka: kafka::Clusters,
     pub mqtt: mqtt::Brokers,
@@ -185,9 +210,15 @@ impl Handlers {
         &self.services.config
     }
 
+    pub(crate) fn messages(&self) -> &MessageTemplates {
+        &self.services.messages
+    }
+
     /// Handlers with other services. Connections whose settings are the same stay.
     pub fn with(&self, mut services: Services) -> Handlers {
         let (before, now) = (&self.services, services.config.clone());
+        services.destinations = before.destinations.clone();
+        services.messages = before.messages.clone();
         if before.config.smtp == now.smtp {
             services.mailer = before.mailer.clone();
         }

@@ -1,6 +1,6 @@
 //! Shared by HTTP handlers: clients, named endpoints, and the errors that responses stand for.
 
-use crate::{DeliveryError, Error};
+use crate::{Cause, DeliveryError, Error};
 use http_client::{Tls, beginning, retry_after};
 use parking_lot::Mutex;
 use reqwest::{Client, Response, StatusCode, header};
@@ -78,27 +78,30 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// True if the same request may succeed later.
-pub fn may_pass(status: StatusCode) -> bool {
-    status.is_server_error() || matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT)
+/// The error for a status other than 2xx. 408, 429 and 5xx may be retried; all others are final.
+pub(crate) fn rejected(status: StatusCode, what: &'static str, body: String) -> DeliveryError {
+    let (retryable, cause) = match status.as_u16() {
+        400 | 413 | 422 => (false, Cause::Content),
+        429 => (true, Cause::RateLimit),
+        code => (code == 408 || status.is_server_error(), Cause::Other),
+    };
+    DeliveryError { retryable, cause, ..DeliveryError::lasting(what, body).with("code", status.as_u16()) }
 }
 
-/// 2xx is success. 408, 429 and 5xx may be retried. Every other status is final.
+/// 2xx is success.
 pub async fn check(answer: Response, show_body: bool) -> Result<(), DeliveryError> {
     let status = answer.status();
     if status.is_success() {
         return Ok(());
     }
-    let retry_after = retry_after(&answer);
+    let asked = retry_after(&answer);
     let body = if show_body {
         String::from_utf8_lossy(&beginning(answer, ANSWER_BYTES_MAX).await).into_owned()
     } else {
         "unknown error, use .captureResponse() to capture the HTTP response".to_owned()
     };
-    let retryable = may_pass(status);
-    let failed =
-        DeliveryError::retryable("POST returned non 2xx status code", body).with("code", status.as_u16());
-    Err(DeliveryError { retryable, retry_after, ..failed })
+    let error = rejected(status, "POST returned non 2xx status code", body);
+    Err(DeliveryError { retry_after: asked.filter(|_| error.retryable), ..error })
 }
 
 /// A request that is no delivery of an alert.

@@ -2,12 +2,18 @@
 //! each delivery arrives, in order, and that a dead receiver does not hold up the others.
 
 pub mod backoff;
+pub mod definition;
 pub mod deliver;
+mod destination;
 pub mod error;
+mod fallback;
 pub mod handlers;
 pub mod http;
 pub mod mail;
 mod manual;
+mod markup;
+mod message;
+mod oauth;
 pub mod options;
 mod secrets;
 pub mod service_test;
@@ -18,9 +24,9 @@ mod view;
 mod web;
 
 pub use deliver::{Deliverer, Drained, LaneStats, Report, Settings};
-pub use error::{DeliveryError, Error};
+pub use error::{Cause, DeliveryError, Error};
 pub use handlers::{
-    Handler, Handlers, KINDS, Kind, Limits, Services, failed_to_create, global, inline_kinds,
+    Handler, Handlers, KINDS, Kind, Limits, Retry, Services, failed_to_create, global, inline_kinds,
 };
 pub use http::{Endpoint, Endpoints};
 pub use manual::manual;

@@ -1,30 +1,47 @@
-//! The connections to the mail server. All handlers share them.
+//! The pool of connections to the mail server, which all handlers share, and the SMTP transaction. lettre's own
+//! transport gives up at the first refused recipient, so this uses its connections directly.
 
-use config::tables::Smtp;
-use lettre::address::Envelope;
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::transport::smtp::client::{Tls, TlsParameters};
-use lettre::transport::smtp::{Error, PoolConfig};
-use lettre::{AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+pub(crate) mod addresses;
+mod connect;
 
-pub(crate) type Transport = AsyncSmtpTransport<Tokio1Executor>;
+use crate::http::{Clients, chain};
+use crate::web::FAILED;
+use crate::{Cause, DeliveryError, Error};
+use config::Config;
+use connect::Connector;
+use lettre::Address;
+use lettre::transport::smtp;
+use lettre::transport::smtp::client::AsyncSmtpConnection as Connection;
+use lettre::transport::smtp::commands::{Data, Mail, Rcpt, Rset};
+use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParameter};
+use parking_lot::Mutex;
+use std::sync::{Arc, Once, OnceLock, Weak};
+use std::time::{Duration, Instant};
+use tokio::time::timeout;
 
-/// The port on which mail servers speak TLS from the first byte.
-const TLS_PORT: i64 = 465;
-const CONNECTIONS_MAX: u32 = 4;
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
+const IDLE_CONNECTIONS_MAX: usize = 4;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// An idle connection that does not respond within this time is replaced.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Mailer(Arc<OnceLock<Result<Transport, String>>>);
+pub struct Mailer(Arc<OnceLock<Arc<Pool>>>);
 
 impl Mailer {
-    /// Connects with the first message. Must be called in the runtime, where the idle connections are closed.
-    pub(crate) fn transport(&self, table: &Smtp) -> Result<&Transport, &str> {
-        self.0.get_or_init(|| transport(table)).as_ref().map_err(String::as_str)
+    /// The pool connects with the first message.
+    pub(crate) fn pool(&self, config: &Config, clients: &Clients) -> Result<Arc<Pool>, Error> {
+        if let Some(pool) = self.0.get() {
+            return Ok(pool.clone());
+        }
+        let idle_timeout = Some(config.smtp.idle_timeout).filter(|timeout| !timeout.is_zero());
+        let pool = Pool {
+            connector: Connector::new(config, clients)?,
+            idle_timeout: idle_timeout.unwrap_or(IDLE_TIMEOUT),
+            idle: Mutex::default(),
+            reaper: Once::new(),
+        };
+        Ok(self.0.get_or_init(|| Arc::new(pool)).clone())
     }
 }
 
@@ -34,49 +51,131 @@ impl std::fmt::Debug for Mailer {
     }
 }
 
-fn transport(table: &Smtp) -> Result<Transport, String> {
-    let tls = TlsParameters::builder(table.host.clone())
-        .dangerous_accept_invalid_certs(table.no_verify)
-        .dangerous_accept_invalid_hostnames(table.no_verify)
-        .build_rustls()
-        .map_err(|error| format!("cannot prepare TLS for the mail server: {error}"))?;
-    let (has_password, is_local) =
-        (!table.username.is_empty(), ["localhost", "127.0.0.1", "::1"].contains(&table.host.as_str()));
-    let tls = match table.port {
-        TLS_PORT => Tls::Wrapper(tls),
-        // A password never goes over a network in plain text.
-        _ if has_password && !is_local => Tls::Required(tls),
-        _ => Tls::Opportunistic(tls),
-    };
-    let idle_timeout = if table.idle_timeout.is_zero() { IDLE_TIMEOUT } else { table.idle_timeout };
-    let pool = PoolConfig::new().max_size(CONNECTIONS_MAX).idle_timeout(idle_timeout);
-    let mut builder = Transport::builder_dangerous(&table.host)
-        .port(u16::try_from(table.port).map_err(|_| format!("invalid port {} in [smtp]", table.port))?)
-        .tls(tls)
-        .timeout(Some(COMMAND_TIMEOUT))
-        .pool_config(pool);
-    if has_password {
-        builder = builder.credentials(Credentials::new(table.username.clone(), table.password.clone()));
-    }
-    Ok(builder.build())
+pub(crate) struct Pool {
+    connector: Connector,
+    idle_timeout: Duration,
+    /// With the time of their last use.
+    idle: Mutex<Vec<(Connection, Instant)>>,
+    reaper: Once,
 }
 
-/// Sends a message. An address that the server refuses does not keep the others from being told.
-pub(crate) async fn send(transport: &Transport, message: &Message) -> Result<(), Error> {
-    let (envelope, text) = (message.envelope(), message.formatted());
-    let refused = match transport.send_raw(envelope, &text).await {
-        Err(error) if error.is_permanent() && envelope.to().len() > 1 => error,
-        result => return result.map(|_| ()),
-    };
-    let mut arrived = false;
-    for receiver in envelope.to() {
-        let Ok(single) = Envelope::new(envelope.from().cloned(), vec![receiver.clone()]) else { continue };
-        match transport.send_raw(&single, &text).await {
-            Ok(_) => arrived = true,
-            Err(error) => {
-                tracing::warn!(address = %receiver, err = %error, "an e-mail was not delivered to one of its recipients")
-            }
+impl Pool {
+    pub async fn session(self: &Arc<Self>) -> Result<Session<'_>, DeliveryError> {
+        self.reaper.call_once(|| drop(tokio::spawn(close_idle(Arc::downgrade(self), self.idle_timeout))));
+        let idle = self.idle.lock().pop();
+        // RSET also ends a transaction that failed.
+        if let Some((mut connection, _)) = idle
+            && matches!(timeout(PROBE_TIMEOUT, connection.command(Rset)).await, Ok(Ok(_)))
+        {
+            return Ok(Session { pool: self, connection });
+        }
+        Ok(Session { pool: self, connection: self.connector.connect().await? })
+    }
+}
+
+async fn close_idle(pool: Weak<Pool>, idle_timeout: Duration) {
+    loop {
+        tokio::time::sleep((idle_timeout / 2).max(Duration::from_millis(100))).await;
+        let Some(pool) = pool.upgrade() else { return };
+        let expired: Vec<_> =
+            pool.idle.lock().extract_if(.., |(_, used)| used.elapsed() >= idle_timeout).collect();
+        for (mut connection, _) in expired {
+            let _ = timeout(PROBE_TIMEOUT, connection.abort()).await;
         }
     }
-    if arrived { Ok(()) } else { Err(refused) }
+}
+
+/// A connection that is ready for one message.
+pub(crate) struct Session<'a> {
+    pool: &'a Pool,
+    connection: Connection,
+}
+
+/// The recipients that did not get a message, each with the reason.
+pub(crate) type Refused = Vec<(Address, DeliveryError)>;
+
+impl Session<'_> {
+    /// Whether the server can handle the address at all.
+    pub fn supports(&self, address: &Address) -> bool {
+        is_ascii(address) || self.connection.server_info().supports_feature(Extension::SmtpUtfEight)
+    }
+
+    /// Sends the message to the recipients that the server accepts. After an error, nobody has it.
+    pub async fn send(
+        mut self,
+        from: &Address,
+        to: &[Address],
+        message: &[u8],
+    ) -> Result<Refused, DeliveryError> {
+        let refused = self.transaction(from, to, message).await?;
+        let surplus = {
+            let mut idle = self.pool.idle.lock();
+            idle.push((self.connection, Instant::now()));
+            (idle.len() > IDLE_CONNECTIONS_MAX).then(|| idle.remove(0))
+        };
+        if let Some((mut connection, _)) = surplus {
+            tokio::spawn(async move { timeout(PROBE_TIMEOUT, connection.abort()).await });
+        }
+        Ok(refused)
+    }
+
+    async fn transaction(
+        &mut self,
+        from: &Address,
+        to: &[Address],
+        message: &[u8],
+    ) -> Result<Refused, DeliveryError> {
+        let offers = |extension| self.connection.server_info().supports_feature(extension);
+        let mut parameters = Vec::new();
+        if offers(Extension::SmtpUtfEight) && !(message.is_ascii() && to.iter().all(is_ascii)) {
+            parameters.push(MailParameter::SmtpUtfEight);
+        }
+        if offers(Extension::EightBitMime) && !message.is_ascii() {
+            parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
+        }
+        self.connection
+            .command(Mail::new(Some(from.clone()), parameters))
+            .await
+            .map_err(|error| failed(&error))?;
+        let mut refused = Vec::new();
+        for address in to {
+            match self.connection.command(Rcpt::new(address.clone(), Vec::new())).await {
+                Ok(_) => {}
+                Err(error) if matches!(code(&error), None | Some(421 | 530)) => return Err(failed(&error)),
+                Err(error) => refused.push((address.clone(), failed(&error))),
+            }
+        }
+        if refused.len() < to.len() {
+            self.connection.command(Data).await.map_err(|error| failed(&error))?;
+            // One write: a terminator that is written separately waits 40 ms for the server's delayed ACK.
+            self.connection.command(terminated(message)).await.map_err(|error| match failed(&error) {
+                error if error.retryable => error,
+                error => error.caused_by(Cause::Content),
+            })?;
+        }
+        Ok(refused)
+    }
+}
+
+fn is_ascii(address: &Address) -> bool {
+    address.user().is_ascii() && address.domain().is_ascii()
+}
+
+/// The message as `DATA` transmits it.
+fn terminated(message: &[u8]) -> String {
+    String::from_utf8_lossy(message).replace("\n.", "\n..") + "\r\n.\r\n"
+}
+
+fn code(error: &smtp::Error) -> Option<u16> {
+    error.status().map(u16::from)
+}
+
+fn failed(error: &smtp::Error) -> DeliveryError {
+    let failed = DeliveryError::retryable(FAILED, chain(error));
+    match code(error) {
+        Some(421) => failed.caused_by(Cause::RateLimit),
+        // The server requires a login or TLS. Notifications wait until the configuration provides it.
+        Some(530) => failed,
+        _ => DeliveryError { retryable: !error.is_permanent(), ..failed },
+    }
 }

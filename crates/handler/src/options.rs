@@ -5,7 +5,7 @@ mod go;
 
 pub use declare::OptionDef;
 pub(crate) use declare::{
-    append, choice, duration, int, map, mode, objects, push, switch, text, texts, truth, values,
+    append, choice, duration, id, int, map, mode, objects, push, switch, text, texts, truth, values,
 };
 
 use crate::Error;
@@ -17,6 +17,8 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OptionKind {
     Text,
+    /// A string or an integer.
+    Id,
     Texts,
     Flag,
     Int,
@@ -39,6 +41,7 @@ impl OptionKind {
     pub fn expected(self) -> &'static str {
         match self {
             OptionKind::Text => "a string",
+            OptionKind::Id => "a string or an integer",
             OptionKind::Texts => "a list of strings",
             OptionKind::Flag => "true or false",
             OptionKind::Int => "an integer",
@@ -69,7 +72,7 @@ impl<'a> Options<'a> {
     ) -> Result<Options<'a>, Error> {
         let (mut values, mut unknown, mut problems) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (name, value) in given {
-            let def = defs.iter().find(|def| is_same(def.name, name));
+            let def = defs.iter().find(|def| def.is_named(name));
             let Some(def) = def else {
                 unknown.push(name.as_str());
                 continue;
@@ -118,6 +121,14 @@ impl<'a> Options<'a> {
     pub fn text_or(&self, option: &'static str, setting: &str) -> Result<String, Error> {
         let text = self.text(option)?;
         Ok(if text.is_empty() { setting.to_owned() } else { text })
+    }
+
+    /// The setting of the configuration stands in for an absent or empty option.
+    pub fn id_or(&self, option: &'static str, setting: &str) -> Result<String, Error> {
+        match self.values.get(option).and_then(|value| value.as_i64()) {
+            Some(number) => Ok(number.to_string()),
+            None => self.text_or(option, setting),
+        }
     }
 
     /// Fails when the option is absent or empty.

@@ -50,7 +50,7 @@ fn restore(value: &mut Value, shown: &Value, secret: &Value) {
 
 fn def(spec: &HandlerSpec, name: &str) -> Option<&'static OptionDef> {
     let kind = KINDS.iter().find(|kind| *kind.name == *spec.kind)?;
-    kind.options.iter().find(|def| is_same(def.name, name))
+    kind.options.iter().find(|def| def.is_named(name))
 }
 
 /// Hides texts, also those of an object.

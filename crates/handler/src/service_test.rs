@@ -143,7 +143,7 @@ fn event(now: Time) -> Event {
         tags: TagSet::empty(),
         fields: Vec::new(),
         data: Vec::new(),
-        node: Name::default(),
+        node: "service-test".into(),
         purpose: Purpose::Alert,
         inhibits: None,
         via: Vec::new(),

@@ -1,20 +1,32 @@
 //! The templates in the options of handlers, and the event as they see it: Kapacitor's `alert.TemplateData`.
 
 use crate::view::cell_value;
-use crate::{DeliveryError, Error};
+use crate::{Cause, DeliveryError, Error};
 use model::{Event, Name};
 use serde_json::{Map, Value as Json};
-use template::{Element, Object, Slot, Template, Value};
+use std::sync::LazyLock;
+use template::{Element, Marked, Object, Origin, Slot, Template, TimeZone, Value};
+
+/// The server's zone, from `TZ` or the system.
+static ZONE: LazyLock<TimeZone> = LazyLock::new(TimeZone::system);
 
 pub(crate) struct TemplateData<'a> {
     event: &'a Event,
     tags: Vec<(&'a str, &'a str)>,
     fields: Fields<'a>,
+    /// Set in the view of a message template.
+    server: Option<Vec<(&'a str, &'a str)>>,
 }
 
 impl<'a> TemplateData<'a> {
     pub fn new(event: &'a Event) -> TemplateData<'a> {
-        TemplateData { event, tags: event.tags.iter().collect(), fields: Fields(&event.fields) }
+        TemplateData { event, tags: event.tags.iter().collect(), fields: Fields(&event.fields), server: None }
+    }
+
+    /// The event as the alert node's message template saw it. The server that ran the node is unknown.
+    pub fn for_message(event: &'a Event) -> TemplateData<'a> {
+        let server = ["ClusterID", "Hostname", "ServerID"].map(|name| (name, "unknown"));
+        TemplateData { server: Some(server.into()), ..TemplateData::new(event) }
     }
 }
 
@@ -23,7 +35,19 @@ impl Object for TemplateData<'_> {
         "alert.TemplateData"
     }
 
+    fn zone(&self) -> Option<&TimeZone> {
+        Some(&ZONE)
+    }
+
     fn field(&self, name: &str) -> Option<Value<'_>> {
+        if let Some(server) = &self.server {
+            if name == "ServerInfo" {
+                return Some(Value::Map(server));
+            }
+            if name == "Group" && self.event.group.is_empty() {
+                return Some(Value::from("nil"));
+            }
+        }
         let state = &self.event.state;
         Some(match name {
             "ID" => Value::from(state.id.as_str()),
@@ -81,13 +105,24 @@ impl template::Map for Fields<'_> {
 }
 
 /// An option that is a template.
-pub(crate) struct Text(Template);
+pub(crate) enum Text {
+    Template(Template),
+    Literal(String),
+}
 
 impl Text {
     /// `name` stands in errors.
     pub fn parse(name: &str, source: &str) -> Result<Text, Error> {
         let failed = |error| Error::Invalid(format!("failed to parse template: {error}"));
-        Template::text(source, name).map(Text).map_err(failed)
+        Template::text(source, name).map(Text::Template).map_err(failed)
+    }
+
+    /// For an option that is literal text in Kapacitor, where any string is valid.
+    pub fn parse_or_literal(name: &str, source: &str) -> Text {
+        Text::parse(name, source).unwrap_or_else(|error| {
+            tracing::warn!(option = name, err = %error, "a handler option is not a valid template and is used literally");
+            Text::Literal(source.to_owned())
+        })
     }
 
     pub fn parse_all(name: &str, sources: &[String]) -> Result<Vec<Text>, Error> {
@@ -95,10 +130,17 @@ impl Text {
     }
 
     pub fn render(&self, data: &TemplateData<'_>) -> Result<String, DeliveryError> {
-        let mut text = String::new();
-        let failed = |error| DeliveryError::lasting("failed to evaluate template", error);
-        self.0.render(data, &mut text).map_err(failed)?;
-        Ok(text)
+        self.marked(data).map(|marked| marked.text().to_owned())
+    }
+
+    /// The fallback leaves out optional templates, so it may succeed after an error here.
+    pub fn marked(&self, data: &TemplateData<'_>) -> Result<Marked, DeliveryError> {
+        let failed =
+            |error| DeliveryError::lasting("failed to evaluate template", error).caused_by(Cause::Content);
+        match self {
+            Text::Template(template) => template.render_marked(data).map_err(failed),
+            Text::Literal(text) => Ok(Marked::new(Origin::Author, text)),
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::template_data::TemplateData;
 use model::{Event, Level, Row};
-use template::{Encoded, LEVEL, List, Object, Slot, Value};
+use template::{Encoded, LEVEL, List, Object, Slot, TimeZone, Value};
 
 pub(crate) struct EventView<'a> {
     event: &'a Event,
@@ -23,6 +23,10 @@ impl<'a> EventView<'a> {
 impl Object for EventView<'_> {
     fn type_name(&self) -> &str {
         "alert.Data"
+    }
+
+    fn zone(&self) -> Option<&TimeZone> {
+        self.more.zone()
     }
 
     fn field(&self, name: &str) -> Option<Value<'_>> {

@@ -1,13 +1,14 @@
 //! Handlers that tell a web service of an event in one HTTP request. Each kind only describes its request.
 
-use crate::handlers::{Attempt, Built, Handler, Limits, Services};
-use crate::http::{ANSWER_BYTES_MAX, chain, may_pass};
+use crate::destination::Destination;
+use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
+use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
 use crate::secrets::HIDDEN;
 use crate::{DeliveryError, Error, Unusable, service_test};
 use alert::Delivery;
 use http_client::{Tls, beginning, retry_after};
-use model::Time;
-use reqwest::{Client, Response, Url};
+use model::{Row, Time};
+use reqwest::{Client, Method, Response, Url};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,9 +23,11 @@ const COMPLAINT_CHARS_MAX: usize = 500;
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
 pub(crate) struct Request {
+    method: Method,
     url: String,
     headers: Vec<(&'static str, String)>,
     body: Vec<u8>,
+    follow_up: Option<Box<Request>>,
 }
 
 impl Request {
@@ -38,7 +41,12 @@ impl Request {
 
     fn new(url: impl Into<String>, content: &str, body: String) -> Request {
         let headers = vec![("Content-Type", content.to_owned())];
-        Request { url: url.into(), headers, body: body.into_bytes() }
+        Request { method: Method::POST, url: url.into(), headers, body: body.into_bytes(), follow_up: None }
+    }
+
+    /// Adds a PUT that follows a success. If the service rejects it for good, the notification still counts.
+    pub fn then_put(self, next: Request) -> Request {
+        Request { follow_up: Some(Box::new(Request { method: Method::PUT, ..next })), ..self }
     }
 
     pub fn header(mut self, name: &'static str, value: String) -> Request {
@@ -65,7 +73,7 @@ pub(crate) fn form(pairs: &[(&str, &str)]) -> String {
 }
 
 /// Makes the request of an event, without any effect. `None` if the service is not told of such events.
-type MakeRequest = Box<dyn Fn(&Delivery) -> Result<Option<Request>, DeliveryError> + Send + Sync>;
+type MakeRequest = Box<dyn Fn(&Delivery, &Retry) -> Result<Option<Request>, DeliveryError> + Send + Sync>;
 
 pub(crate) struct Web {
     /// The table of the configuration.
@@ -79,19 +87,38 @@ pub(crate) struct Web {
     pub refusal: fn(&Value) -> Option<DeliveryError>,
 }
 
+/// Corrects the error of a response, given its status and its JSON.
+type Revise = Box<dyn Fn(u16, &Value, &mut DeliveryError) + Send + Sync>;
+
+/// Where a service departs from the usual meaning of HTTP statuses.
+pub(crate) struct Rules {
+    /// The service limits clients rather than keys, and gets one request at a time.
+    pub serial: bool,
+    pub revise: Revise,
+}
+
 impl Web {
     pub fn build(self, services: &Services) -> Built {
+        self.build_with(services, Rules { serial: false, revise: Box::new(|_, _, _| {}) })
+    }
+
+    pub fn build_with(self, services: &Services, rules: Rules) -> Built {
         if !self.enabled {
             return disabled(self.table);
         }
         // A request that is not sent shows whether the URL can be used.
-        if let Ok(Some(request)) = (self.request)(&service_test::sample())
-            && let Err(error) = Url::parse(&request.url)
-        {
+        let sample = (self.request)(&service_test::sample(), &Retry::default()).ok().flatten();
+        let url = sample.map(|request| request.url);
+        if let Some(Err(error)) = url.as_deref().map(Url::parse) {
             return unusable(format!("its URL cannot be used: {error}; write it as https://host/path"));
         }
         let client = services.clients.with(&self.tls)?;
-        Ok(Arc::new(Ready { web: self, client }))
+        let mut key = vec![self.table, url.as_deref().unwrap_or_default()];
+        if !rules.serial {
+            key.extend(self.secrets.iter().map(String::as_str));
+        }
+        let destination = services.destinations.get(&key, rules.serial);
+        Ok(Arc::new(Ready { web: self, client, destination, revise: rules.revise }))
     }
 }
 
@@ -129,7 +156,7 @@ impl Handler for Unusable {
         LIMITS
     }
 
-    fn deliver<'a>(&'a self, _: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         let retryable = !self.is_off;
         Box::pin(async move { Err(DeliveryError { retryable, ..DeliveryError::lasting(FAILED, &self.why) }) })
     }
@@ -142,6 +169,8 @@ impl Handler for Unusable {
 struct Ready {
     web: Web,
     client: Client,
+    destination: Arc<Destination>,
+    revise: Revise,
 }
 
 impl Handler for Ready {
@@ -149,12 +178,25 @@ impl Handler for Ready {
         LIMITS
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
-            let Some(request) = (self.web.request)(delivery)? else { return Ok(()) };
-            let sent = self.send(request).await;
-            sent.map_err(|error| DeliveryError { error: self.hide(error.error), ..error })
+            let hide = |error: DeliveryError| DeliveryError { error: self.hide(error.error), ..error };
+            let Some(mut request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
+            let follow_up = request.follow_up.take();
+            self.send(request).await.map_err(hide)?;
+            let Some(follow_up) = follow_up else { return Ok(()) };
+            match self.send(*follow_up).await.map_err(hide) {
+                Err(error) if !error.retryable => {
+                    tracing::warn!(service = self.web.table, err = %error, "a notification was sent, but an update was rejected");
+                    Ok(())
+                }
+                result => result,
+            }
         })
+    }
+
+    fn destination(&self) -> Option<&Arc<Destination>> {
+        Some(&self.destination)
     }
 }
 
@@ -163,7 +205,7 @@ impl Ready {
         let url = Url::parse(&request.url)
             .map_err(|error| DeliveryError::lasting(FAILED, format!("the URL of the service: {error}")))?;
         let address = url.host_str().unwrap_or_default().to_owned();
-        let mut post = self.client.post(url).body(request.body);
+        let mut post = self.client.request(request.method, url).body(request.body);
         for (name, value) in request.headers {
             post = post.header(name, value);
         }
@@ -180,12 +222,15 @@ impl Ready {
         let (status, wait) = (answer.status(), retry_after(&answer));
         let body = beginning(answer, ANSWER_BYTES_MAX).await;
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
-        if status.is_success() {
-            return (self.web.refusal)(&json).map_or(Ok(()), Err);
-        }
-        let failed = DeliveryError::retryable(FAILED, complaint(&json, &body)).with("code", status.as_u16());
-        let retry_after = wait.or_else(|| asked_wait(&json));
-        Err(DeliveryError { retryable: may_pass(status), retry_after, ..failed })
+        let error = if status.is_success() {
+            (self.web.refusal)(&json)
+        } else {
+            Some(rejected(status, FAILED, complaint(&json, &body)))
+        };
+        let Some(mut error) = error else { return Ok(()) };
+        error.retry_after = wait.or_else(|| asked_wait(&json)).filter(|_| error.retryable);
+        (self.revise)(status.as_u16(), &json, &mut error);
+        Err(error)
     }
 
     fn hide(&self, text: String) -> String {
@@ -274,8 +319,12 @@ pub(crate) fn time(time: Time) -> Value {
 
 /// The event's data as JSON.
 pub(crate) fn data(delivery: &Delivery) -> Value {
+    rows(&delivery.event.data)
+}
+
+pub(crate) fn rows(rows: &[Row]) -> Value {
     let mut json = Vec::new();
-    alert::payload::result_json(&delivery.event.data, &mut json);
+    alert::payload::result_json(rows, &mut json);
     // Our own JSON is valid.
     serde_json::from_slice(&json).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! E-mails, to a real mail server: Debian's `python3-aiosmtpd`.
 
 use crate::common::peer::{Certificate, Peer, has_module};
-use crate::common::{Rig, fast, idempotency_key, spec};
+use crate::common::{Receiver, Rig, delivery, fast, idempotency_key, spec};
 use alert::DropReason;
 use config::Config;
 use config::tables::Smtp;
@@ -24,7 +24,10 @@ async fn start(certificate: &[&str]) -> Option<(Peer, i64)> {
 
 fn services(smtp: Smtp) -> Services {
     let smtp = Smtp { enabled: true, from: "Farad <farad@example.com>".into(), ..smtp };
-    Services { config: Arc::new(Config { smtp, ..Config::default() }), ..Services::default() }
+    Services {
+        config: Arc::new(Config { smtp, hostname: "farad.example.com".into(), ..Config::default() }),
+        ..Services::default()
+    }
 }
 
 #[tokio::test]
@@ -40,9 +43,9 @@ async fn mails_go_to_whom_the_handler_names() {
     rig.submit(1, "löad\nof a", Level::Critical, &spec("mail", "smtp", options));
     assert_eq!(rig.delivered(1).await, [1], "a wrong address does not hold up the others");
     let mail = server.json().await;
-    assert_eq!(mail["receivers"], json!(["jim@example.com"]));
-    assert_eq!(server.json().await["receivers"], json!(["a@example.com"]));
+    assert_eq!(mail["receivers"], json!(["jim@example.com", "a@example.com"]));
     assert_eq!(mail["Subject"], "löad of a is CRITICAL <1>");
+    assert_eq!(mail["hello"], "farad.example.com");
     assert_eq!(mail["From"], "Farad <farad@example.com>");
     assert_eq!((&mail["type"], &mail["body"]), (&json!("text/html"), &json!("")));
     let id = idempotency_key("mail", "löad\nof a", Level::Critical).replace(':', "=");
@@ -85,4 +88,108 @@ async fn mails_over_tls_with_a_password() {
     rig.submit(1, "e", Level::Critical, &spec);
     assert_eq!(rig.delivered(1).await, [1]);
     assert_eq!(server.json().await["tls"], json!(true));
+}
+
+fn local(port: i64) -> Smtp {
+    Smtp {
+        host: "127.0.0.1".into(),
+        port,
+        to: vec!["ops@example.com".into()],
+        no_verify: true,
+        ..Smtp::default()
+    }
+}
+
+#[tokio::test]
+async fn one_string_lists_several_addresses() {
+    let Some((mut server, port)) = start(&[]).await else { return };
+    let mut rig = Rig::with(fast(), services(local(port)));
+    for (number, options) in (1..).zip([
+        json!({ "to": ["ann@example.com, bob@example.com"] }),
+        json!({ "to": ["ann@example.com; bob@example.com; ann@example.com"] }),
+        json!({ "to": ["\"Doe, Ann\" <ann@example.com>, jörg@example.com", "bob@example.com"] }),
+        json!({ "to-field": ["{{ .Tags.host }}nn@example.com,bob@example.com"] }),
+    ]) {
+        rig.submit(number, "e", Level::Critical, &spec("mail", "smtp", options));
+        assert_eq!(rig.delivered(1).await, [number]);
+        assert_eq!(server.json().await["receivers"], json!(["ann@example.com", "bob@example.com"]));
+    }
+}
+
+#[tokio::test]
+async fn deferred_recipients_are_retried_without_holding_up_the_others() {
+    let Some((mut server, port)) = start(&[]).await else { return };
+    let mut rig = Rig::with(fast(), services(local(port)));
+    let to = |list: &str| spec("mail", "smtp", json!({ "to": [list] }));
+    rig.submit(1, "e", Level::Critical, &to("gone@example.com, grey@example.com, ann@example.com"));
+    assert_eq!(rig.delivered(1).await, [1]);
+    assert_eq!(server.json().await["receivers"], json!(["ann@example.com"]));
+    assert_eq!(server.json().await["receivers"], json!(["grey@example.com"]));
+
+    let full = to("full@example.com, ann@example.com");
+    rig.submit(2, "e", Level::Critical, &full);
+    for _ in 0..2 {
+        assert!(rig.failure().await.contains("full@example.com: transient error (452)"));
+    }
+    rig.submit(3, "e", Level::Ok, &full);
+    assert_eq!(rig.delivered(1).await, [2]);
+    for subject in ["e is CRITICAL <2>", "e is OK <3>"] {
+        let mail = server.json().await;
+        assert_eq!((&mail["Subject"], &mail["receivers"]), (&json!(subject), &json!(["ann@example.com"])));
+    }
+}
+
+#[tokio::test]
+async fn long_subjects_leading_dots_and_refused_bodies() {
+    let Some((mut server, port)) = start(&[]).await else { return };
+    let mut rig = Rig::with(fast(), services(local(port)));
+    for (number, message, details, kind, body) in [
+        (1, "x".repeat(3000), ".\n.a\n.\nb", "text/html", ".\r\n.a\r\n.\r\nb"),
+        (2, "down".to_owned(), "spam", "text/plain", "down\r\n\r\nhost: a"),
+    ] {
+        let mut delivery = delivery(number, "e", Level::Critical, &spec("mail", "smtp", json!({})));
+        let state = &mut Arc::make_mut(&mut delivery.event).state;
+        (state.message, state.details) = (message, details.into());
+        rig.deliverer.submit(delivery);
+        assert_eq!(rig.delivered(1).await, [number]);
+        let mail = server.json().await;
+        assert_eq!((&mail["type"], &mail["body"]), (&json!(kind), &json!(body)));
+        assert_eq!(rig.deliverer.stats()[0].fallbacks, number - 1);
+    }
+}
+
+#[tokio::test]
+async fn other_logins_and_implicit_tls() {
+    let Certificate { cert, key, .. } = &Certificate::new();
+    let token = r#"{"access_token":"t0ken"}"#;
+    let issuer = Receiver::start(&[&format!("200 OK\r\ncontent-length: {}\r\n\r\n{token}", token.len())]);
+    let user = Smtp { username: "user".into(), ..local(0) };
+    for (mode, smtp) in [
+        ("CRAM-MD5", Smtp { password: "s3cret".into(), ..user.clone() }),
+        ("XOAUTH2", Smtp { oauth_token_url: issuer.url(), ..user }),
+        ("implicit", Smtp { tls: "implicit".into(), ..local(0) }),
+    ] {
+        let Some((mut server, port)) = start(&[cert, key, mode]).await else { return };
+        let mut rig = Rig::with(fast(), services(Smtp { port, hello: "relay".into(), ..smtp }));
+        rig.submit(1, "e", Level::Critical, &spec("mail", "smtp", json!({})));
+        assert!(
+            matches!(rig.report().await, Report::Delivered { .. }),
+            "{mode}: {:?}",
+            rig.deliverer.stats()
+        );
+        assert_eq!(server.json().await["hello"], "relay");
+    }
+}
+
+#[tokio::test]
+async fn alerts_wait_for_the_right_password() {
+    let Certificate { cert, key, .. } = &Certificate::new();
+    let Some((_server, port)) = start(&[cert, key]).await else { return };
+    let login =
+        |password: &str| services(Smtp { username: "user".into(), password: password.into(), ..local(port) });
+    let mut rig = Rig::with(fast(), login("wrong"));
+    rig.submit(1, "e", Level::Critical, &spec("mail", "smtp", json!({})));
+    assert!(rig.failure().await.contains("535"));
+    rig.deliverer.replace_services(login("s3cret"));
+    assert_eq!(rig.delivered(1).await, [1]);
 }

@@ -90,7 +90,9 @@ async fn brokers_that_want_tls_and_a_login() {
     assert_eq!(cluster.json().await["login"], "\0me\0wrong");
     drop(rig);
 
-    let token = r#"{"access_token":"s3cret","expires_in":3600}"#;
+    // JWTs with many claims are this long.
+    let token =
+        json!({ "id_token": "x".repeat(5000), "access_token": "s3cret", "expires_in": 3600 }).to_string();
     let refused = "401 No\r\ncontent-length: 0\r\n\r\n".to_owned();
     let given = format!("200 OK\r\ncontent-length: {}\r\n\r\n{token}", token.len());
     let issuer = Receiver::start(&[&refused, &given]);

@@ -218,7 +218,9 @@ async fn post_tries_again_where_it_helps() {
         ("404 None", false),
         ("301 Moved", false),
     ] {
-        let receiver = Receiver::start(&[&format!("{status}\r\n{body}")]);
+        // A 400 is followed by the fallback.
+        let response = format!("{status}\r\n{body}");
+        let receiver = Receiver::start(&vec![response.as_str(); if again { 1 } else { 2 }]);
         let mut rig = Rig::new(fast());
         let options = json!({ "url": receiver.url(), "capture-response": again });
         rig.submit(1, "e", Level::Info, &spec("p", "post", options));

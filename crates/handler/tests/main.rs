@@ -1,6 +1,7 @@
 //! The integration tests of this package, in one binary.
 
 mod common;
+mod content;
 mod deliver;
 mod email;
 mod kafka;
@@ -8,5 +9,6 @@ mod kinds;
 mod manual;
 mod mqtt;
 mod outbox;
+mod rate_limits;
 mod scripts;
 mod services;

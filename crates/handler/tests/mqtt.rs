@@ -1,11 +1,11 @@
 //! Messages to a real MQTT broker: Debian's `mosquitto`.
 
 use crate::common::peer::{Certificate, Peer};
-use crate::common::{Rig, fast, spec};
+use crate::common::{Rig, delivery, fast, spec};
 use config::Config;
 use config::tables::Mqtt;
 use handler::{Report, Services};
-use model::Level;
+use model::{Level, TagSet};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use test_support::free_port;
@@ -34,7 +34,7 @@ impl Broker {
         std::fs::write(path("passwords"), "me:s3cret\n").expect("it is written");
         assert!(has_program("mosquitto", "mosquitto_passwd", &["-U", &path("passwords")]));
         let settings = format!(
-            "user root\npassword_file {}\nlistener {plain} 127.0.0.1\nlistener {web} 127.0.0.1\nprotocol websockets\n\
+            "user root\nmax_packet_size 5000\npassword_file {}\nlistener {plain} 127.0.0.1\nlistener {web} 127.0.0.1\nprotocol websockets\n\
              listener {secure} 127.0.0.1\ncertfile {}\nkeyfile {}\n",
             path("passwords"),
             certificate.cert,
@@ -132,13 +132,35 @@ async fn other_ways_to_the_broker() {
     let secure = Mqtt { url: format!("ssl://localhost:{}", broker.secure), ..broker.table() };
     let trusting = Mqtt { ssl_ca: broker.certificate.cert.clone(), ..secure.clone() };
     let web = Mqtt { url: format!("ws://localhost:{}/mqtt", broker.web), ..broker.table() };
+    let url = format!("tcp://me:s3%63ret@localhost:{}", broker.plain);
+    let in_url = Mqtt { url, username: String::new(), password: String::new(), ..broker.table() };
     let spec = spec("h", "mqtt", json!({ "topic": "a", "qos": 1 }));
-    for (number, table) in [(1, trusting), (2, web), (3, Mqtt { insecure_skip_verify: true, ..secure })] {
+    for (number, table) in
+        [(1, trusting), (2, web), (3, Mqtt { insecure_skip_verify: true, ..secure }), (4, in_url)]
+    {
         let mut rig = Rig::with(fast(), services(table));
         rig.submit(number, "e", Level::Ok, &spec);
         assert_eq!(rig.delivered(1).await, [number]);
         assert_eq!(message(&mut subscriber).await["payload"], format!("e is OK <{number}>"));
     }
+}
+
+#[tokio::test]
+async fn wildcards_in_a_tag_and_a_message_above_the_brokers_limit() {
+    let Some(broker) = Broker::start().await else { return };
+    let mut subscriber = broker.subscriber().await;
+    let mut rig = Rig::with(fast(), services(broker.table()));
+    let spec = spec("h", "mqtt", json!({ "topic": "alerts/{{ .Tags.host }}", "qos": 1 }));
+    let mut large = delivery(1, "e", Level::Critical, &spec);
+    let event = Arc::make_mut(&mut large.event);
+    (event.state.message, event.tags) = ("x".repeat(6000), TagSet::new([("host", "c++/a\tb#")]));
+    rig.deliverer.submit(large);
+    rig.submit(2, "e", Level::Ok, &spec);
+    assert_eq!(rig.delivered(2).await, [1, 2]);
+    let got = message(&mut subscriber).await;
+    assert_eq!((&got["topic"], &got["payload"]), (&json!("alerts/c__/a_b_"), &json!("x".repeat(999) + "…")));
+    assert_eq!(message(&mut subscriber).await["payload"], "e is OK <2>");
+    assert_eq!(rig.deliverer.stats()[0].fallbacks, 1);
 }
 
 #[tokio::test]

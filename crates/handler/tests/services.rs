@@ -1,7 +1,7 @@
 //! The requests that services get, judged by what their documentation demands.
 
 use crate::common::peer::Peer;
-use crate::common::{LIMIT, Receiver, Request, Rig, fast, now, spec};
+use crate::common::{LIMIT, Receiver, Request, Rig, fast, now, spec, telegram};
 use alert::DropReason;
 use config::Config;
 use config::tables as t;
@@ -15,12 +15,12 @@ use test_support::has_program;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
-fn services(config: Config) -> Services {
+pub fn services(config: Config) -> Services {
     Services { config: Arc::new(config), url: "http://k:9092/kapacitor/v1".into(), ..Services::default() }
 }
 
 /// Every service, enabled, with its URL at the receiver.
-fn config(address: SocketAddr) -> Config {
+pub fn config(address: SocketAddr) -> Config {
     let url = format!("http://{address}/");
     let at = |path: &str| format!("{url}{path}");
     let enabled = true;
@@ -58,7 +58,6 @@ fn config(address: SocketAddr) -> Config {
             enabled,
             url: at("v2/alerts"),
             api_key: "s3cret".into(),
-            recovery_action: "close".into(),
             ..t::Opsgenie2::default()
         },
         pagerduty: t::Pagerduty {
@@ -210,9 +209,11 @@ fn cases() -> Vec<Case> {
         case("slack", json!({ "workspace": "bot", "channel": "@jim" }), |j| {
             j.path("/api/chat.postMessage").authorized("Bearer s3cret").is("/channel", &json!("@jim"));
         }),
-        case("telegram", json!({ "parse-mode": "HTML", "disable-notification": true }), |j| {
-            j.path("/bots3cret/sendMessage").is("/chat_id", &json!("-5")).is("/parse_mode", &json!("HTML"));
-            assert!(j.text("/text", 4096).starts_with(MESSAGE));
+        case("telegram", json!({ "parse-mode": "Markdown", "disable-notification": true }), |j| {
+            j.path("/bots3cret/sendMessage")
+                .is("/chat_id", &json!("-5"))
+                .is("/parse_mode", &json!("Markdown"));
+            assert!(telegram::displayed(j.request).expect("valid markup").starts_with(MESSAGE));
             j.is("/disable_notification", &json!(true));
             assert_eq!(j.body.get("disable_web_page_preview"), None);
         }),
@@ -302,7 +303,7 @@ fn cases() -> Vec<Case> {
             json!({ "node": "{{ index .Tags \"host\" }}", "metricname": "cpu", "additional_info": { "task": "{{ .TaskName }}", "n": 1 } }),
             |j| {
                 j.path("/api/global/em/jsonv2").authorized("Basic dTpzM2NyZXQ=");
-                j.one_of("/records/0/severity", ["5", "5", "4", "1"]).is("/records/0/node", &json!("a"));
+                j.one_of("/records/0/severity", ["0", "5", "4", "1"]).is("/records/0/node", &json!("a"));
                 j.is("/records/0/metric_name", &json!("cpu"))
                     .is("/records/0/message_key", &json!("cpu:host=a"));
                 j.is("/records/0/additional_info", &json!(r#"{"task":"t","n":"1"}"#));
@@ -354,7 +355,8 @@ async fn errors_hide_secrets() {
     for (kind, options, _) in cases() {
         let body = r#"{"message":"the key s3cret is wrong"}"#;
         let answer = format!("400 Bad\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        let receiver = Receiver::start(&[&answer]);
+        // The second one is for the fallback.
+        let receiver = Receiver::start(&[&answer, &answer]);
         let spec = spec("h", kind, options);
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         rig.submit(1, "e", Level::Critical, &spec);

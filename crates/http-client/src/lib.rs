@@ -12,7 +12,7 @@ use reqwest::{Client, ClientBuilder, Proxy, Response, header};
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 const AGENT: &str = concat!("Farad/", env!("CARGO_PKG_VERSION"));
 /// The longest wait that a receiver may ask for.
@@ -105,10 +105,19 @@ pub fn root_cause(error: &dyn Error) -> String {
     cause.to_string()
 }
 
-/// How long the receiver asks to wait before the next attempt.
+/// How long the receiver asks to wait before the next attempt, in seconds or as a date.
 pub fn retry_after(answer: &Response) -> Option<Duration> {
-    let seconds = answer.headers().get(header::RETRY_AFTER)?.to_str().ok()?.trim().parse().ok()?;
-    Some(Duration::from_secs(seconds).min(RETRY_AFTER_MAX))
+    let text = |name| Some(answer.headers().get(name)?.to_str().ok()?.trim());
+    let date = |name| httpdate::parse_http_date(text(name)?).ok();
+    let wait = match text(header::RETRY_AFTER)?.parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
+        Err(_) => {
+            // The receiver's clock may differ from ours.
+            let now = date(header::DATE).unwrap_or_else(SystemTime::now);
+            date(header::RETRY_AFTER)?.duration_since(now).unwrap_or_default()
+        }
+    };
+    Some(wait.min(RETRY_AFTER_MAX))
 }
 
 /// The whole body. Fails when it has more than `bytes_max` bytes.

@@ -231,10 +231,16 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
 fn deliveries(text: &mut Text, engine: &Engine) {
     let lanes = engine.stats().lanes;
     type Figure = fn(&handler::LaneStats) -> f64;
-    let figures: [(&str, Kind, &str, Figure); 8] = [
+    let figures: [(&str, Kind, &str, Figure); 9] = [
         ("farad_deliveries_delivered_total", Kind::Counter, "Notifications delivered.", |lane| {
             float(lane.delivered)
         }),
+        (
+            "farad_deliveries_fallback_total",
+            Kind::Counter,
+            "Notifications sent in minimal form because their content was refused.",
+            |lane| float(lane.fallbacks),
+        ),
         ("farad_deliveries_failed_total", Kind::Counter, "Failed delivery attempts.", |lane| {
             float(lane.failed)
         }),

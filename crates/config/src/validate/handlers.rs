@@ -237,11 +237,15 @@ fn smtp(smtp: &Smtp, checks: &mut Checks) {
         checks.filled("smtp.host", &smtp.host);
         checks.require((1..=65_535).contains(&smtp.port), "smtp.port", format!("invalid port {}", smtp.port));
         checks.filled("smtp.from", &smtp.from);
+        if !smtp.tls.is_empty() {
+            checks.one_of("smtp.tls", &smtp.tls, &["implicit", "starttls", "none"]);
+        }
     }
     if !smtp.from.is_empty() {
         checks.accept("smtp.from", mail(&smtp.from));
     }
     for address in &smtp.to {
-        checks.accept("smtp.to", mail(address));
+        let mut listed = address.split([',', ';']).filter(|one| !one.trim().is_empty());
+        checks.accept("smtp.to", mail(address).or_else(|_| listed.try_for_each(mail)));
     }
 }

@@ -2,7 +2,9 @@
 //! runner makes them.
 
 use super::queue::{State, Step};
+use super::runner::Outcome;
 use super::{LaneStats, Shared, span};
+use crate::destination::Turn;
 use crate::{DeliveryError, Handlers};
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use model::{Name, Time};
@@ -106,15 +108,29 @@ impl Lane {
         self.state.lock().index.len()
     }
 
-    pub(super) fn next(&self, closing: bool) -> Step {
-        self.state.lock().next(Instant::now(), closing)
+    pub(super) fn next(&self, closing: bool, turn: Option<&Turn>) -> Step {
+        self.state.lock().next(Instant::now(), closing, turn)
     }
 
-    pub(super) fn finish(&self, id: DeliveryId, result: Result<(), DeliveryError>, shared: &Shared) {
-        let Err(error) = result else {
-            return self.state.lock().succeeded(id);
-        };
+    pub(super) fn finish(&self, id: DeliveryId, (result, mut retry): Outcome, shared: &Shared) {
         let mut state = self.state.lock();
+        let Err(error) = result else {
+            if let Some(refusal) = &retry.refusal {
+                state.counts.fallbacks += 1;
+                log_fallback(&self.topic, &state.spec, refusal);
+            }
+            return state.succeeded(id);
+        };
+        if !error.reached.is_empty() {
+            // Recipients that keep failing must not hold back the alert's later events from the others.
+            if state.has_successor(id) {
+                let (topic, handler) = (&*self.topic, &*self.id);
+                tracing::warn!(topic, handler, err = %error, "some recipients missed a notification that a newer one replaces");
+                return state.succeeded(id);
+            }
+            retry.reached.clone_from(&error.reached);
+        }
+        state.remember(id, retry);
         let attempts = state.failed(id, &error, &shared.settings);
         state.retry_unusable(&shared.handlers.load());
         // A dead receiver must not fill the log as well.
@@ -152,6 +168,7 @@ impl Lane {
             handler: self.id.clone(),
             kind: state.spec.kind.clone(),
             delivered: state.counts.delivered,
+            fallbacks: state.counts.fallbacks,
             failed: state.counts.failed,
             retried: state.counts.retried,
             dropped: state.counts.dropped,
@@ -159,7 +176,18 @@ impl Lane {
             queued_bytes: state.bytes,
             in_flight: state.in_flight.len(),
             oldest: oldest.map(|delivery| span(delivery.created, now)),
-            last_error: state.counts.last_error.clone(),
+            last_error: state.last_error(),
         }
     }
+}
+
+pub(super) fn log_fallback(topic: &str, spec: &HandlerSpec, refusal: &str) {
+    let (handler, kind) = (&*spec.id, &*spec.kind);
+    tracing::warn!(
+        topic,
+        handler,
+        kind,
+        err = refusal,
+        "the content of a notification was refused; a minimal one was sent instead"
+    );
 }

@@ -2,7 +2,8 @@
 
 use super::{Report, Settings, span, wall_clock};
 use crate::backoff::backoff;
-use crate::{DeliveryError, Error, Handler, Handlers};
+use crate::destination::{Destination, Turn};
+use crate::{DeliveryError, Error, Handler, Handlers, Retry};
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -40,6 +41,8 @@ pub(super) struct State {
     pub in_flight: BTreeSet<DeliveryId>,
     /// In flight, but dropped by the outbox.
     pub cancelled: BTreeSet<DeliveryId>,
+    /// Only for deliveries that were refused or have reached some recipients.
+    retries: BTreeMap<DeliveryId, Retry>,
     /// Reports that the runner has yet to send.
     pub reports: VecDeque<Report>,
     pub bytes: u64,
@@ -54,18 +57,29 @@ pub(super) struct State {
 #[derive(Default)]
 pub(super) struct Counts {
     pub delivered: u64,
+    pub fallbacks: u64,
     pub failed: u64,
     pub retried: u64,
     pub dropped: u64,
     pub last_error: String,
 }
 
+/// An attempt to make.
+pub(super) struct Job {
+    pub delivery: Delivery,
+    pub handler: Arc<dyn Handler>,
+    pub retry: Retry,
+}
+
 /// The next step of a lane's runner.
 pub(super) enum Step {
     Report(VecDeque<Report>),
-    Start(Delivery, Arc<dyn Handler>),
-    /// Wait for an attempt to end, for the lane to change, or for this time.
-    Wait(Option<Instant>),
+    Start(Job),
+    /// Wait for an attempt to end, for the lane to change, for a time, or for a turn at a destination.
+    Wait {
+        until: Option<Instant>,
+        turn_at: Option<Arc<Destination>>,
+    },
     /// Nothing is left to do. The lane already counts the runner as stopped.
     Stop {
         /// Nobody needs the lane any more.
@@ -86,6 +100,7 @@ impl State {
             due: BTreeMap::new(),
             in_flight: BTreeSet::new(),
             cancelled: BTreeSet::new(),
+            retries: BTreeMap::new(),
             reports: VecDeque::new(),
             bytes: 0,
             running: false,
@@ -125,9 +140,37 @@ impl State {
         self.index.insert(id, event.clone());
         let queue = self.events.entry(event).or_default();
         queue.push_back(delivery);
-        if queue.len() == 1 {
+        let first = queue[0].id;
+        if first == id {
             self.schedule(id);
+        } else if self.retries.get(&first).is_some_and(|retry| !retry.reached.is_empty())
+            && let Some(due) = self.due.remove(&first)
+        {
+            // The remaining recipients get their last chance now, so that the others do not wait.
+            self.waiting.remove(&(due, first));
+            self.ready.insert(first);
         }
+    }
+
+    /// Whether a later event of the same alert is queued.
+    pub fn has_successor(&self, id: DeliveryId) -> bool {
+        self.index.get(&id).and_then(|event| self.events.get(event)).is_some_and(|queue| queue.len() > 1)
+    }
+
+    pub fn remember(&mut self, id: DeliveryId, retry: Retry) {
+        if retry != Retry::default() && self.index.contains_key(&id) {
+            self.retries.insert(id, retry);
+        }
+    }
+
+    /// The last failure. A lane that has not failed itself may still be waiting for a rate limit.
+    pub fn last_error(&self) -> String {
+        let destination = self.handler.as_ref().ok().and_then(|handler| handler.destination());
+        let is_paused = destination.is_some_and(|one| one.paused_until(Instant::now()).is_some());
+        if is_paused && self.counts.last_error.is_empty() && !self.ready.is_empty() {
+            return "the receiver has asked for a pause, in response to another handler".to_owned();
+        }
+        self.counts.last_error.clone()
     }
 
     /// Makes the first delivery of an event ready, or lets it wait until its time.
@@ -195,6 +238,7 @@ impl State {
         self.ready.remove(&id);
         self.in_flight.remove(&id);
         self.cancelled.remove(&id);
+        self.retries.remove(&id);
         if let Some(due) = self.due.remove(&id) {
             self.waiting.remove(&(due, id));
         }
@@ -212,7 +256,7 @@ impl State {
         Some(delivery)
     }
 
-    pub fn next(&mut self, now: Instant, closing: bool) -> Step {
+    pub fn next(&mut self, now: Instant, closing: bool, turn: Option<&Turn>) -> Step {
         if !self.reports.is_empty() {
             return Step::Report(std::mem::take(&mut self.reports));
         }
@@ -221,15 +265,22 @@ impl State {
             self.due.remove(&id);
             self.ready.insert(id);
         }
+        let mut turn_at = None;
         match &self.handler {
             Ok(handler) => {
                 let handler = handler.clone();
                 self.paused = self.paused.filter(|until| *until > now);
                 if self.paused.is_none()
                     && self.in_flight.len() < self.allowed(handler.limits().concurrency_max)
-                    && let Some(delivery) = self.start()
+                    && !self.ready.is_empty()
                 {
-                    return Step::Start(delivery, handler);
+                    turn_at = handler.destination().filter(|one| !one.admits(turn, now)).cloned();
+                    if turn_at.is_none()
+                        && let Some(delivery) = self.start()
+                    {
+                        let retry = self.retries.get(&delivery.id).cloned().unwrap_or_default();
+                        return Step::Start(Job { delivery, handler, retry });
+                    }
                 }
             }
             Err(error) => {
@@ -239,13 +290,15 @@ impl State {
                 }
             }
         }
-        let nothing_due = self.ready.is_empty() && self.in_flight.is_empty();
+        // Shutdown does not wait for a rate limit. The outbox keeps the deliveries.
+        let is_held = closing && turn_at.as_ref().is_some_and(|destination| destination.is_limited(now));
+        let nothing_due = (self.ready.is_empty() || is_held) && self.in_flight.is_empty();
         if nothing_due && (closing || self.index.is_empty()) {
             self.running = false;
             return Step::Stop { retired: self.retired };
         }
         let due = self.waiting.first().map(|(due, _)| *due);
-        Step::Wait(due.into_iter().chain(self.paused).min())
+        Step::Wait { until: due.into_iter().chain(self.paused).min(), turn_at }
     }
 
     /// The number of attempts that may run at once.
@@ -295,7 +348,8 @@ impl State {
     /// Returns the number of attempts, unless the delivery was cancelled.
     pub fn failed(&mut self, id: DeliveryId, error: &DeliveryError, settings: &Settings) -> Option<u32> {
         self.counts.failed += 1;
-        self.failures = self.failures.saturating_add(1);
+        // A receiver that has accepted some recipients is not down.
+        self.failures = if error.reached.is_empty() { self.failures.saturating_add(1) } else { 1 };
         let message = alert::clip(&error.to_string(), ERROR_BYTES_MAX).to_owned();
         self.counts.last_error.clone_from(&message);
         if self.cancelled.contains(&id) {

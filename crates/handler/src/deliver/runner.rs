@@ -1,37 +1,51 @@
 //! The task that empties a lane. It lives as long as the lane holds something.
 
 use super::lane::Lane;
-use super::queue::Step;
-use super::{LaneName, Shared};
-use crate::{DeliveryError, Handler};
+use super::queue::{Job, Step};
+use super::{LaneName, Settings, Shared};
+use crate::destination::{Destination, Turn};
+use crate::{Cause, DeliveryError, Handler, Retry, fallback};
 use alert::{Delivery, DeliveryId};
 use std::collections::HashMap;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::task::{Id, JoinError, JoinSet};
 
+/// The result of an attempt, and what it implies for the next one.
+pub(super) type Outcome = (Result<(), DeliveryError>, Retry);
+
 /// Attempts under way. They are tasks of their own, so that a handler that panics takes nothing
 /// down but its attempt.
 #[derive(Default)]
 struct Attempts {
-    tasks: JoinSet<Result<(), DeliveryError>>,
+    tasks: JoinSet<Outcome>,
     ids: HashMap<Id, DeliveryId>,
 }
 
 impl Attempts {
-    fn start(&mut self, delivery: Delivery, handler: Arc<dyn Handler>) {
+    fn start(&mut self, job: Job, turn: Option<Turn>, settings: Settings) {
+        let Job { delivery, handler, mut retry } = job;
         let id = delivery.id;
-        let task = self.tasks.spawn(attempt(delivery, handler));
+        let task = self.tasks.spawn(async move {
+            let result = attempt(&delivery, &*handler, &mut retry).await;
+            if let Some(destination) = handler.destination() {
+                destination.record(&result, &settings);
+            }
+            // Only now, so that the next lane sees a pause that this attempt has started.
+            drop(turn);
+            (result, retry)
+        });
         self.ids.insert(task.id(), id);
     }
 
-    async fn next(&mut self) -> Option<(DeliveryId, Result<(), DeliveryError>)> {
-        let (task, result) = match self.tasks.join_next_with_id().await? {
-            Ok((task, result)) => (task, result),
-            Err(error) => (error.id(), Err(panicked(&error))),
+    async fn next(&mut self) -> Option<(DeliveryId, Outcome)> {
+        let (task, outcome) = match self.tasks.join_next_with_id().await? {
+            Ok(finished) => finished,
+            Err(error) => (error.id(), (Err(panicked(&error)), Retry::default())),
         };
-        self.ids.remove(&task).map(|id| (id, result))
+        self.ids.remove(&task).map(|id| (id, outcome))
     }
 }
 
@@ -39,9 +53,33 @@ fn panicked(error: &JoinError) -> DeliveryError {
     DeliveryError::retryable("the handler failed because of a bug, please report it", error)
 }
 
-pub(super) async fn attempt(delivery: Delivery, handler: Arc<dyn Handler>) -> Result<(), DeliveryError> {
+/// Sends the notification, or the minimal one once the receiver has refused its content.
+pub(super) async fn attempt(
+    delivery: &Delivery,
+    handler: &dyn Handler,
+    retry: &mut Retry,
+) -> Result<(), DeliveryError> {
+    let mut refusal = None;
+    if !retry.is_plain() {
+        match send(delivery, handler, retry).await {
+            Err(error) if error.cause == Cause::Content => {
+                retry.refusal = Some(error.to_string());
+                refusal = Some(error);
+            }
+            result => return result,
+        }
+    }
+    let result = send(&fallback::minimal(delivery), handler, retry).await;
+    result.map_err(|error| refusal.filter(|_| !error.retryable).unwrap_or(error))
+}
+
+pub(super) async fn send(
+    delivery: &Delivery,
+    handler: &dyn Handler,
+    retry: &Retry,
+) -> Result<(), DeliveryError> {
     let limit = handler.limits().timeout;
-    match tokio::time::timeout(limit, handler.deliver(&delivery)).await {
+    match tokio::time::timeout(limit, handler.deliver(delivery, retry)).await {
         Ok(result) => result,
         Err(_) => {
             Err(DeliveryError::retryable("delivery took too long", format!("no success within {limit:?}")))
@@ -49,18 +87,33 @@ pub(super) async fn attempt(delivery: Delivery, handler: Arc<dyn Handler>) -> Re
     }
 }
 
+/// A lane's place in the queue of a destination. It is kept while the lane wakes up for other reasons.
+struct Place {
+    destination: Arc<Destination>,
+    turn: Pin<Box<dyn Future<Output = Turn> + Send>>,
+}
+
 pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
     let mut attempts = Attempts::default();
+    let (mut place, mut turn): (Option<Place>, Option<Turn>) = (None, None);
     loop {
-        match lane.next(shared.closing.load(Ordering::Acquire)) {
+        match lane.next(shared.closing.load(Ordering::Acquire), turn.as_ref()) {
             Step::Report(reports) => {
                 for report in reports {
                     // Without a reader the server is stopping. The outbox still has the deliveries.
                     let _ = shared.reports.send(report).await;
                 }
             }
-            Step::Start(delivery, handler) => attempts.start(delivery, handler),
-            Step::Wait(until) => wait(&shared, &lane, &mut attempts, until).await,
+            Step::Start(job) => attempts.start(job, turn.take(), shared.settings),
+            Step::Wait { until, turn_at } => {
+                drop(turn.take());
+                let kept = place.take();
+                place = turn_at.map(|destination| {
+                    let kept = kept.filter(|place| Arc::ptr_eq(&place.destination, &destination));
+                    kept.unwrap_or_else(|| Place { turn: Box::pin(destination.clone().turn()), destination })
+                });
+                turn = wait(&shared, &lane, &mut attempts, until, &mut place).await;
+            }
             Step::Stop { retired } => {
                 if retired {
                     forget(&shared, &lane);
@@ -74,24 +127,37 @@ pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
 /// A timer that fires so late belongs to a process that was frozen.
 const LATE: Duration = Duration::from_secs(1);
 
-async fn wait(shared: &Shared, lane: &Lane, attempts: &mut Attempts, until: Option<Instant>) {
+pub(crate) async fn sleep_until(until: Instant) {
+    tokio::time::sleep_until(until.into()).await;
+    if until.elapsed() > LATE {
+        // Others may have made the delivery meanwhile: this is the time to take it away.
+        tokio::time::sleep(LATE).await;
+    }
+}
+
+async fn wait(
+    shared: &Shared,
+    lane: &Lane,
+    attempts: &mut Attempts,
+    until: Option<Instant>,
+    place: &mut Option<Place>,
+) -> Option<Turn> {
     let due = async {
-        match until {
-            Some(until) => {
-                tokio::time::sleep_until(until.into()).await;
-                if until.elapsed() > LATE {
-                    // Others may have made the delivery meanwhile: this is the time to take it away.
-                    tokio::time::sleep(LATE).await;
-                }
-            }
-            None => std::future::pending().await,
-        }
+        sleep_until(until?).await;
+        Some(())
+    };
+    let granted = async {
+        let turn = place.as_mut()?.turn.as_mut().await;
+        *place = None;
+        Some(turn)
     };
     tokio::select! {
-        Some((id, result)) = attempts.next() => lane.finish(id, result, shared),
-        () = due => {}
+        Some((id, outcome)) = attempts.next() => lane.finish(id, outcome, shared),
+        Some(turn) = granted => return Some(turn),
+        Some(()) = due => {}
         () = lane.changed() => {}
     }
+    None
 }
 
 fn forget(shared: &Shared, lane: &Arc<Lane>) {

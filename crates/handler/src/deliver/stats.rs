@@ -11,6 +11,8 @@ pub struct LaneStats {
     pub kind: Name,
     /// Deliveries that arrived.
     pub delivered: u64,
+    /// Those of them that arrived as a minimal notification, because the receiver refused their content.
+    pub fallbacks: u64,
     /// Attempts that failed.
     pub failed: u64,
     /// Attempts that were not the first.

@@ -8,7 +8,7 @@ use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{FAILED, Request, Web, below, by_status, data};
 use http_client::Tls;
 use model::Level;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 pub(super) static KIND: Kind = Kind {
@@ -24,15 +24,16 @@ pub(super) static KIND: Kind = Kind {
     options: &[
         text("token", &["token"], "API key.").secret(),
         text("token-prefix", &[], "Prefix of the token: `Bearer` if empty, `Key` for API keys."),
-        text("resource", &["resource"], "Template; `{{ .Name }}` if empty."),
-        text("event", &["event"], "Template; `{{ .ID }}` if empty."),
-        text("environment", &["environment"], "Template."),
-        text("group", &["group"], "Template; `{{ .Group }}` if empty."),
-        text("value", &["value"], "Template."),
+        text("resource", &["resource"], "Template; `{{ .Name }}` if empty.").template(),
+        text("event", &["event"], "Template; `{{ .ID }}` if empty.").template(),
+        text("environment", &["environment"], "Template.").template(),
+        text("group", &["group"], "Template; `{{ .Group }}` if empty.").template(),
+        text("value", &["value"], "Template.").template(),
         text("origin", &["origin"], "Origin of the alert."),
-        texts("service", &["services"], "Templates; the measurement if empty."),
-        texts("correlate", &["correlated"], "Templates of related events; the measurement if empty."),
-        values("attributes", &["attribute"], "Additional attributes; strings are templates."),
+        texts("service", &["services"], "Templates; the measurement if empty.").template(),
+        texts("correlate", &["correlated"], "Templates of related events; the measurement if empty.")
+            .template(),
+        values("attributes", &["attribute"], "Additional attributes; strings are templates.").template(),
         duration("timeout", &["timeout"], "Time until Alerta expires the alert; 24 h if zero."),
     ],
     table: "alerta",
@@ -83,7 +84,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls { insecure_skip_verify: table.insecure_skip_verify, ..Tls::default() },
         secrets: vec![token.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
             let render_all = |texts: &[Text]| -> Result<Vec<String>, DeliveryError> {
                 texts.iter().map(|text| text.render(&about)).collect()
@@ -109,7 +110,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "timeout": timeout,
                 "tags": tags.collect::<Vec<_>>(),
             });
-            let attributes = attributes.render(&about)?;
+            let attributes = if retry.is_plain() { Map::new() } else { attributes.render(&about)? };
             if !attributes.is_empty() {
                 body["attributes"] = Value::Object(attributes);
             }

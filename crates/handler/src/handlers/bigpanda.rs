@@ -5,7 +5,7 @@ use crate::options::{Options, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
-use crate::web::{Request, Web, by_status, seconds, without_empty};
+use crate::web::{Request, Web, by_status, clip, seconds, without_empty};
 use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
@@ -13,15 +13,15 @@ use serde_json::{Value, json};
 pub(super) static KIND: Kind = Kind {
     name: "bigpanda",
     config: "bigpanda.HandlerConfig",
-    about: "Sends an alert to BigPanda, with the event's tags and fields.",
+    about: "Sends an alert to BigPanda, with the event's tags and fields. Those named like a property of the alert get a prefix: `tag_status`, `field_status`.",
     method: Some(Method { name: "bigPanda", go: "BigPandaHandler", ..Method::PLAIN }),
     options: &[
         text("app-key", &["appKey"], "BigPanda application key.").secret(),
         text("url", &[], "URL of the service.").hidden_by(hide_in_url),
-        text("host", &["host"], "Template: what caused the alert; the tag `host` if empty."),
+        text("host", &["host"], "Template: what caused the alert; the tag `host` if empty.").template(),
         text("primary-property", &["primaryProperty"], "Name of BigPanda's primary property."),
         text("secondary-property", &["secondaryProperty"], "Name of BigPanda's secondary property."),
-        values("attributes", &["attribute"], "Additional attributes; strings are templates."),
+        values("attributes", &["attribute"], "Additional attributes; strings are templates.").template(),
     ],
     table: "bigpanda",
     test: &[
@@ -43,6 +43,31 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
+const DESCRIPTION_CHARS_MAX: usize = 2048;
+/// Properties that the handler sets or that BigPanda interprets.
+const RESERVED: [&str; 11] = [
+    "alerts",
+    "app_key",
+    "check",
+    "description",
+    "details",
+    "incident_identifier",
+    "primary_property",
+    "secondary_property",
+    "status",
+    "task",
+    "timestamp",
+];
+
+/// The property for a tag or a field.
+fn property(prefix: &str, name: &str) -> String {
+    if RESERVED.iter().any(|reserved| reserved.eq_ignore_ascii_case(name)) {
+        format!("{prefix}_{name}")
+    } else {
+        name.to_owned()
+    }
+}
+
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.bigpanda.clone();
     let app_key = options.text_or("app-key", &table.app_key)?;
@@ -57,11 +82,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls { insecure_skip_verify: table.insecure_skip_verify, ..Tls::default() },
         secrets: vec![table.token.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let (event, state) = (&delivery.event, &delivery.event.state);
             let about = TemplateData::new(event);
             let mut body = without_empty(json!({
-                "description": state.message,
+                "description": clip(&state.message, DESCRIPTION_CHARS_MAX),
                 "details": details(&state.details),
                 "check": state.id,
                 "task": format!("{}:{}", event.task, event.name),
@@ -73,14 +98,16 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             }));
             if sends_tags {
                 for (name, value) in event.tags.iter() {
-                    body[name] = value.into();
+                    body[property("tag", name)] = value.into();
                 }
             }
             if sends_fields {
-                for (name, value) in &event.fields {
+                // A field may be part of the alert's identity, which the fallback must keep.
+                let is_wanted = |name: &str| !retry.is_plain() || [&*primary, &*secondary].contains(&name);
+                for (name, value) in event.fields.iter().filter(|(name, _)| is_wanted(name)) {
                     let mut json = Vec::new();
                     alert::json::value(&mut json, value);
-                    body[&**name] = plain(serde_json::from_slice(&json).unwrap_or_default());
+                    body[property("field", name)] = plain(serde_json::from_slice(&json).unwrap_or_default());
                 }
             }
             let host = host.render(&about)?;

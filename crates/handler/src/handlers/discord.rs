@@ -1,6 +1,7 @@
 //! `discord`: an embed in the colour of the level, by a webhook.
 
 use super::{Built, Kind, Method, Services};
+use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
@@ -9,6 +10,7 @@ use crate::web::{Request, Web, by_status, clip, no_workspace, time, without_empt
 use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
+use template::{Marked, Origin};
 
 pub(super) static KIND: Kind = Kind {
     name: "discord",
@@ -24,7 +26,7 @@ pub(super) static KIND: Kind = Kind {
         text("workspace", &["workspace"], "Name of a `[[discord]]` section; the default one if empty."),
         text("username", &["username"], "Name of the sender."),
         text("avatar-url", &["avatarURL"], "URL of the sender's avatar."),
-        text("embed-title", &["embedTitle"], "Title of the message; a template."),
+        text("embed-title", &["embedTitle"], "Title of the message; a template.").template(),
     ],
     table: "discord",
     test: &[
@@ -63,6 +65,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let title = Text::parse("embedTitle", &options.text_or("embed-title", &table.embed_title)?)?;
     let username = options.text_or("username", &table.username)?;
     let avatar = options.text_or("avatar-url", &table.avatar_url)?;
+    let messages = services.messages.clone();
     Web {
         table: "discord",
         enabled: table.enabled,
@@ -74,17 +77,25 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             ..Tls::default()
         },
         secrets: vec![table.url.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             let color = match state.level {
                 Level::Critical => 0xF9_5F53,
                 Level::Warning => 0xF4_8D38,
                 _ => 0x7A_65F2,
             };
+            // Escapes count towards Discord's limits.
+            let escaped =
+                |text: &Marked, chars_max| clip(&Markup::Discord.escape(text, chars_max), chars_max);
+            if retry.is_plain() {
+                let description = escaped(&Marked::new(Origin::Value, &state.message), DESCRIPTION_CHARS_MAX);
+                let body = json!({ "embeds": [{ "color": color, "description": description }] });
+                return Ok(Some(Request::json(&table.url, &body)));
+            }
             let embed = json!({
                 "color": color,
-                "title": clip(&title.render(&TemplateData::new(&delivery.event))?, TITLE_CHARS_MAX),
-                "description": clip(&state.message, DESCRIPTION_CHARS_MAX),
+                "title": escaped(&title.marked(&TemplateData::new(&delivery.event))?, TITLE_CHARS_MAX),
+                "description": escaped(&messages.marked(&delivery.event), DESCRIPTION_CHARS_MAX),
                 "timestamp": if table.timestamp { time(state.time) } else { Value::Null },
             });
             // Discord refuses empty names, URLs and times.

@@ -4,7 +4,7 @@
 //! that fails is run again only a few times, because it may have done its work before it failed. The attempts are spread
 //! over minutes: often the program passes the alert on to a service that is away for a moment.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
 use crate::options::{Options, text, texts};
@@ -64,7 +64,7 @@ impl Handler for Exec {
         Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: Some(ATTEMPTS_MAX) }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let wait = RETRY * 4u32.saturating_pow(delivery.attempts.min(ATTEMPTS_MAX));
             self.run(delivery).await.map_err(|error| DeliveryError { retry_after: Some(wait), ..error })

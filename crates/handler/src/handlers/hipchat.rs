@@ -1,17 +1,19 @@
 //! `hipchat`: a notification in a room.
 
 use super::{Built, Kind, Method, Services};
+use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, below, by_status};
 use http_client::Tls;
 use model::Level;
 use serde_json::json;
+use template::{Marked, Origin};
 
 pub(super) static KIND: Kind = Kind {
     name: "hipchat",
     config: "hipchat.HandlerConfig",
-    about: "Posts to a HipChat room.",
+    about: "Posts to a HipChat room. Atlassian has discontinued HipChat.",
     method: Some(Method { name: "hipChat", go: "HipChatHandler", ..Method::PLAIN }),
     options: &[
         text("room", &["room"], "Name or id of the room."),
@@ -26,24 +28,32 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
+const CHARS_MAX: usize = 10_000;
+
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.hipchat.clone();
     let room = options.text_or("room", &table.room)?;
     let token = options.text_or("token", &table.token)?;
+    let messages = services.messages.clone();
     Web {
         table: "hipchat",
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![token.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             let color = match state.level {
                 Level::Critical => "red",
                 Level::Warning => "yellow",
                 _ => "green",
             };
-            let body =
-                json!({ "from": "kapacitor", "color": color, "message": state.message, "notify": true });
+            let message = if retry.is_plain() {
+                Marked::new(Origin::Value, &state.message)
+            } else {
+                messages.marked(&delivery.event)
+            };
+            let message = Markup::Html.escape(&message, CHARS_MAX);
+            let body = json!({ "from": "kapacitor", "color": color, "message": message, "notify": true });
             let request = Request::json(below(&table.url, &[&room, "notification"])?, &body);
             Ok(Some(request.header("Authorization", format!("Bearer {token}"))))
         }),

@@ -1,7 +1,7 @@
 //! `publish`, `aggregate` and `escalate`: handlers that give events to other topics. The `alert` and `catalog` crates carry
 //! them out, so that it happens once however many members there are. Only their options are declared here.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Retry, Services};
 use crate::DeliveryError;
 use crate::options::{Options, duration, text, texts};
 use alert::Delivery;
@@ -33,7 +33,7 @@ pub(super) static AGGREGATE: Kind = Kind {
             &[],
             "A template over `.Level .Summary .Firing .Recovered .Count .Interval .Group .Tags .ID .Details .Time \
              .Duration`; if empty, such as `CRITICAL: 2 firing (cpu db1, cpu db2), 1 recovered (cpu db3)`.",
-        ),
+        ).template(),
         texts("by", &[], "Tags to group by. Each combination of their values gets its own summary event."),
         duration(
             "wait",
@@ -72,7 +72,7 @@ impl Handler for Inside {
         Limits { timeout: Duration::from_secs(1), concurrency_max: 1, attempts_max: Some(1) }
     }
 
-    fn deliver<'a>(&'a self, _: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         let error =
             "publish, aggregate and escalate make no deliveries; this is a bug in Farad, please report it";
         Box::pin(async move { Err(DeliveryError::lasting("cannot deliver", error)) })

@@ -2,11 +2,10 @@
 
 mod cluster;
 mod partition;
-mod tokens;
 
 pub use cluster::Clusters;
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::options::{Options, switch, text};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
@@ -25,7 +24,7 @@ use template::Template;
 pub(super) static KIND: Kind = Kind {
     name: "kafka",
     config: "kafka.HandlerConfig",
-    about: "Writes the event to a Kafka topic, with its id as the key. The header `idempotency-key` is the same for each attempt.",
+    about: "Writes the event to a Kafka topic, with its id as the key. The header `idempotency-key` is the same for each attempt. While a broker throttles Farad for a quota, it may store a record repeatedly.",
     method: Some(Method {
         name: "kafka",
         go: "KafkaHandler",
@@ -39,7 +38,7 @@ pub(super) static KIND: Kind = Kind {
             "template",
             &["template"],
             "Template of the message: `.ID .Message .Details .Time .Duration .Level .Data .PreviousLevel .Recoverable`. Without it, the event's JSON.",
-        ),
+        ).template(),
         switch(
             "disablePartitionById",
             &["disablePartitionById"],
@@ -114,7 +113,7 @@ impl Handler for Messages {
         Limits { timeout, concurrency_max: self.cluster.messages_max, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let (id, key) = (delivery.event.state.id.as_bytes(), delivery.key());
             let record = Record {

@@ -2,7 +2,7 @@
 //!
 //! The file is opened for each event, as in Kapacitor, so that it may be rotated at any time.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::options::{Options, mode, text};
 use crate::{DeliveryError, Error};
@@ -89,7 +89,7 @@ impl Handler for Log {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 1, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let file = self.path.display();
             let Ok(guard) = self.writing.clone().try_lock_owned() else {

@@ -4,7 +4,7 @@ mod connection;
 
 pub use connection::Brokers;
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::options::{Options, choice, text, truth};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
@@ -33,7 +33,7 @@ pub(super) static KIND: Kind = Kind {
     }),
     options: &[
         text("broker-name", &["brokerName"], "Name of an `[[mqtt]]` section; the default one if empty."),
-        text("topic", &[], "Topic; a template."),
+        text("topic", &[], "Topic; a template.").template(),
         choice(
             "qos",
             QOS,
@@ -95,11 +95,15 @@ impl Handler for Message {
         Limits { timeout: Duration::from_secs(30), concurrency_max: 16, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
-            let topic = self.topic.render(&TemplateData::new(&delivery.event))?;
+            let topic = self.topic.marked(&TemplateData::new(&delivery.event))?.to_mqtt_topic();
             if topic.is_empty() {
                 return Err(DeliveryError::lasting(FAILED, "missing MQTT topic"));
+            }
+            if topic.contains(char::is_control) {
+                let why = format!("the topic {topic:?} has a control character, which brokers reject");
+                return Err(DeliveryError::lasting(FAILED, why));
             }
             let topic = ValidatedTopic::new(topic).map_err(|error| DeliveryError::lasting(FAILED, error))?;
             self.broker.publish(topic, &delivery.event.state.message, self.publish).await

@@ -11,7 +11,7 @@ use serde_json::json;
 pub(super) static KIND: Kind = Kind {
     name: "opsgenie",
     config: "opsgenie.HandlerConfig",
-    about: "Sends alerts to OpsGenie, version 1 of its API. A recovery adds a note.",
+    about: "Sends alerts to OpsGenie, version 1 of its API. A recovery adds a note. That API was shut down in 2018: use `opsgenie2`.",
     method: Some(Method { name: "opsGenie", go: "OpsGenieHandler", ..Method::PLAIN }),
     options: &[
         texts("teams-list", &["teams"], "Teams to notify."),
@@ -39,7 +39,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.api_key.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let recovered = state.level == Level::Ok;
             let url = if recovered { &table.recovery_url } else { &table.url };

@@ -1,12 +1,15 @@
 //! `pagerduty`: an incident, by version 1 of PagerDuty's events.
 
 use super::{Built, Kind, Method, Services};
+use crate::Cause;
+use crate::fallback::summary;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status, clip, short_id};
+use crate::web::{Request, Rules, Web, by_status, clip, short_id};
 use http_client::Tls;
 use model::Level;
 use serde_json::json;
+use std::time::Duration;
 
 pub(super) static KIND: Kind = Kind {
     name: "pagerduty",
@@ -26,6 +29,23 @@ pub(super) static KIND: Kind = Kind {
 
 const KEY_CHARS_MAX: usize = 255;
 const DESCRIPTION_CHARS_MAX: usize = 1024;
+/// An event may have 512 KB, and a character takes up to six bytes in JSON.
+const DETAILS_CHARS_MAX: usize = 80_000;
+/// The interval that PagerDuty asks for between retries.
+const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(30);
+
+/// `status` is the one by which a version of the API reports its rate limit, besides 429.
+pub(super) fn rate_limit(status: u16) -> Rules {
+    Rules {
+        serial: false,
+        revise: Box::new(move |got, _, error| {
+            if got == status || got == 429 {
+                (error.retryable, error.cause) = (true, Cause::RateLimit);
+                error.retry_after.get_or_insert(RATE_LIMIT_PAUSE);
+            }
+        }),
+    }
+}
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pagerduty.clone();
@@ -36,7 +56,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![service_key.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let event_type = match state.level {
                 Level::Ok => "resolve",
@@ -46,15 +66,15 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let body = json!({
                 "service_key": service_key,
                 "event_type": event_type,
-                "description": clip(&state.message, DESCRIPTION_CHARS_MAX),
+                "description": summary(state, DESCRIPTION_CHARS_MAX),
                 "incident_key": short_id(&state.id, KEY_CHARS_MAX),
                 "client": "kapacitor",
                 "client_url": client_url,
-                "details": state.details,
+                "details": clip(&state.details, DETAILS_CHARS_MAX),
             });
             Ok(Some(Request::json(&table.url, &body)))
         }),
         refusal: by_status,
     }
-    .build(services)
+    .build_with(services, rate_limit(403))
 }

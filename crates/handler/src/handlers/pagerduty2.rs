@@ -1,10 +1,12 @@
 //! `pagerduty2`: an incident, by version 2 of PagerDuty's events. The event's id is the key that recognises repeats.
 
+use super::pagerduty::rate_limit;
 use super::{Built, Kind, Method, Services};
+use crate::fallback::{last_point, summary};
 use crate::options::{Options, objects, push, text};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
-use crate::web::{Request, Web, by_status, clip, data, short_id, time};
+use crate::web::{Request, Web, by_status, clip, data, rows, short_id, time};
 use crate::{DeliveryError, Error};
 use http_client::Tls;
 use model::Level;
@@ -30,7 +32,8 @@ pub(super) static KIND: Kind = Kind {
             &["link"],
             add_link,
             "Links in the incident; both are templates.",
-        ),
+        )
+        .template(),
     ],
     table: "pagerduty2",
     test: &[
@@ -58,6 +61,9 @@ pub(super) static KIND: Kind = Kind {
 
 const KEY_CHARS_MAX: usize = 255;
 const SUMMARY_CHARS_MAX: usize = 1024;
+const SOURCE_CHARS_MAX: usize = 1024;
+/// An event may have 512 KB.
+const DATA_BYTES_MAX: usize = 480_000;
 
 fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
     let (href, texts) = (a.get::<String>(0)?, a.rest::<String>(1)?);
@@ -79,33 +85,42 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![routing_key.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let (event, state) = (&delivery.event, &delivery.event.state);
-            let about = TemplateData::new(event);
-            let links = links.iter().map(|(href, text)| {
-                Ok(json!({ "href": href.render(&about)?, "text": text.render(&about)? }))
-            });
-            let body = json!({
+            let mut body = json!({
                 "routing_key": routing_key,
                 "event_action": if state.level == Level::Ok { "resolve" } else { "trigger" },
                 "dedup_key": short_id(&state.id, KEY_CHARS_MAX),
                 "payload": {
-                    "summary": clip(&state.message, SUMMARY_CHARS_MAX),
-                    "source": event.tags.get("host").filter(|host| !host.is_empty()).unwrap_or("unknown"),
+                    "summary": summary(state, SUMMARY_CHARS_MAX),
+                    "source": clip(event.tags.get("host").filter(|host| !host.is_empty()).unwrap_or("unknown"), SOURCE_CHARS_MAX),
                     "severity": severity(state.level),
                     "timestamp": time(state.time),
                     "class": &*event.task,
-                    "custom_details": { "result": data(delivery) },
                 },
-                "links": links.collect::<Result<Vec<Value>, DeliveryError>>()?,
                 "client": "kapacitor",
                 "client_url": client_url,
             });
+            if retry.is_plain() {
+                return Ok(Some(Request::json(&table.url, &body)));
+            }
+            let about = TemplateData::new(event);
+            let links = links.iter().map(|(href, text)| {
+                Ok(json!({ "href": href.marked(&about)?.to_url(), "text": text.render(&about)? }))
+            });
+            body["links"] = links.collect::<Result<Vec<Value>, DeliveryError>>()?.into();
+            if state.level != Level::Ok {
+                let result = data(delivery);
+                body["payload"]["custom_details"] = match result.to_string().len() {
+                    ..=DATA_BYTES_MAX => json!({ "result": result }),
+                    _ => json!({ "result": rows(&last_point(&event.data)), "truncated": true }),
+                };
+            }
             Ok(Some(Request::json(&table.url, &body)))
         }),
         refusal: by_status,
     }
-    .build(services)
+    .build_with(services, rate_limit(429))
 }
 
 /// PagerDuty asks for one in recoveries, too.

@@ -1,6 +1,7 @@
 //! `post`: sends the event as JSON in an HTTP POST.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use crate::destination::Destination;
 use crate::options::{Options, duration, map, switch, text};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
@@ -8,7 +9,7 @@ use crate::view::EventView;
 use crate::{DeliveryError, Endpoint, Error, http};
 use alert::Delivery;
 use reqwest::Client;
-use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub(super) static KIND: Kind = Kind {
         check,
     }),
     options: &[
-        text("url", &[], "Target URL; a template over the event.").hidden_by(hide_in_url),
+        text("url", &[], "Target URL; a template over the event.").hidden_by(hide_in_url).template(),
         text("endpoint", &["endpoint"], "Name of an `[[httppost]]` section, used instead of the URL."),
         map("headers", &["header"], "Request headers.").secret(),
         switch("capture-response", &["captureResponse"], "Log the response if the request fails."),
@@ -86,7 +87,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     put_headers(&mut headers, &options.map("headers")?)?;
     let authentication = (!endpoint.username.is_empty() && !endpoint.password.is_empty())
         .then(|| (endpoint.username.clone(), endpoint.password.clone()));
+    let credentials = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let destination =
+        services.destinations.get(&["post", &endpoint.url, &endpoint.username, credentials], false);
     Ok(Arc::new(Post {
+        destination,
         client: services.clients.get(options.flag("skip-ssl-verification")?)?,
         url: parse(&endpoint.url)?,
         body: endpoint.alert_template.as_deref().map(parse).transpose()?,
@@ -114,6 +119,7 @@ fn put_headers(headers: &mut HeaderMap, given: &BTreeMap<String, String>) -> Res
 }
 
 struct Post {
+    destination: Arc<Destination>,
     client: Client,
     url: Template,
     body: Option<Template>,
@@ -128,7 +134,11 @@ impl Handler for Post {
         Limits { timeout: self.timeout, concurrency_max: 8, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn destination(&self) -> Option<&Arc<Destination>> {
+        Some(&self.destination)
+    }
+
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let mut headers = self.headers.clone();
             let (url, body) = self.render(delivery, &mut headers)?;
@@ -153,9 +163,10 @@ impl Post {
         headers: &mut HeaderMap,
     ) -> Result<(String, Vec<u8>), DeliveryError> {
         let view = EventView::new(&delivery.event, delivery.previous_level);
-        let mut url = String::new();
-        self.url
-            .render(&view, &mut url)
+        let url = self
+            .url
+            .render_marked(&view)
+            .map(|url| url.to_url())
             .map_err(|error| DeliveryError::lasting("failed to execute url template", error))?;
         let Some(template) = &self.body else {
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

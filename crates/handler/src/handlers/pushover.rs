@@ -1,11 +1,15 @@
 //! `pushover`: a notification on phones and desktops.
 
 use super::{Built, Kind, Method, Services};
+use crate::fallback::summary;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status, clip};
+use crate::web::{Request, Rules, Web, by_status};
+use crate::{Cause, DeliveryError};
 use http_client::Tls;
 use model::Level;
+use serde_json::Value;
+use std::time::Duration;
 
 pub(super) static KIND: Kind = Kind {
     name: "pushover",
@@ -35,6 +39,10 @@ pub(super) static KIND: Kind = Kind {
 };
 
 const MESSAGE_CHARS_MAX: usize = 1024;
+/// Pushover blocks addresses that retry sooner or cause many errors.
+const ERROR_PAUSE: Duration = Duration::from_secs(5);
+/// 429 means that the monthly quota is used up.
+const QUOTA_PAUSE: Duration = Duration::from_secs(300);
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pushover.clone();
@@ -55,21 +63,30 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.token.clone(), user.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
-            let message = clip(&state.message, MESSAGE_CHARS_MAX);
+            let message = summary(state, MESSAGE_CHARS_MAX);
             let mut form = vec![
                 ("token", table.token.as_str()),
                 ("user", user.as_str()),
                 ("message", message.as_str()),
                 ("priority", priority(state.level)),
             ];
-            form.extend(given.iter().map(|(field, value)| (*field, value.as_str())));
+            let wanted = given.iter().filter(|(field, _)| !retry.is_plain() || *field == "device");
+            form.extend(wanted.map(|(field, value)| (*field, value.as_str())));
             Ok(Some(Request::form(&table.url, &form)))
         }),
         refusal: by_status,
     }
-    .build(services)
+    .build_with(services, Rules { serial: true, revise: Box::new(revise) })
+}
+
+fn revise(status: u16, response: &Value, error: &mut DeliveryError) {
+    // The response names the invalid parameter.
+    if response.get("token").is_some() || response.get("user").is_some() {
+        error.cause = Cause::Other;
+    }
+    error.retry_after = error.retry_after.max(Some(if status == 429 { QUOTA_PAUSE } else { ERROR_PAUSE }));
 }
 
 /// From no notification at all to one that ignores quiet hours.

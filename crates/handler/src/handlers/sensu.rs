@@ -1,13 +1,14 @@
-//! `sensu`: a check result for the socket of a Sensu client.
+//! `sensu`: a check result for the socket of a Sensu client, or for the API of a Sensu Go agent.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
-use crate::DeliveryError;
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::options::{Options, text, texts, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
-use crate::web::{FAILED, disabled};
+use crate::web::{FAILED, Request, Web, below, by_status, disabled, without_empty};
+use crate::{Cause, DeliveryError};
 use alert::Delivery;
+use http_client::Tls;
 use model::Level;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -18,10 +19,11 @@ use tokio::net::TcpStream;
 pub(super) static KIND: Kind = Kind {
     name: "sensu",
     config: "sensu.HandlerConfig",
-    about: "Sends a check result to the socket of a Sensu client.",
+    about: "Sends a check result to the socket of a Sensu client. Sensu Go has deprecated the socket: set `addr` to the \
+            agent's API, such as `http://localhost:3031`.",
     method: Some(Method { name: "sensu", go: "SensuHandler", ..Method::PLAIN }),
     options: &[
-        text("source", &["source"], "Source of the result; a template."),
+        text("source", &["source"], "Source of the result; a template.").template(),
         texts("handlers", &["handlers"], "Handlers in Sensu."),
         values("metadata", &["metadata"], "Additional fields of the result."),
     ],
@@ -47,7 +49,22 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     if !table.enabled {
         return disabled("sensu");
     }
-    Ok(Arc::new(Sensu { address: table.addr.clone(), source, handlers, metadata }))
+    let sensu = Sensu { address: table.addr.clone(), source, handlers, metadata };
+    if !sensu.address.contains("://") {
+        return Ok(Arc::new(sensu));
+    }
+    Web {
+        table: "sensu",
+        enabled: true,
+        tls: Tls::default(),
+        secrets: Vec::new(),
+        request: Box::new(move |delivery, _| {
+            let url = below(sensu.address.trim_end_matches("/events"), &["events"])?;
+            Ok(Some(Request::json(url, &sensu.event(delivery)?)))
+        }),
+        refusal: by_status,
+    }
+    .build(services)
 }
 
 struct Sensu {
@@ -62,7 +79,7 @@ impl Handler for Sensu {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let result = self.result(delivery)?.to_string() + "\n";
             let answer = self.exchange(result.as_bytes()).await.map_err(|error| {
@@ -70,7 +87,8 @@ impl Handler for Sensu {
             })?;
             match answer.trim() {
                 "ok" => Ok(()),
-                answer => Err(DeliveryError::lasting(FAILED, format!("sensu socket error: {answer}"))),
+                answer => Err(DeliveryError::lasting(FAILED, format!("sensu socket error: {answer}"))
+                    .caused_by(Cause::Content)),
             }
         })
     }
@@ -97,6 +115,22 @@ impl Sensu {
             }
         }
         Ok(result)
+    }
+
+    /// The result as an event of Sensu Go, whose annotations are strings.
+    fn event(&self, delivery: &Delivery) -> Result<Value, DeliveryError> {
+        let result = self.result(delivery)?;
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let annotations: Map<String, Value> =
+            self.metadata.iter().map(|(name, value)| (name.clone(), text(value).into())).collect();
+        let check = json!({
+            "metadata": { "name": result["name"], "annotations": annotations },
+            "proxy_entity_name": name(&text(&result["source"])),
+            "output": result["output"],
+            "status": result["status"],
+            "handlers": result["handlers"],
+        });
+        Ok(json!({ "check": without_empty(check) }))
     }
 
     /// Sends the result and returns the answer, which may come without an end of the connection.

@@ -13,23 +13,25 @@ use serde_json::{Map, Value, json};
 pub(super) static KIND: Kind = Kind {
     name: "servicenow",
     config: "servicenow.HandlerConfig",
-    about: "Sends an event to ServiceNow.",
+    about: "Sends an event to ServiceNow. A recovery closes the alert.",
     method: Some(Method { name: "serviceNow", go: "ServiceNowHandler", ..Method::PLAIN }),
     options: &[
         text("url", &["URL"], "URL of the events API.").hidden_by(hide_in_url),
         text("username", &["username"], "User name."),
         text("password", &["password"], "Password.").secret(),
         text("source", &["source"], "Source of the event."),
-        text("node", &["node"], "Template: what the event is about."),
-        text("type", &["type"], "Template: type of the metric."),
-        text("resource", &["resource"], "Template: part of the node."),
-        text("metric_name", &["metricName"], "Template: name of the metric."),
+        text("node", &["node"], "Template: what the event is about.").template(),
+        text("type", &["type"], "Template: type of the metric.").template(),
+        text("resource", &["resource"], "Template: part of the node.").template(),
+        text("metric_name", &["metricName"], "Template: name of the metric.").template(),
         text(
             "message_key",
             &["messageKey"],
             "Template: events with the same key are correlated; the id if empty.",
-        ),
-        values("additional_info", &["additionalInfo"], "Additional information; strings are templates."),
+        )
+        .template(),
+        values("additional_info", &["additionalInfo"], "Additional information; strings are templates.")
+            .template(),
     ],
     table: "servicenow",
     test: &[
@@ -71,9 +73,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
             let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
-            let information = plain(information.render(&about)?);
+            let information =
+                if retry.is_plain() { String::new() } else { plain(information.render(&about)?) };
             let mut record = json!({
                 "source": cut(&source, CHARS_MAX),
                 "message_key": short_id(&key.render(&about)?, KEY_CHARS_MAX),
@@ -112,7 +115,9 @@ fn plain(information: Map<String, Value>) -> String {
 
 fn severity(level: Level) -> &'static str {
     match level {
-        Level::Ok | Level::Info => "5",
+        // Only 0, "Clear", closes an alert. 5 is called "OK" but opens one.
+        Level::Ok => "0",
+        Level::Info => "5",
         Level::Warning => "4",
         Level::Critical => "1",
     }

@@ -1,14 +1,17 @@
 //! `slack`: a message with an attachment in the colour of the level, by an incoming webhook or `chat.postMessage`.
 
 use super::{Built, Kind, Method, Services};
-use crate::DeliveryError;
+use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
-use crate::web::{FAILED, Request, Web, no_workspace};
+use crate::template_data::{TemplateData, Text};
+use crate::web::{FAILED, Request, Rules, Web, no_workspace};
+use crate::{Cause, DeliveryError};
 use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
+use template::{Marked, Origin};
 
 pub(super) static KIND: Kind = Kind {
     name: "slack",
@@ -17,9 +20,9 @@ pub(super) static KIND: Kind = Kind {
     method: Some(Method { name: "slack", go: "SlackHandler", ..Method::PLAIN }),
     options: &[
         text("workspace", &["workspace"], "Name of a `[[slack]]` section; the default one if empty."),
-        text("channel", &["channel"], "Channel or user: `#alerts`, `@jim`."),
-        text("username", &["username"], "Name of the sender."),
-        text("icon-emoji", &["iconEmoji"], "Emoji used as the sender's icon, such as `:fire:`."),
+        text("channel", &["channel"], "Channel or user: `#alerts`, `@jim`; a template. If it renders an empty or unknown channel, the configured one is used.").template(),
+        text("username", &["username"], "Name of the sender; a template.").template(),
+        text("icon-emoji", &["iconEmoji"], "Emoji used as the sender's icon, such as `:fire:`; a template.").template(),
     ],
     table: "slack",
     test: &[
@@ -33,6 +36,13 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
+/// Slack truncates longer messages.
+const CHARS_MAX: usize = 40_000;
+const CONTENT_ERRORS: [&str; 4] =
+    ["msg_too_long", "no_text", "invalid_attachments", "attachment_payload_limit_exceeded"];
+const CHANNEL_ERRORS: [&str; 4] =
+    ["channel_not_found", "channel_is_archived", "is_archived", "not_in_channel"];
+
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let workspace = options.text("workspace")?;
     let Some(table) =
@@ -41,9 +51,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     else {
         return no_workspace("slack", &workspace, services.config.slack.iter().any(|table| table.enabled));
     };
-    let channel = options.text_or("channel", &table.channel)?;
-    let username = options.text_or("username", &table.username)?;
-    let icon_emoji = options.text_or("icon-emoji", &table.icon_emoji)?;
+    let option = |name, setting: &str| {
+        options.text_or(name, setting).map(|source| Varying::new(name, source, setting))
+    };
+    let channel = option("channel", &table.channel)?;
+    let username = option("username", &table.username)?;
+    let icon_emoji = option("icon-emoji", &table.icon_emoji)?;
+    let has_spare_channel = channel.varies;
+    let messages = services.messages.clone();
     Web {
         table: "slack",
         enabled: table.enabled,
@@ -55,8 +70,22 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             ..Tls::default()
         },
         secrets: vec![table.url.clone(), table.token.clone()],
-        request: Box::new(move |delivery| {
-            let state = &delivery.event.state;
+        request: Box::new(move |delivery, retry| {
+            let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
+            let plain = retry.is_plain();
+            let is_unknown = retry
+                .refusal
+                .as_ref()
+                .is_some_and(|why| CHANNEL_ERRORS.iter().any(|code| why.contains(code)));
+            let channel = channel
+                .render(&about, is_unknown)
+                .or_else(|error| if plain { Ok(channel.spare.clone()) } else { Err(error) })?;
+            let message = if plain {
+                Marked::new(Origin::Value, &state.message)
+            } else {
+                messages.marked(&delivery.event)
+            };
+            let message = Markup::Slack.escape(&message, CHARS_MAX);
             let color = match state.level {
                 Level::Critical => "danger",
                 Level::Warning => "warning",
@@ -68,13 +97,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                     "channel": channel,
                     "text": "",
                     "attachments": [{
-                        "fallback": state.message,
+                        "fallback": message,
                         "color": color,
-                        "text": state.message,
-                        "mrkdwn_in": ["text"],
+                        "text": message,
+                        "mrkdwn_in": if plain { json!([]) } else { json!(["text"]) },
                     }],
-                    "username": username,
-                    "icon_emoji": icon_emoji,
+                    "username": username.render(&about, plain)?,
+                    "icon_emoji": icon_emoji.render(&about, plain)?,
                 }),
             );
             Ok(Some(match table.token.as_str() {
@@ -84,7 +113,42 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         }),
         refusal,
     }
-    .build(services)
+    .build_with(
+        services,
+        Rules {
+            serial: false,
+            revise: Box::new(move |_, _, error| {
+                let code = error.error.as_str();
+                if CONTENT_ERRORS.contains(&code) || (has_spare_channel && CHANNEL_ERRORS.contains(&code)) {
+                    error.cause = Cause::Content;
+                }
+            }),
+        },
+    )
+}
+
+/// An option that may depend on the event.
+struct Varying {
+    text: Text,
+    varies: bool,
+    /// Used when the template renders nothing, and in the fallback.
+    spare: String,
+}
+
+impl Varying {
+    fn new(name: &str, source: String, setting: &str) -> Varying {
+        let (text, varies) = (Text::parse_or_literal(name, &source), source.contains("{{"));
+        let setting = if setting.contains("{{") { "" } else { setting };
+        Varying { text, varies, spare: if varies { setting.to_owned() } else { source } }
+    }
+
+    fn render(&self, about: &TemplateData<'_>, use_spare: bool) -> Result<String, DeliveryError> {
+        if use_spare || !self.varies {
+            return Ok(self.spare.clone());
+        }
+        let text = self.text.render(about)?;
+        Ok(if text.trim_matches(['#', '@', ':', ' ']).is_empty() { self.spare.clone() } else { text })
+    }
 }
 
 /// `chat.postMessage` answers 200 whatever happened.
@@ -94,5 +158,6 @@ fn refusal(answer: &Value) -> Option<DeliveryError> {
     }
     let error = answer.get("error").and_then(Value::as_str).unwrap_or("unknown error");
     let passes = ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable"];
-    Some(DeliveryError { retryable: passes.contains(&error), ..DeliveryError::lasting(FAILED, error) })
+    let cause = if error.starts_with("rate") { Cause::RateLimit } else { Cause::Other };
+    Some(DeliveryError { retryable: passes.contains(&error), cause, ..DeliveryError::lasting(FAILED, error) })
 }

@@ -1,23 +1,29 @@
 //! `smtp`: the event's message and details as an e-mail.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use crate::DeliveryError;
+use crate::destination::Destination;
+use crate::fallback::summary;
+use crate::mail::addresses::{split, split_rendered};
+use crate::mail::{Pool, Refused};
+use crate::message::has_no_task;
 use crate::options::{Options, append, texts};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
-use crate::web::{FAILED, disabled};
-use crate::{DeliveryError, mail};
+use crate::web::{FAILED, clip, disabled};
 use alert::Delivery;
 use config::tables::Smtp;
+use lettre::Address;
 use lettre::message::header::{ContentType, MIME_VERSION_1_0};
 use lettre::message::{Mailbox, Message};
-use model::Event;
+use model::{Event, Value};
 use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) static KIND: Kind = Kind {
     name: "smtp",
     config: "smtp.HandlerConfig",
-    about: "Sends an e-mail: the message is its subject, the details are its HTML body.",
+    about: "Sends an e-mail: the message is its subject, the details are its HTML body. A recipient that the server defers is retried separately, until the alert's next event.",
     method: Some(Method {
         name: "email",
         go: "EmailHandler",
@@ -25,8 +31,8 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        texts("to", &["to"], "Recipients; defaults to those in the configuration.").set_by(append),
-        texts("to-field", &["toTemplates"], "Templates of additional recipients.").set_by(append),
+        texts("to", &["to"], "Recipients; defaults to those in the configuration. Each string may list several, separated by `,` or `;`.").set_by(append),
+        texts("to-field", &["toTemplates"], "Templates of additional recipients.").set_by(append).template(),
     ],
     table: "smtp",
     test: &[
@@ -37,6 +43,9 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
+/// A header line may have 998 bytes, and a long word cannot be folded.
+const SUBJECT_CHARS_MAX: usize = 900;
+
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.smtp.clone();
     let to = options.texts("to")?;
@@ -45,7 +54,18 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     if !table.enabled {
         return disabled("smtp");
     }
-    Ok(Arc::new(Email { table, to, templates, default_templates, mailer: services.mailer.clone() }))
+    let pool = services.mailer.pool(&services.config, &services.clients)?;
+    // Corrected credentials are another destination, so they need not wait for the pause after a failed login.
+    let key = [
+        "smtp",
+        &table.host,
+        &table.port.to_string(),
+        &table.username,
+        &table.password,
+        &table.oauth_client_secret,
+    ];
+    let destination = services.destinations.get(&key, false);
+    Ok(Arc::new(Email { table, to, templates, default_templates, pool, destination }))
 }
 
 struct Email {
@@ -54,7 +74,8 @@ struct Email {
     templates: Vec<Text>,
     /// Those of the configuration.
     default_templates: Vec<Text>,
-    mailer: mail::Mailer,
+    pool: Arc<Pool>,
+    destination: Arc<Destination>,
 }
 
 impl Handler for Email {
@@ -62,42 +83,50 @@ impl Handler for Email {
         Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn destination(&self) -> Option<&Arc<Destination>> {
+        Some(&self.destination)
+    }
+
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
-            let message = self.message(delivery)?;
-            let transport = self.mailer.transport(&self.table);
-            let transport = transport.map_err(|why| DeliveryError::retryable(FAILED, why))?;
-            let sent = mail::send(transport, &message).await;
-            sent.map_err(|error| {
-                let failed = DeliveryError::retryable(FAILED, crate::http::chain(&error));
-                let address = format!("{}:{}", self.table.host, self.table.port);
-                DeliveryError { retryable: !error.is_permanent(), ..failed.with("address", address) }
-            })
+            let from: Mailbox =
+                self.table.from.parse().map_err(|error| {
+                    DeliveryError::lasting(FAILED, format!("the sender in [smtp]: {error}"))
+                })?;
+            let sent = self.send(delivery, retry, from, self.receivers(delivery)?).await;
+            sent.map_err(|error| error.with("address", format!("{}:{}", self.table.host, self.table.port)))
         })
     }
 }
 
 impl Email {
-    fn message(&self, delivery: &Delivery) -> Result<Message, DeliveryError> {
-        let state = &delivery.event.state;
-        let failed = |why: String| DeliveryError::lasting(FAILED, why);
-        let from: Mailbox = self
-            .table
-            .from
-            .parse::<Mailbox>()
-            .map_err(|error| failed(format!("the sender in [smtp]: {error}")))?;
-        // `:` may not stand in an id. Mail servers recognise a repeated message by it.
-        let id = format!("<{}@{}>", delivery.key().replace(':', "="), from.email.domain());
-        let mut message = Message::builder()
-            .from(from)
-            .subject(state.message.split_whitespace().collect::<Vec<_>>().join(" "))
-            .message_id(Some(id))
-            .header(MIME_VERSION_1_0)
-            .header(ContentType::TEXT_HTML);
-        for receiver in self.receivers(delivery)? {
-            message = message.to(receiver);
+    async fn send(
+        &self,
+        delivery: &Delivery,
+        retry: &Retry,
+        from: Mailbox,
+        to: Vec<Mailbox>,
+    ) -> Result<(), DeliveryError> {
+        let session = self.pool.session().await?;
+        let (to, unsupported): (Vec<_>, Vec<_>) =
+            to.into_iter().partition(|one| session.supports(&one.email));
+        let no_utf8 =
+            DeliveryError::lasting(FAILED, "the address is not ASCII, and the mail server lacks SMTPUTF8");
+        let mut refused: Refused = unsupported.into_iter().map(|one| (one.email, no_utf8.clone())).collect();
+        let mut reached = retry.reached.to_vec();
+        let mut pending: Vec<Address> = Vec::new();
+        for Mailbox { email, .. } in &to {
+            if !pending.contains(email) && !reached.contains(&email.to_string()) {
+                pending.push(email.clone());
+            }
         }
-        message.body(body(&delivery.event)).map_err(|error| failed(error.to_string()))
+        if !pending.is_empty() {
+            let message = message(delivery, retry.is_plain(), &from, to)?.formatted();
+            refused.extend(session.send(&from.email, &pending, &message).await?);
+            pending.retain(|address| refused.iter().all(|(other, _)| other != address));
+            reached.extend(pending.iter().map(Address::to_string));
+        }
+        outcome(reached, refused)
     }
 
     /// A wrong address does not keep the others from being told.
@@ -127,23 +156,78 @@ impl Email {
     }
 }
 
-/// The details are HTML, but those of an `aggregate` are lines of text.
-fn body(event: &Event) -> String {
-    let details = &event.state.details;
-    if event.via.is_empty() {
-        return details.clone();
+/// A notification is delivered when somebody has it and no recipient is deferred.
+fn outcome(reached: Vec<String>, refused: Refused) -> Result<(), DeliveryError> {
+    let describe = |(address, error): &(Address, DeliveryError)| format!("{address}: {}", error.error);
+    let why = refused.iter().map(describe).collect::<Vec<_>>().join("; ");
+    if refused.iter().any(|(_, error)| error.retryable) {
+        return Err(DeliveryError { reached: reached.into(), ..DeliveryError::retryable(FAILED, why) });
     }
-    let escaped = details.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    escaped.replace('\n', "<br>\n")
+    if reached.is_empty() {
+        return Err(DeliveryError::lasting(FAILED, why));
+    }
+    if !refused.is_empty() {
+        tracing::warn!(err = why, "an e-mail was not delivered to some of its recipients");
+    }
+    Ok(())
+}
+
+fn message(
+    delivery: &Delivery,
+    plain: bool,
+    from: &Mailbox,
+    to: Vec<Mailbox>,
+) -> Result<Message, DeliveryError> {
+    let event = &delivery.event;
+    // `:` may not stand in an id. Mail servers recognise a repeated message by it.
+    let id = format!("<{}@{}>", delivery.key().replace(':', "="), from.email.domain());
+    let subject = summary(&event.state, usize::MAX).split_whitespace().collect::<Vec<_>>().join(" ");
+    let (kind, body) = if plain {
+        (ContentType::TEXT_PLAIN, with_labels(event, &event.state.message))
+    } else {
+        (ContentType::TEXT_HTML, html(event))
+    };
+    let message = Message::builder()
+        .from(from.clone())
+        .subject(clip(&subject, SUBJECT_CHARS_MAX))
+        .message_id(Some(id))
+        .header(MIME_VERSION_1_0)
+        .header(kind);
+    let message = to.into_iter().fold(message, |message, receiver| message.to(receiver));
+    message.body(body).map_err(|error| DeliveryError::lasting(FAILED, error))
+}
+
+/// The details of an alert node are HTML. Those of an `aggregate` or a received alert are plain text.
+fn html(event: &Event) -> String {
+    let (message, details) = (&event.state.message, &event.state.details);
+    let text = if !event.via.is_empty() {
+        details.clone()
+    } else if has_no_task(event) {
+        let mut text = with_labels(event, if details.is_empty() { message } else { details });
+        for (name, value) in &event.fields {
+            if let Value::Str(value) = value
+                && ![message.as_str(), details.as_str()].contains(&&**value)
+            {
+                text += &format!("\n{name}: {value}");
+            }
+        }
+        text
+    } else {
+        return details.clone();
+    };
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('\n', "<br>\n")
+}
+
+fn with_labels(event: &Event, text: &str) -> String {
+    event.tags.iter().fold(format!("{text}\n"), |text, (name, value)| format!("{text}\n{name}: {value}"))
 }
 
 fn addresses(to: &[String], templates: &[Text], delivery: &Delivery) -> Result<Vec<String>, DeliveryError> {
     let about = TemplateData::new(&delivery.event);
-    let mut addresses = to.to_vec();
+    let mut addresses: Vec<String> = to.iter().flat_map(|list| split(list)).collect();
     for template in templates {
-        addresses.push(template.render(&about)?);
+        addresses.extend(split_rendered(&template.marked(&about)?));
     }
-    addresses.retain(|address| !address.trim().is_empty());
     Ok(addresses)
 }
 
@@ -151,27 +235,24 @@ fn addresses(to: &[String], templates: &[Text], delivery: &Delivery) -> Result<V
 mod tests {
     use super::*;
     use crate::service_test;
-    use serde_json::json;
+    use model::TagSet;
 
     #[test]
-    fn grouped_alerts_are_lines_of_text() {
-        let smtp = Smtp { from: "a@b".into(), to: vec!["c@d".into()], ..Smtp::default() };
-        let config = config::Config { smtp: smtp.clone(), ..config::Config::default() };
-        let email = Email {
-            table: smtp,
-            to: vec![],
-            templates: vec![],
-            default_templates: vec![],
-            mailer: Default::default(),
-        };
-        let options = json!({"body": "<b>a</b>\nb"}).as_object().expect("an object").clone();
-        let mut delivery =
-            service_test::delivery(&config, "smtp", &options, 0).expect("a test").expect("valid");
-        for (via, expected) in
-            [(vec![], "<b>a</b>\r\nb"), (vec!["cpu/group".into()], "&lt;b&gt;a&lt;/b&gt;<br>\r\nb")]
-        {
-            Arc::make_mut(&mut delivery.event).via = via;
-            let mail = email.message(&delivery).expect("a message").formatted();
+    fn only_the_details_of_an_alert_node_are_html() {
+        let mailbox: Mailbox = "a@b".parse().expect("an address");
+        for (node, via, details, expected) in [
+            ("alert2", vec![], "<b>a</b>\nb", "<b>a</b>\r\nb"),
+            ("", vec!["cpu/group".into()], "<b>a</b>\nb", "&lt;b&gt;a&lt;/b&gt;<br>\r\nb"),
+            ("", vec![], "<none>", "&lt;none&gt;<br>\r\n<br>\r\npod: &lt;p&gt;<br>\r\nrunbook: r"),
+            ("", vec![], "", "\r\n\r\ntest message<br>\r\n<br>\r\npod: "),
+        ] {
+            let mut delivery = service_test::sample();
+            let event = Arc::make_mut(&mut delivery.event);
+            (event.node, event.via, event.state.details) = (node.into(), via, details.into());
+            event.tags = TagSet::new([("pod", "<p>")]);
+            event.fields = vec![("runbook".into(), Value::Str("r".into()))];
+            let mail =
+                message(&delivery, false, &mailbox, vec![mailbox.clone()]).expect("a message").formatted();
             let mail = String::from_utf8(mail).expect("ASCII");
             assert!(mail.contains("\r\nMIME-Version: 1.0\r\n") && mail.contains(expected), "{mail}");
         }

@@ -2,7 +2,7 @@
 
 mod ber;
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Services};
+use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::options::{Options, objects, push, text};
 use crate::service_test::{Start, Target};
@@ -37,7 +37,7 @@ pub(super) static KIND: Kind = Kind {
             &["data"],
             add_data,
             "Data: OID, type and value, which is a template. Types: `c` counter, `i` integer, `n` null, `s` string, `t` time ticks.",
-        ),
+        ).template(),
     ],
     table: "snmptrap",
     test: &[
@@ -105,7 +105,7 @@ impl Handler for Trap {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let message = self.message(delivery)?;
             self.send(&message).await.map_err(|error| {

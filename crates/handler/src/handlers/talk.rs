@@ -28,7 +28,7 @@ fn build(_: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.url.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let body = json!({ "title": state.id, "text": state.message, "authorName": table.author_name });
             Ok(Some(Request::json(&table.url, &body)))

@@ -1,19 +1,24 @@
 //! `teams`: a card in a channel of Microsoft Teams.
 
 use super::{Built, Kind, Method, Services};
+use crate::Error;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status};
+use crate::web::{Request, Web, by_status, clip};
 use http_client::Tls;
-use model::Level;
-use serde_json::json;
+use model::{EventState, Level};
+use serde_json::{Value, json};
 
 pub(super) static KIND: Kind = Kind {
     name: "teams",
     config: "teams.HandlerConfig",
-    about: "Posts a card to a channel of Microsoft Teams.",
+    about: "Posts a card to a channel of Microsoft Teams. A Workflows webhook responds with 202 before its flow runs, so later \
+            failures appear only in the flow's run history.",
     method: Some(Method { name: "teams", go: "TeamsHandler", ..Method::PLAIN }),
-    options: &[text("channel-url", &["channelURL"], "Webhook of the channel.").secret()],
+    options: &[
+        text("channel-url", &["channelURL"], "Webhook of the channel.").secret(),
+        text("card", &["card"], "`adaptive` or `message`. If empty, `adaptive` for Workflows URLs."),
+    ],
     table: "teams",
     test: &[
         ("channel_url", Target::Option("channel-url"), Start::Setting("channel-url")),
@@ -26,35 +31,73 @@ pub(super) static KIND: Kind = Kind {
 };
 
 const SUMMARY_CHARS_MAX: usize = 70;
+/// Teams limits a card to 28 KB of UTF-16, and a flow fails on a larger one without a response that says so.
+const TEXT_CHARS_MAX: usize = 10_000;
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = &services.config.teams;
     let url = options.text_or("channel-url", &table.channel_url)?;
+    let card = match options.text("card")?.as_str() {
+        "adaptive" => adaptive_card,
+        "" if url.contains("/workflows/") => adaptive_card,
+        "" | "message" => message_card,
+        other => {
+            return Err(Error::Invalid(format!(
+                "card {other:?} is not valid: use \"adaptive\" or \"message\""
+            )));
+        }
+    };
     Web {
         table: "teams",
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![url.clone()],
-        request: Box::new(move |delivery| {
-            let state = &delivery.event.state;
-            let title = format!("{}: [{}]", state.level.name(), state.id);
-            let summary = format!("{title} - {}", state.message);
-            let color = match state.level {
-                Level::Critical => "CC4A31",
-                Level::Warning => "FFA533",
-                _ => "34CC25",
-            };
-            let card = json!({
-                "@type": "MessageCard",
-                "@context": "http://schema.org/extensions",
-                "title": title,
-                "text": state.message,
-                "summary": summary.chars().take(SUMMARY_CHARS_MAX).collect::<String>() + "...",
-                "themeColor": color,
-            });
-            Ok(Some(Request::json(&url, &card)))
-        }),
+        request: Box::new(move |delivery, _| Ok(Some(Request::json(&url, &card(&delivery.event.state))))),
         refusal: by_status,
     }
     .build(services)
+}
+
+fn title(state: &EventState) -> String {
+    format!("{}: [{}]", state.level.name(), state.id)
+}
+
+fn adaptive_card(state: &EventState) -> Value {
+    let color = match state.level {
+        Level::Critical => "Attention",
+        Level::Warning => "Warning",
+        _ => "Good",
+    };
+    json!({
+        "type": "message",
+        "attachments": [{
+            "contentType": "application/vnd.microsoft.card.adaptive",
+            "content": {
+                "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+                "type": "AdaptiveCard",
+                "version": "1.2",
+                "body": [
+                    { "type": "TextBlock", "text": title(state), "weight": "Bolder", "color": color, "wrap": true },
+                    { "type": "TextBlock", "text": clip(&state.message, TEXT_CHARS_MAX), "wrap": true },
+                ],
+            },
+        }],
+    })
+}
+
+fn message_card(state: &EventState) -> Value {
+    let summary = format!("{} - {}", title(state), state.message);
+    let color = match state.level {
+        Level::Critical => "CC4A31",
+        Level::Warning => "FFA533",
+        _ => "34CC25",
+    };
+    json!({
+        "@type": "MessageCard",
+        "@context": "http://schema.org/extensions",
+        "title": title(state),
+        "text": clip(&state.message, TEXT_CHARS_MAX),
+        "summary": summary.chars().take(SUMMARY_CHARS_MAX).collect::<String>() + "...",
+        "themeColor": color,
+    })
 }

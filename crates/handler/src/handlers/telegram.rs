@@ -2,9 +2,10 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::Error;
-use crate::options::{Options, switch, text};
+use crate::markup::Markup;
+use crate::options::{Options, id, switch, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status, clip, without_empty};
+use crate::web::{Request, Web, by_status, without_empty};
 use http_client::Tls;
 use serde_json::json;
 
@@ -14,7 +15,7 @@ pub(super) static KIND: Kind = Kind {
     about: "Posts to a Telegram chat.",
     method: Some(Method { name: "telegram", go: "TelegramHandler", ..Method::PLAIN }),
     options: &[
-        text("chat-id", &["chatId"], "Id of the chat, or `@channel`."),
+        id("chat-id", &["chatId"], "Id of the chat, or `@channel`."),
         text("parse-mode", &["parseMode"], "`Markdown`, `MarkdownV2` or `HTML`; plain text if empty."),
         switch("disable-web-page-preview", &["disableWebPagePreview"], "Disable link previews."),
         switch("disable-notification", &["disableNotification"], "Send the message silently."),
@@ -43,12 +44,19 @@ const CHARS_MAX: usize = 4096;
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.telegram.clone();
-    let chat = options.text_or("chat-id", &table.chat_id)?;
+    let chat = options.id_or("chat-id", &table.chat_id)?;
     let parse_mode = options.text_or("parse-mode", &table.parse_mode)?;
-    if !["", "markdown", "markdownv2", "html"].contains(&parse_mode.to_lowercase().as_str()) {
-        let why = format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'");
-        return Err(Error::Invalid(why));
-    }
+    let markup = match parse_mode.to_lowercase().as_str() {
+        "" => Markup::Plain,
+        "markdown" => Markup::TelegramMarkdown,
+        "markdownv2" => Markup::TelegramMarkdownV2,
+        "html" => Markup::Html,
+        _ => {
+            let why = format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'");
+            return Err(Error::Invalid(why));
+        }
+    };
+    let messages = services.messages.clone();
     let no_preview = options.flag("disable-web-page-preview")? || table.disable_web_page_preview;
     let silent = options.flag("disable-notification")? || table.disable_notification;
     Web {
@@ -56,10 +64,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.token.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, retry| {
+            let (markup, parse_mode) =
+                if retry.is_plain() { (Markup::Plain, "") } else { (markup, parse_mode.as_str()) };
             let body = json!({
                 "chat_id": chat,
-                "text": clip(&delivery.event.state.message, CHARS_MAX),
+                "text": markup.escape(&messages.marked(&delivery.event), CHARS_MAX),
                 "parse_mode": parse_mode,
                 "disable_web_page_preview": no_preview,
                 "disable_notification": silent,

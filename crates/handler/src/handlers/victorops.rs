@@ -36,7 +36,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.api_key.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let data = data(delivery);
             let body = json!({

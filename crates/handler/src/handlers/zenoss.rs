@@ -25,14 +25,17 @@ pub(super) static KIND: Kind = Kind {
         text("method", &["method"], "Method of the router."),
         text("type", &["type"], "Type of the call."),
         int("tid", &["tid"], "Transaction id."),
-        text("collector", &["collector"], "Template: name of the collector."),
-        text("summary", &["summary"], "Template; the event's message if empty."),
-        text("device", &["device"], "Template: the device."),
-        text("component", &["component"], "Template: part of the device."),
-        text("eventclasskey", &["eventClassKey"], "Template: key of the event's class."),
-        text("eventclass", &["eventClass"], "Template: the event's class."),
-        text("message", &["message"], "Template: a longer description."),
-        values("customField", &["customField"], "Additional fields; strings are templates, and may be JSON."),
+        text("collector", &["collector"], "Template: name of the collector.").template(),
+        text("summary", &["summary"], "Template; the event's message if empty.").template(),
+        text("device", &["device"], "Template: the device.").template(),
+        text("component", &["component"], "Template: part of the device.").template(),
+        text("eventclasskey", &["eventClassKey"], "Template: key of the event's class.")
+            .or_named("evclasskey")
+            .template(),
+        text("eventclass", &["eventClass"], "Template: the event's class.").or_named("evclass").template(),
+        text("message", &["message"], "Template: a longer description.").template(),
+        values("customField", &["customField"], "Additional fields; strings are templates, and may be JSON.")
+            .template(),
     ],
     table: "zenoss",
     test: &[
@@ -83,7 +86,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],
-        request: Box::new(move |delivery| {
+        request: Box::new(move |delivery, _| {
             let about = TemplateData::new(&delivery.event);
             let cut = |text: String, chars_max| text.chars().take(chars_max).collect::<String>();
             let mut data = json!({

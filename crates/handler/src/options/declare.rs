@@ -16,6 +16,10 @@ pub struct OptionDef {
     pub set: Setter,
     /// For the manual.
     pub about: &'static str,
+    /// Another name that is accepted; empty without one.
+    pub alias: &'static str,
+    /// Its strings are rendered as templates.
+    pub is_template: bool,
     /// Returns the value as answers may show it. `None` for an option that is no secret.
     pub hide: Option<fn(&Value) -> Value>,
 }
@@ -28,7 +32,22 @@ impl OptionDef {
         set: Setter,
         about: &'static str,
     ) -> OptionDef {
-        OptionDef { name, kind, properties, set, about, hide: None }
+        OptionDef { name, kind, properties, set, about, alias: "", is_template: false, hide: None }
+    }
+
+    pub(crate) const fn template(mut self) -> OptionDef {
+        self.is_template = true;
+        self
+    }
+
+    pub(crate) const fn or_named(mut self, alias: &'static str) -> OptionDef {
+        self.alias = alias;
+        self
+    }
+
+    /// Whether a key in a handler's definition means this option.
+    pub fn is_named(&self, key: &str) -> bool {
+        super::is_same(self.name, key) || (!self.alias.is_empty() && super::is_same(self.alias, key))
     }
 
     /// Changes what the properties do.
@@ -52,6 +71,11 @@ type Names = &'static [&'static str];
 
 pub(crate) const fn text(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
     OptionDef::new(name, OptionKind::Text, properties, field::<String>, about)
+}
+
+/// An identifier that YAML turns into a number unless it is quoted.
+pub(crate) const fn id(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
+    OptionDef::new(name, OptionKind::Id, properties, field::<String>, about)
 }
 
 /// In a script, the arguments of the last call count.

@@ -9,6 +9,7 @@ pub(super) fn unfit(name: &str, kind: OptionKind, value: &Value) -> Vec<String> 
         |wrong: bool, expected| wrong.then(|| unconvertible(name, expected, value)).into_iter().collect();
     match kind {
         OptionKind::Text => one(!value.is_string(), "string"),
+        OptionKind::Id => one(!value.is_string() && !value.is_i64(), "string"),
         OptionKind::Flag => one(!value.is_boolean(), "bool"),
         OptionKind::Int => one(!value.is_number(), "int64"),
         OptionKind::Choice(_) => one(!value.is_number() && !value.is_string(), "uint8"),

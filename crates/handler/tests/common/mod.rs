@@ -1,6 +1,7 @@
 //! Fixtures: deliveries, an HTTP receiver, and waiting for reports.
 
 pub mod peer;
+pub mod telegram;
 
 use alert::{Delivery, DeliveryId, HandlerSpec};
 use handler::{Deliverer, Handlers, Report, Services, Settings};
@@ -171,7 +172,19 @@ impl Receiver {
         let next = move |_: &Request| {
             responses.lock().expect("not poisoned").pop_front().unwrap_or_else(|| Response::status(200))
         };
-        let server = Server::on(listener, next).leak();
+        Receiver::serve(listener, next)
+    }
+
+    /// A receiver whose response depends on the request.
+    pub fn with(respond: impl Fn(&Request) -> Response + Send + Sync + 'static) -> Receiver {
+        Receiver::serve(TcpListener::bind("127.0.0.1:0").expect("a free port"), respond)
+    }
+
+    fn serve(
+        listener: TcpListener,
+        respond: impl Fn(&Request) -> Response + Send + Sync + 'static,
+    ) -> Receiver {
+        let server = Server::on(listener, respond).leak();
         Receiver { address: server.address(), server }
     }
 

@@ -1,8 +1,8 @@
 //! The connections to the Kafka clusters of the configuration. All handlers share them.
 
-use super::tokens::Tokens;
-use crate::DeliveryError;
 use crate::http::Clients;
+use crate::oauth::{Grant, Tokens};
+use crate::{Cause, DeliveryError};
 use config::tables::Kafka;
 use http_client::{Tls, root_cause};
 use parking_lot::Mutex;
@@ -177,11 +177,15 @@ fn sasl(table: &Kafka, clients: &Clients) -> Result<Option<SaslConfig>, String> 
         "SCRAM-SHA-256" => SaslConfig::ScramSha256(credentials),
         "SCRAM-SHA-512" => SaslConfig::ScramSha512(credentials),
         "OAUTHBEARER" => {
-            let tokens = Arc::new(Tokens::new(table, clients)?);
+            let client = clients.get(false).map_err(|error| error.to_string())?;
+            let (tokens, fixed) =
+                (Arc::new(Tokens::new(grant(table), client)), table.sasl_access_token.clone());
             SaslConfig::Oauthbearer(OauthBearerCredentials {
                 callback: Arc::new(move || {
-                    let tokens = tokens.clone();
-                    Box::pin(async move { tokens.get().await.map_err(Into::into) })
+                    let (tokens, fixed) = (tokens.clone(), fixed.clone());
+                    Box::pin(async move {
+                        if fixed.is_empty() { tokens.get().await.map_err(Into::into) } else { Ok(fixed) }
+                    })
                 }),
                 authz_id: None,
                 bearer_kvs: table.sasl_extensions.clone().into_iter().collect(),
@@ -189,6 +193,26 @@ fn sasl(table: &Kafka, clients: &Clients) -> Result<Option<SaslConfig>, String> 
         }
         other => return Err(format!("sasl-mechanism {other} is not available in this version of Farad")),
     }))
+}
+
+fn grant(table: &Kafka) -> Grant {
+    let service = table.sasl_oauth_service.to_lowercase();
+    let url = match service.as_str() {
+        "azuread" => {
+            format!("https://login.microsoftonline.com/{}/oauth2/v2.0/token", table.sasl_oauth_tenant_id)
+        }
+        _ => table.sasl_oauth_token_url.clone(),
+    };
+    Grant {
+        setting: "sasl-oauth-token-url",
+        url,
+        id: table.sasl_oauth_client_id.clone(),
+        secret: table.sasl_oauth_client_secret.clone(),
+        scopes: table.sasl_oauth_scopes.clone(),
+        parameters: table.sasl_oauth_parameters.clone().into_iter().collect(),
+        in_form: ["azuread", "auth0"].contains(&service.as_str()),
+        margin: table.sasl_oauth_token_expiry_margin,
+    }
 }
 
 fn failed(error: &Error) -> DeliveryError {
@@ -201,9 +225,11 @@ fn failed(error: &Error) -> DeliveryError {
     });
     let Some(said) = said else { return DeliveryError::retryable(FAILED, root_cause(error)) };
     use ProtocolError as P;
-    let lasting = matches!(
-        said,
-        P::MessageTooLarge | P::RecordListTooLarge | P::InvalidTopicException | P::TopicAuthorizationFailed
-    );
-    DeliveryError { retryable: !lasting, ..DeliveryError::retryable(FAILED, said) }
+    match said {
+        P::MessageTooLarge | P::RecordListTooLarge => {
+            DeliveryError::lasting(FAILED, said).caused_by(Cause::Content)
+        }
+        P::InvalidTopicException | P::TopicAuthorizationFailed => DeliveryError::lasting(FAILED, said),
+        _ => DeliveryError::retryable(FAILED, said),
+    }
 }

@@ -1,22 +1,25 @@
 //! The connections to the MQTT brokers of the configuration, one for each. All handlers share them.
 
-use crate::DeliveryError;
 use crate::http::chain;
+use crate::{Cause, DeliveryError};
 use config::Config;
 use config::tables::Mqtt;
 use http_client::Tls;
 use parking_lot::Mutex;
+use percent_encoding::percent_decode_str;
 use reqwest::Url;
 use rumqttc::{
     AsyncClient, EventLoop, MqttOptions, PublishOptions, TlsConfiguration, Transport, ValidatedTopic,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::sync::SetOnce;
+use std::time::Duration;
+use tokio::sync::{RwLock, SetOnce};
 
 pub(super) const FAILED: &str = "failed to post message to MQTT broker";
 /// MQTT has no longer messages. The topic takes some of it.
 const BYTES_MAX: usize = 255 << 20;
+const END_WAIT: Duration = Duration::from_secs(1);
 
 /// By name.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +35,7 @@ impl Brokers {
             url: without_user(&table.url),
             options: options(table, config)?,
             connection: Mutex::default(),
+            publishing: RwLock::default(),
         });
         brokers.insert(table.name.clone(), broker.clone());
         Ok(broker)
@@ -43,13 +47,22 @@ pub struct Broker {
     url: String,
     options: MqttOptions,
     connection: Mutex<Option<Connection>>,
+    /// Held exclusively to find out whether one message makes the broker disconnect.
+    publishing: RwLock<()>,
 }
 
 #[derive(Clone)]
 struct Connection {
     client: AsyncClient,
-    /// Why it ended.
-    end: Arc<SetOnce<String>>,
+    end: Arc<SetOnce<End>>,
+}
+
+/// Why a connection ended.
+#[derive(Clone)]
+struct End {
+    why: String,
+    /// The broker had accepted the connection.
+    was_open: bool,
 }
 
 impl Broker {
@@ -61,21 +74,58 @@ impl Broker {
         options: PublishOptions,
     ) -> Result<(), DeliveryError> {
         if message.len() > BYTES_MAX {
-            return Err(DeliveryError::lasting(FAILED, "the message is too long for MQTT"));
+            return Err(
+                DeliveryError::lasting(FAILED, "the message is too long for MQTT").caused_by(Cause::Content)
+            );
         }
+        let failed = |why| DeliveryError::retryable(FAILED, why).with("address", &self.url);
+        let shared = self.publishing.read().await;
+        match self.publish_once(topic.clone(), message, options).await {
+            Err(end) if end.was_open => drop(shared),
+            result => return result.map_err(|end| failed(end.why)),
+        }
+        // MQTT 3 refuses a message by disconnecting, which fails all messages in flight. This one is at fault if it
+        // also ends a new connection that carries nothing else.
+        let _alone = self.publishing.write().await;
+        let mut disconnects = 0;
+        loop {
+            let Err(End { why, was_open }) = self.publish_once(topic.clone(), message, options).await else {
+                return Ok(());
+            };
+            if !was_open {
+                return Err(failed(why));
+            }
+            // The first of these connections may have carried other messages.
+            disconnects += 1;
+            if disconnects == 2 {
+                let error = failed(format!("the broker disconnects when it gets this message: {why}"));
+                return Err(DeliveryError { retryable: false, ..error.caused_by(Cause::Content) });
+            }
+        }
+    }
+
+    async fn publish_once(
+        &self,
+        topic: ValidatedTopic,
+        message: &str,
+        options: PublishOptions,
+    ) -> Result<(), End> {
         let Connection { client, end } = self.connect();
-        let failed = |error: String| {
-            let error = end.get().cloned().unwrap_or(error);
-            DeliveryError::retryable(FAILED, error).with("address", &self.url)
-        };
+        let failed = |why: String| end.get().cloned().unwrap_or(End { why, was_open: false });
         let notice = client.publish_tracked(topic, message.to_owned(), options).await;
         let notice = notice.map_err(|error| failed(error.to_string()))?;
-        tokio::select! {
+        let error = tokio::select! {
             biased;
-            done = notice.wait_completion_async() => done.map_err(|error| failed(error.to_string())),
+            done = notice.wait_completion_async() => match done {
+                Ok(()) => return Ok(()),
+                Err(error) => error.to_string(),
+            },
             // A message that was given to the connection while it ended is never answered.
-            why = end.wait() => Err(failed(why.clone())),
-        }
+            end = end.wait() => return Err(end.clone()),
+        };
+        // The message may fail just before the connection reports why.
+        let _ = tokio::time::timeout(END_WAIT, end.wait()).await;
+        Err(failed(error))
     }
 
     /// The connection that works, or a new one.
@@ -98,13 +148,16 @@ impl std::fmt::Debug for Broker {
 }
 
 /// Keeps the connection until it breaks. All messages that are on their way have failed then.
-async fn run(mut events: EventLoop, end: Arc<SetOnce<String>>) {
+async fn run(mut events: EventLoop, end: Arc<SetOnce<End>>) {
+    let mut was_open = false;
     loop {
         if let Err(error) = events.poll().await {
             // Before the messages fail, which look here for the reason.
-            let _ = end.set(chain(&error));
+            let _ = end.set(End { why: chain(&error), was_open });
             return;
         }
+        // The first event is the broker's CONNACK.
+        was_open = true;
     }
 }
 
@@ -126,15 +179,19 @@ fn options(table: &Mqtt, config: &Config) -> Result<MqttOptions, String> {
             options
         }
         "ws" => {
-            let target = rumqttc::Broker::websocket(&table.url).map_err(|error| wrong(&error.to_string()))?;
+            let target = rumqttc::Broker::websocket(without_user(&table.url))
+                .map_err(|error| wrong(&error.to_string()))?;
             MqttOptions::new(id, target)
         }
-        "wss" => MqttOptions::websocket_with_tls_config(id, &table.url, tls(table)?)
+        "wss" => MqttOptions::websocket_with_tls_config(id, without_user(&table.url), tls(table)?)
             .map_err(|error| wrong(&error.to_string()))?,
         _ => return Err(wrong("must begin with tcp://, ssl://, ws:// or wss://")),
     };
     if !table.username.is_empty() {
         options.set_credentials(table.username.clone(), table.password.clone());
+    } else if !url.username().is_empty() {
+        let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+        options.set_credentials(decoded(url.username()), decoded(url.password().unwrap_or_default()));
     }
     // Brokers answer with short packets.
     options.set_max_packet_size(4096, 256 << 20);

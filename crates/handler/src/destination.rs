@@ -1,0 +1,101 @@
+//! Rate limits of receivers. All lanes that send to one URL or key share a [`Destination`], so a `Retry-After` pauses
+//! them all. For a while after the pause they take turns, so that a limit that still holds costs one request.
+
+use crate::backoff::backoff;
+use crate::{Cause, DeliveryError, Settings};
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::OwnedMutexGuard;
+
+/// How long lanes take turns after a pause.
+const PROBATION: Duration = Duration::from_secs(30);
+
+/// Cheap to clone. Keys are hashed because they contain secrets.
+#[derive(Clone, Debug, Default)]
+pub struct Destinations(Arc<Mutex<HashMap<u128, Arc<Destination>>>>);
+
+impl Destinations {
+    /// The destination that `key` identifies. A `serial` one never gets concurrent requests.
+    pub(crate) fn get(&self, key: &[&str], serial: bool) -> Arc<Destination> {
+        let key = xxhash_rust::xxh3::xxh3_128(key.join("\0").as_bytes());
+        let mut known = self.0.lock();
+        if known.len() == known.capacity() {
+            let now = Instant::now();
+            known.retain(|_, destination| Arc::strong_count(destination) > 1 || destination.is_limited(now));
+        }
+        known.entry(key).or_insert_with(|| Arc::new(Destination { serial, ..Destination::default() })).clone()
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Destination {
+    serial: bool,
+    /// Granted in order of arrival, so a long backlog does not starve other lanes.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    limit: Mutex<Limit>,
+}
+
+#[derive(Debug, Default)]
+struct Limit {
+    paused_until: Option<Instant>,
+    /// Pauses since the last success.
+    pauses: u32,
+}
+
+/// The right to send one request to a destination.
+pub(crate) struct Turn {
+    destination: Arc<Destination>,
+    _guard: OwnedMutexGuard<()>,
+}
+
+impl Destination {
+    /// The end of the current pause.
+    pub(crate) fn paused_until(&self, now: Instant) -> Option<Instant> {
+        self.limit.lock().paused_until.filter(|until| *until > now)
+    }
+
+    /// Whether it is paused, or was recently.
+    pub(crate) fn is_limited(&self, now: Instant) -> bool {
+        self.limit.lock().paused_until.is_some_and(|until| until + PROBATION > now)
+    }
+
+    /// Whether a lane may send now.
+    pub(crate) fn admits(&self, turn: Option<&Turn>, now: Instant) -> bool {
+        match turn.filter(|turn| std::ptr::eq(&*turn.destination, self)) {
+            Some(_) => self.paused_until(now).is_none(),
+            None => !self.serial && !self.is_limited(now),
+        }
+    }
+
+    /// Waits for the lanes that asked earlier, and for the end of the pause.
+    pub(crate) async fn turn(self: Arc<Self>) -> Turn {
+        let guard = self.turn.clone().lock_owned().await;
+        while let Some(until) = self.paused_until(Instant::now()) {
+            crate::deliver::sleep_until(until).await;
+        }
+        Turn { destination: self, _guard: guard }
+    }
+
+    /// Starts a pause if the result of an attempt asks for one.
+    pub(crate) fn record(&self, result: &Result<(), DeliveryError>, settings: &Settings) {
+        let (mut limit, now) = (self.limit.lock(), Instant::now());
+        let Err(error) = result else {
+            limit.pauses = 0;
+            return;
+        };
+        if error.cause != Cause::RateLimit && error.retry_after.is_none() {
+            return;
+        }
+        // Concurrent requests that hit the same limit count once.
+        if limit.paused_until.is_none_or(|until| until <= now) {
+            limit.pauses = limit.pauses.saturating_add(1);
+        }
+        let pause = match error.retry_after {
+            Some(asked) => asked.max(settings.backoff_min),
+            None => backoff(limit.pauses, 0, settings.backoff_min, settings.backoff_max),
+        };
+        limit.paused_until = limit.paused_until.max(Some(now + pause));
+    }
+}

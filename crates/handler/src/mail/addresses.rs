@@ -1,0 +1,66 @@
+//! Splits lists of addresses as people type them into a mail program.
+
+use template::{Marked, Origin};
+
+const SEPARATORS: [char; 3] = [',', ';', '\n'];
+
+/// Splits at commas, semicolons and line breaks outside of quotes and brackets, and between bare addresses.
+pub(crate) fn split(list: &str) -> Vec<String> {
+    let (mut closer, mut escaped) = (None, false);
+    let entries = list.split(|c: char| {
+        match (closer, c) {
+            _ if std::mem::take(&mut escaped) => {}
+            (Some(_), '\\') => escaped = true,
+            (Some(expected), c) if c == expected => closer = None,
+            (None, '"') => closer = Some('"'),
+            (None, '<') => closer = Some('>'),
+            (None, '(') => closer = Some(')'),
+            _ => {}
+        }
+        closer.is_none() && SEPARATORS.contains(&c)
+    });
+    let is_bare = |word: &str| word.contains('@') && !word.contains(['<', '"']);
+    let addresses = entries.flat_map(|entry| match entry.split_whitespace().all(is_bare) {
+        true => entry.split_whitespace().collect(),
+        false => vec![entry.trim()],
+    });
+    addresses.map(str::to_owned).collect()
+}
+
+/// Like [`split`], but a value that is only a part of an address, as in `{{ .Tags.user }}@example.com`, adds no
+/// recipients.
+pub(crate) fn split_rendered(list: &Marked) -> Vec<String> {
+    let separates = |c: char| SEPARATORS.contains(&c) || c.is_whitespace();
+    let is_partial = |pair: &[(Origin, &str)]| {
+        pair[0].0 != Origin::Author
+            && pair[0].1.contains('@')
+            && pair[0].1.contains(separates)
+            && !pair[1].1.starts_with(separates)
+    };
+    if list.parts().windows(2).any(is_partial) { vec![list.text().to_owned()] } else { split(list.text()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_are_split() {
+        for (list, expected) in [
+            ("a@x, b@x; c@x,\nd@x e@x;", &["a@x", "b@x", "c@x", "d@x", "e@x"][..]),
+            (r#""Doe, \"A;\" Ann" <a@x>, Bob <b@x>"#, &[r#""Doe, \"A;\" Ann" <a@x>"#, "Bob <b@x>"]),
+            ("no address", &["no address"]),
+            (" ", &[]),
+        ] {
+            assert_eq!(split(list), expected);
+        }
+    }
+
+    #[test]
+    fn a_part_of_an_address_adds_no_recipient() {
+        let mut list = Marked::new(Origin::Value, "a@other, b");
+        assert_eq!(split_rendered(&list), ["a@other", "b"]);
+        list.push(Origin::Author, "@x");
+        assert_eq!(split_rendered(&list), ["a@other, b@x"]);
+    }
+}

@@ -1,0 +1,214 @@
+//! Escapes the values in a message for the markup of a chat service. What the template's author wrote stays.
+
+use crate::web::clip;
+use template::{Marked, Origin};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Markup {
+    Plain,
+    Slack,
+    Html,
+    TelegramMarkdown,
+    TelegramMarkdownV2,
+    Discord,
+}
+
+/// Stands in for a backtick inside code, where Markdown has no escapes.
+const BACKTICK: &str = "\u{2cb}";
+
+impl Markup {
+    /// Shortens the message to `chars_max` characters, not counting escapes, and escapes its values.
+    pub fn escape(self, message: &Marked, chars_max: usize) -> String {
+        let (mut out, mut closer) = (String::new(), "");
+        for (origin, text) in shortened(message, chars_max).parts() {
+            if origin == Origin::Author {
+                closer = self.scan(closer, text);
+                out.push_str(text);
+            } else {
+                let escaped = self.value(text, closer, &out);
+                out.push_str(&escaped);
+            }
+        }
+        out
+    }
+
+    /// The delimiters of the spans in which values need other escapes than outside.
+    fn spans(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            Markup::Slack => &[("<", ">")],
+            Markup::TelegramMarkdown => &[("```", "```"), ("`", "`"), ("*", "*"), ("_", "_"), ("[", "]")],
+            Markup::Discord => &[("```", "```"), ("``", "``"), ("`", "`"), ("](", ")")],
+            Markup::Plain | Markup::Html | Markup::TelegramMarkdownV2 => &[],
+        }
+    }
+
+    /// Returns the delimiter that closes the span which is open after `text`; empty outside of spans.
+    fn scan(self, mut closer: &'static str, mut text: &str) -> &'static str {
+        while let Some(first) = text.chars().next() {
+            let opened = self.spans().iter().find(|(opener, _)| text.starts_with(opener));
+            let length;
+            (length, closer) = match (closer, opened) {
+                ("", _) if first == '\\' && text[1..].starts_with(['_', '*', '`', '[']) => (2, ""),
+                ("", Some((opener, closer))) => (opener.len(), *closer),
+                ("]", _) if text.starts_with("](") => (2, ")"),
+                // The label of a Slack link is ordinary text.
+                (">", _) if first == '|' => (1, ""),
+                _ if !closer.is_empty() && text.starts_with(closer) => (closer.len(), ""),
+                _ => (first.len_utf8(), closer),
+            };
+            text = &text[length..];
+        }
+        closer
+    }
+
+    fn value(self, text: &str, closer: &str, before: &str) -> String {
+        match (self, closer) {
+            (Markup::Plain, _) => text.to_owned(),
+            (Markup::Slack, ">") => entities(text).replace('|', "%7C"),
+            (Markup::Slack, _) => entities(text),
+            (Markup::Html, _) => entities(text).replace('"', "&quot;").replace('\'', "&#39;"),
+            (Markup::TelegramMarkdownV2, _) => backslashes(text, "\\_*[]()~`>#+-=|{}.!"),
+            (_, "`" | "``" | "```") => text.replace('`', BACKTICK),
+            (_, ")") => percent_encoded(text, " ()"),
+            (_, "]") => text.replace(']', "\u{ff3d}"),
+            (Markup::TelegramMarkdown, "") => backslashes(text, "_*`["),
+            // Escapes do not work inside an entity, so it is closed and opened again.
+            (Markup::TelegramMarkdown, _) => text.replace(closer, &format!("{closer}\\{closer}{closer}")),
+            (Markup::Discord, _) => discord(text, before),
+        }
+    }
+}
+
+/// Cuts the longest value if that suffices, so that the author's markup stays balanced. Otherwise cuts the end.
+fn shortened(message: &Marked, chars_max: usize) -> Marked {
+    let excess = message.text().chars().count().saturating_sub(chars_max);
+    if excess == 0 {
+        return message.clone();
+    }
+    let parts = message.parts();
+    let values = parts.iter().enumerate().filter(|(_, (origin, _))| *origin != Origin::Author);
+    let longest = values.map(|(index, (_, text))| (text.chars().count(), index)).max();
+    let longest = longest.filter(|(chars, _)| *chars > excess);
+    let (mut marked, mut room) = (Marked::default(), chars_max - 1);
+    for (index, (origin, text)) in parts.into_iter().enumerate() {
+        match longest {
+            Some((chars, at)) if at == index => marked.push(origin, &clip(text, chars - excess)),
+            Some(_) => marked.push(origin, text),
+            None => {
+                let kept: String = text.chars().take(room).collect();
+                room -= kept.chars().count();
+                marked.push(origin, &kept);
+            }
+        }
+    }
+    if longest.is_none() {
+        marked.push(Origin::Author, "…");
+    }
+    marked
+}
+
+/// Escapes `&`, `<` and `>`. Entities that are already there stay.
+fn entities(text: &str) -> String {
+    let is_entity = |rest: &str| {
+        let number = rest.strip_prefix('#').map(|rest| rest.trim_start_matches(|c: char| c.is_ascii_digit()));
+        ["amp;", "lt;", "gt;", "quot;"].iter().any(|name| rest.starts_with(name))
+            || number.is_some_and(|end| end.starts_with(';') && end.len() + 1 < rest.len())
+    };
+    let mut out = String::with_capacity(text.len());
+    for (at, c) in text.char_indices() {
+        match c {
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            '&' if !is_entity(&text[at + 1..]) => out.push_str("&amp;"),
+            c => out.push(c),
+        }
+    }
+    out
+}
+
+/// Puts a backslash before each special character, unless all of them already have one.
+fn backslashes(text: &str, special: &str) -> String {
+    let (mut chars, mut is_escaped) = (text.chars(), true);
+    while is_escaped && let Some(c) = chars.next() {
+        is_escaped = match c {
+            '\\' => chars.next().is_some_and(|next| next.is_ascii_punctuation()),
+            c => !special.contains(c),
+        };
+    }
+    let backslash = |c| (!is_escaped && special.contains(c)).then_some('\\');
+    text.chars().flat_map(|c| backslash(c).into_iter().chain([c])).collect()
+}
+
+fn percent_encoded(text: &str, special: &str) -> String {
+    let encode = |c: char| if special.contains(c) { format!("%{:02X}", u32::from(c)) } else { c.to_string() };
+    text.chars().map(encode).collect()
+}
+
+/// Discord does not read backslashes inside URLs, and some characters are markup only at the start of a line.
+fn discord(text: &str, before: &str) -> String {
+    let is_url = |word: &str| word.starts_with("http://") || word.starts_with("https://");
+    let last_word = before.rsplit(char::is_whitespace).next().unwrap_or_default();
+    let mut in_url = is_url(last_word.trim_start_matches(['<', '(']));
+    let mut starts_line = before.rsplit('\n').next().unwrap_or_default().trim().is_empty();
+    let mut out = String::new();
+    for word in text.split_inclusive(char::is_whitespace) {
+        if std::mem::take(&mut in_url) || is_url(word) {
+            out.push_str(&percent_encoded(word, "<>[]*|`\\"));
+        } else {
+            if starts_line && word.starts_with(['#', '-', '>']) {
+                out.push('\\');
+            }
+            out.push_str(&backslashes(word, "\\*_~`|[]<"));
+        }
+        starts_line = word.ends_with('\n') || (starts_line && word.trim().is_empty());
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `§` stands for the value.
+    fn message(template: &str, value: &str) -> Marked {
+        let (before, after) = template.split_once('§').expect("a placeholder");
+        let mut marked = Marked::new(Origin::Author, before);
+        marked.push(Origin::Value, value);
+        marked.push(Origin::Author, after);
+        marked
+    }
+
+    #[test]
+    fn values_stay_text_and_markup_stays_markup() {
+        use Markup::{Discord, Html, Slack, TelegramMarkdown, TelegramMarkdownV2};
+        for (markup, template, value, expected) in [
+            (Slack, "<!here> *§*", "<!channel> & co", "<!here> *&lt;!channel&gt; &amp; co*"),
+            (Slack, "§", "&lt;a&gt; &amp; &#34; &#;", "&lt;a&gt; &amp; &#34; &amp;#;"),
+            (Slack, "<http://a/§|link>", "b|c", "<http://a/b%7Cc|link>"),
+            (Slack, "<http://a|§>", "b|c>", "<http://a|b|c&gt;>"),
+            (Html, "<a href=\"§\">", "\"><b>", "<a href=\"&quot;&gt;&lt;b&gt;\">"),
+            (TelegramMarkdown, "*a* §", "db_1*[`", r"*a* db\_1\*\[\`"),
+            (TelegramMarkdown, "*§*", "db_1*2", r"*db_1*\**2*"),
+            (TelegramMarkdown, r"\* §", "db_1", r"\* db\_1"),
+            (TelegramMarkdown, "`§`", "db_1`", "`db_1\u{2cb}`"),
+            (TelegramMarkdown, "[a](http://b/§) c", "d_e)", "[a](http://b/d_e%29) c"),
+            (TelegramMarkdown, "§", r"db\_1", r"db\_1"),
+            (TelegramMarkdownV2, "*§*", "m:host=db_1,q=-1.5", r"*m:host\=db\_1,q\=\-1\.5*"),
+            (TelegramMarkdownV2, "§", r"1\.5", r"1\.5"),
+            (TelegramMarkdownV2, "§", r"C:\dir\.", r"C:\\dir\\\."),
+            (Discord, "**§**", "[a](http://b) <@1> c_d", r"**\[a\](http://b) \<@1> c\_d**"),
+            (Discord, "§", "# a-b\n> c", "\\# a-b\n\\> c"),
+            (Discord, "```§```", "a_b", "```a_b```"),
+            (Discord, "see http://a/§", "b_c d_e", r"see http://a/b_c d\_e"),
+            (Discord, "§", "https://a/b_c", "https://a/b_c"),
+        ] {
+            assert_eq!(markup.escape(&message(template, value), 100), expected, "{markup:?} {template}");
+        }
+    }
+
+    #[test]
+    fn a_long_value_is_cut_before_the_markup_around_it() {
+        assert_eq!(Markup::Html.escape(&message("<b>§</b>", "<123456789"), 11), "<b>&lt;12…</b>");
+        assert_eq!(Markup::Html.escape(&message("§ 123456789", "<"), 5), "&lt; 12…");
+    }
+}

@@ -1,0 +1,89 @@
+//! Access tokens from OAuth's client credentials flow, for Kafka and SMTP.
+
+use crate::http::chain;
+use crate::secrets::HIDDEN;
+use crate::web::{FORM, complaint, form};
+use http_client::beginning;
+use reqwest::header::CONTENT_TYPE;
+use reqwest::{Client, StatusCode};
+use serde_json::Value;
+use std::time::{Duration, Instant};
+
+/// The lifetime of tokens for which the issuer names none.
+const LIFETIME: Duration = Duration::from_secs(300);
+const LIFETIME_MAX: Duration = Duration::from_secs(24 * 3600);
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// OAuth sets no limit, and JWTs with many claims are long.
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+
+/// How to request a token.
+pub(crate) struct Grant {
+    /// The configuration key of `url`, for errors.
+    pub setting: &'static str,
+    pub url: String,
+    pub id: String,
+    pub secret: String,
+    pub scopes: Vec<String>,
+    pub parameters: Vec<(String, String)>,
+    /// Send ID and secret in the form, without trying basic authentication first.
+    pub in_form: bool,
+    /// A token is renewed this long before it expires.
+    pub margin: Duration,
+}
+
+pub(crate) struct Tokens {
+    client: Client,
+    grant: Grant,
+    /// The last token, and when the next is due.
+    last: tokio::sync::Mutex<Option<(String, Instant)>>,
+}
+
+impl Tokens {
+    pub fn new(grant: Grant, client: Client) -> Tokens {
+        Tokens { client, grant, last: tokio::sync::Mutex::default() }
+    }
+
+    pub async fn get(&self) -> Result<String, String> {
+        let (grant, mut last) = (&self.grant, self.last.lock().await);
+        if let Some((token, due)) = &*last
+            && *due > Instant::now()
+        {
+            return Ok(token.clone());
+        }
+        let (status, body) = match self.request(grant.in_form).await? {
+            (status, _) if status.is_client_error() && !grant.in_form => self.request(true).await?,
+            response => response,
+        };
+        let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let Some(token) = json["access_token"].as_str().filter(|_| status.is_success()) else {
+            // The body of a successful response may contain a token in another form.
+            let why = match (status.is_success(), grant.secret.as_str()) {
+                (true, _) => "the response is not JSON with an access_token".to_owned(),
+                (false, "") => complaint(&json, &body),
+                (false, secret) => complaint(&json, &body).replace(secret, HIDDEN),
+            };
+            return Err(format!("no token from {}: {status}: {why}", grant.setting));
+        };
+        let lifetime = json["expires_in"].as_u64().map_or(LIFETIME, Duration::from_secs).min(LIFETIME_MAX);
+        *last = Some((token.to_owned(), Instant::now() + lifetime.saturating_sub(grant.margin)));
+        Ok(token.to_owned())
+    }
+
+    async fn request(&self, in_form: bool) -> Result<(StatusCode, Vec<u8>), String> {
+        let (grant, scope) = (&self.grant, self.grant.scopes.join(" "));
+        let mut pairs = vec![("grant_type", "client_credentials")];
+        if !scope.is_empty() {
+            pairs.push(("scope", &scope));
+        }
+        pairs.extend(grant.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let mut request = self.client.post(&grant.url).header(CONTENT_TYPE, FORM).timeout(TIMEOUT);
+        if in_form {
+            pairs.extend([("client_id", grant.id.as_str()), ("client_secret", &grant.secret)]);
+        } else {
+            request = request.basic_auth(&grant.id, Some(&grant.secret));
+        }
+        let response = http_client::send(request.body(form(&pairs))).await;
+        let response = response.map_err(|error| chain(&error.without_url()))?;
+        Ok((response.status(), beginning(response, RESPONSE_BYTES_MAX).await))
+    }
+}
