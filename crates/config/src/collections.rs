@@ -213,6 +213,10 @@ impl<T: Table + Setting> Setting for Vec<T> {
     }
 
     fn add_table(&mut self) {
+        self.push(T::zero());
+    }
+
+    fn add_preset_table(&mut self) {
         self.push(T::added());
     }
 

@@ -252,7 +252,7 @@ impl Override {
     fn apply(&self, name: &str, section: &Field, setting: &mut dyn Setting) -> Result<(), String> {
         let found = setting.tables_mut().iter().position(|table| name_of(section, &**table) == name);
         if found.is_none() && self.added {
-            setting.add_table();
+            setting.add_preset_table();
         }
         let mut tables = setting.tables_mut();
         let table = match found {

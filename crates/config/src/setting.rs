@@ -187,8 +187,11 @@ pub trait Setting: std::fmt::Debug {
         Vec::new()
     }
 
-    /// Adds [`Setting::added`] to a list of tables.
+    /// Adds an element with zero values to a list of tables, as a file does.
     fn add_table(&mut self) {}
+
+    /// Adds [`Setting::added`] to a list of tables, as the API does.
+    fn add_preset_table(&mut self) {}
 
     fn shape(&self) -> Shape<'_>;
 }

@@ -2,7 +2,7 @@
 
 use super::Facts;
 use config::tables::UdfFunction;
-use config::{Config, Environment, Field, Search, Setting, Shape, Table};
+use config::{Config, Environment, Field, Origin, Problem, Search, Setting, Shape, Table};
 use std::io::Write;
 
 pub struct Section {
@@ -80,7 +80,7 @@ fn add(
             let table = tables.first().unwrap_or_else(|| panic!("sections() must add an entry to {name}")).1;
             return add_table(keys, &format!("{name}.NAME."), &format!("{variable}_NAME"), table, table);
         }
-        (Shape::Map(_), _) if wanted.contains("list") => ("map of string lists", None),
+        (Shape::Map(_), _) if wanted.contains("list") => ("map of string lists", Some("_NAME_0")),
         (Shape::Map(_), _) => ("map of strings", Some("_NAME")),
         // Some lists can be given in one variable, separated by commas.
         (Shape::Plain(toml::Value::Array(_)), _) if is_read(variable) => ("string list", Some("")),
@@ -117,7 +117,8 @@ pub fn is_read(variable: &str) -> bool {
     file.write_all(valid.as_bytes()).expect("written");
     let load = |environment: &Environment| Config::load(&Search::new(Some(file.path()), environment, None));
     assert!(load(&Environment::default()).is_ok_and(|loaded| loaded.warnings.is_empty()));
-    !load(&[(variable, "x")].into_iter().collect()).is_ok_and(|loaded| !loaded.warnings.is_empty())
+    let is_unknown = |warning: &Problem| matches!(warning.origin, Origin::Variable(_));
+    !load(&[(variable, "x")].into_iter().collect()).is_ok_and(|loaded| loaded.warnings.iter().any(is_unknown))
 }
 
 /// Keys with their types and other spellings, and the sections that the API may override.
@@ -144,14 +145,14 @@ pub fn variables() -> Facts {
         let first = format!("KAPACITOR_{}_0_", variable_part(&section.path));
         for key in &section.keys {
             let Some(variable) = &key.variable else { continue };
-            spellings.push(variable.clone());
-            if key.kind == "string list" {
-                spellings.push(format!("{variable}_0"));
-            }
-            if let Some(rest) = variable.strip_prefix(&first).filter(|_| section.is_list) {
-                // The only element needs no index, and Kapacitor doubles the underscore of some keys.
-                spellings.push(format!("{}{rest}", first.replace("_0_", "_")));
-                spellings.push(format!("{first}_{rest}"));
+            let indexed = (key.kind == "string list").then(|| format!("{variable}_0"));
+            for variable in std::iter::once(variable.clone()).chain(indexed) {
+                if let Some(rest) = variable.strip_prefix(&first).filter(|_| section.is_list) {
+                    // The only element needs no index, and Kapacitor doubles the underscore of some keys.
+                    spellings.push(format!("{}{rest}", first.replace("_0_", "_")));
+                    spellings.push(format!("{first}_{rest}"));
+                }
+                spellings.push(variable);
             }
         }
     }

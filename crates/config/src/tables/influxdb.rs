@@ -58,8 +58,7 @@ tables! {
         subscription_protocol "subscription-protocol": String = "http", filled;
         /// "cluster" keeps one set of subscriptions for the cluster, "server" one for each server.
         subscription_mode "subscription-mode": SubscriptionMode = SubscriptionMode::Cluster;
-        /// Databases to subscribe to, each with its retention policies; all if empty. In the environment, append
-        /// the database and an index: _telegraf_0=autogen.
+        /// Databases to subscribe to, each with its retention policies; all if empty.
         subscriptions "subscriptions": BTreeMap<String, Vec<String>> = BTreeMap::new();
         /// Databases never to subscribe to, each with its retention policies.
         excluded_subscriptions "excluded-subscriptions": BTreeMap<String, Vec<String>> = excluded(), preset;
