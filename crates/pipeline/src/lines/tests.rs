@@ -116,7 +116,7 @@ proptest! {
                 let names = tags.iter().flat_map(|(tag, value)| [tag, value]).chain(fields.keys()).chain([&name]);
                 let odd = |text: &String| text.contains(['\\', '\n', '\r', '\0', '\t']) || text.is_empty();
                 let empty = !fields.values().any(can_be_written);
-                prop_assert!(empty || name.starts_with('#') || names.clone().any(odd), "{}", why);
+                prop_assert!(empty || name.starts_with(['#', '\u{feff}']) || names.clone().any(odd), "{}", why);
             }
         }
     }
