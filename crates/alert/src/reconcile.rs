@@ -209,7 +209,9 @@ pub(crate) fn offer(
     if was_merged && is_rejoining {
         wakes.insert(Wake::Rejoined);
     }
-    if is_behind || !silenced.is_empty() || !wakes.is_empty() {
+    // An inhibited alert is listed in any case, because only its event has the category.
+    let is_inhibited = is_held && matches!(hold, Some(Hold::Inhibitor(_)));
+    if is_behind || is_inhibited || !silenced.is_empty() || !wakes.is_empty() {
         wakes.extend(hold.iter().flat_map(|hold| hold.wakes(topic)));
         let ignored = ignored.filter(|_| is_rejoining && !is_event);
         let unsettled = Unsettled { known: after, event: Some(event.clone()), wakes, silenced, ignored };

@@ -4,6 +4,7 @@ use super::silencing::Silencing;
 use crate::aggregate::via;
 use crate::decide::{Corrected, Reason, Verdict, published, repair};
 use crate::role::Role;
+use crate::topic::Matching;
 use crate::{Handler, HandlerSpec, Known, Offer, Source, Topic, Topics};
 use model::{Event, Identity, Level, Name, Purpose, Time};
 use std::collections::VecDeque;
@@ -224,6 +225,11 @@ fn escalated(topics: &Topics, topic: &str, id: &str) -> Vec<Name> {
 
 /// The verdict of a handler's match expression, unless the handler takes the event.
 pub(super) fn refusal(handler: &Handler, event: &Event, previous_level: Level, now: Time) -> Option<Verdict> {
+    if let Matching::Expression(matcher) = &handler.matching
+        && let Err(error) = matcher.require_all_tags(event)
+    {
+        return Some(Verdict::MatchFailed(error));
+    }
     crate::decide::refusal(handler, event, previous_level, now)
 }
 
