@@ -5,7 +5,7 @@ pub mod annotations;
 pub mod posted;
 pub mod silences;
 
-use super::alerts::{Alert, alert_bytes, find, long_list, matchers, silences_of};
+use super::alerts::{Alert, alert_bytes, find, is_inhibited, long_list, matchers, silences_of};
 use crate::call::Call;
 use crate::json::{compact, time};
 use crate::query;
@@ -95,6 +95,7 @@ struct Shown {
     topics: Vec<Name>,
     tags: TagSet,
     silences: Vec<Name>,
+    inhibited: bool,
     /// Who has acknowledged it, and why.
     acknowledged: Option<String>,
     /// Those of a received alert, as a JSON object.
@@ -116,11 +117,15 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     }
     let matchers: Vec<Matcher> = matchers(&texts)?;
     let is_wanted = |name: &str| call.param(name) != "false";
-    let (active, silenced) = (is_wanted("active"), is_wanted("silenced"));
+    let [active, silenced, inhibited] = ["active", "silenced", "inhibited"].map(is_wanted);
     let (catalog, now) = (call.server.engine.catalog_in_turn(), engine::clock::wall());
     let found = find(&catalog, Level::Info, |labels| matchers.iter().all(|one| one.matches(labels)));
     let shown = found.iter().map(|alert| show(call, &catalog, alert, now));
-    let shown = shown.filter(|alert| if alert.silences.is_empty() { active } else { silenced });
+    let shown = shown.filter(|alert| {
+        (active || alert.is_suppressed())
+            && (silenced || alert.silences.is_empty())
+            && (inhibited || !alert.inhibited)
+    });
     let shown: Vec<Shown> = shown.collect();
     let bytes = |alert: &Shown| {
         alert_bytes(&alert.state, &alert.tags) + alert.annotations.as_ref().map_or(0, |json| json.len())
@@ -136,6 +141,7 @@ fn show(call: &Call, catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Shown {
         topics: topics.iter().copied().cloned().collect(),
         tags: tags.clone(),
         silences: silences_of(catalog, alert, now).into_iter().cloned().collect(),
+        inhibited: is_inhibited(catalog, alert),
         acknowledged: ack.map(|ack| format!("{}: {}", ack.author, ack.comment)),
         annotations: call.server.annotations.get(catalog, &state.id, now),
         end: catalog.deadline(&state.id).unwrap_or(now.saturating_add(LASTS)),
@@ -143,8 +149,13 @@ fn show(call: &Call, catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Shown {
 }
 
 impl Shown {
+    fn is_suppressed(&self) -> bool {
+        self.inhibited || !self.silences.is_empty()
+    }
+
     fn json(self) -> Value {
-        let Shown { state, topics, tags, silences, acknowledged, annotations: received, end } = self;
+        let status = if self.is_suppressed() { "suppressed" } else { "active" };
+        let Shown { state, topics, tags, silences, acknowledged, annotations: received, end, .. } = self;
         let mut labels: Map<String, Value> =
             tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect();
         labels.entry("alertname").or_insert(json!(state.id));
@@ -170,7 +181,7 @@ impl Shown {
             "updatedAt": time(Some(state.time)),
             "endsAt": time(Some(end)),
             "status": {
-                "state": if silences.is_empty() { "active" } else { "suppressed" },
+                "state": status,
                 "silencedBy": silences,
                 "inhibitedBy": [],
                 "mutedBy": [],
@@ -225,6 +236,7 @@ mod tests {
             topics: topics.iter().map(|topic| Name::from(*topic)).collect(),
             tags: TagSet::empty(),
             silences: Vec::new(),
+            inhibited: false,
             acknowledged: None,
             annotations: None,
             end: 0,

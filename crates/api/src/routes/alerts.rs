@@ -152,7 +152,7 @@ pub fn silences_of<'c>(catalog: &'c Catalog, alert: &Alert<'_>, now: Time) -> Ve
     silences
 }
 
-/// True if an inhibitor withholds a firing alert from a receiver in any of its topics.
+/// True if an inhibitor holds back a firing alert. Only its unsettled entries have its category.
 pub fn is_inhibited(catalog: &Catalog, alert: &Alert<'_>) -> bool {
     let id: Name = alert.state.id.as_str().into();
     let mut withheld =

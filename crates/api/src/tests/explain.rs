@@ -137,6 +137,16 @@ async fn an_inhibited_alert_is_marked_until_its_inhibitor_recovers() {
     };
     assert_eq!(inhibited().await, json!([["down", false], ["web", true]]));
     assert_eq!(server.get("/console").await.text().matches(">Inhibited<").count(), 1);
+    for (query, expected) in [
+        ("", json!([["down", "active"], ["web", "suppressed"]])),
+        ("?silenced=false&inhibited=false", json!([["down", "active"]])),
+        ("?silenced=false&active=false", json!([["web", "suppressed"]])),
+    ] {
+        let list = get(&server, &format!("/api/v2/alerts{query}")).await;
+        let alerts = list.as_array().expect("a list").iter();
+        let states = alerts.map(|alert| json!([alert["labels"]["alertname"], alert["status"]["state"]]));
+        assert_eq!(states.collect::<Value>(), expected, "{query}");
+    }
 
     write(&server, "down,host=a v=0 3\n").await;
     assert_eq!(told(&file, 1).await, ["CRITICAL"]);

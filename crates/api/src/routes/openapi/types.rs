@@ -137,7 +137,7 @@ objects! {
         filter: Vec<String>,
         /// Pattern for the names of topics
         receiver: String,
-        /// With alerts that are not silenced, or silences that are in effect
+        /// With alerts that are not suppressed, or silences that are in effect
         active: bool,
         /// With silences that have not started
         pending: bool,
@@ -145,6 +145,8 @@ objects! {
         expired: bool,
         /// With alerts that are silenced
         silenced: bool,
+        /// With alerts that are inhibited
+        inhibited: bool,
         /// Length of the profile
         seconds: u32,
         /// Only lines of this task
@@ -291,7 +293,7 @@ objects! {
         topics: Vec<String>,
         silences: Vec<String>,
         acknowledged: Option<Acknowledged>,
-        /// An inhibitor withholds its level from a receiver.
+        /// Another alert inhibits it.
         inhibited: bool,
         /// Deliveries that were not made, with the reasons.
         suppressed: Vec<Value>,
