@@ -33,6 +33,8 @@ pub struct Catalog {
     pub(crate) withdrawn: Vec<(Name, Name, DeliveryId)>,
     pub(crate) resets: Arc<Resets>,
     pub(crate) journal: Journal,
+    /// The latest renames of anonymous topics: index of the command, old name, new name.
+    pub(crate) renamed: Vec<(u64, Name, Name)>,
     pub(crate) deadlines: Deadlines,
     pub(crate) cluster: Option<Cluster>,
     pub(crate) members: BTreeMap<MemberId, Member>,

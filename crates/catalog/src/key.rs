@@ -85,6 +85,8 @@ pub enum Key {
     Journal(Name, Name),
     /// How recent the entries are that the notification log of a topic has dropped.
     Pruned(Name),
+    /// The latest renames of anonymous topics.
+    Renamed,
 }
 
 impl Key {
@@ -136,6 +138,7 @@ impl Key {
             Key::Journal(topic, id) => put(&mut out, b'J', &[topic, id]),
             Key::Rejoining => out.push(b'G'),
             Key::Fork => out.push(b'K'),
+            Key::Renamed => out.push(b'M'),
             Key::Pruned(topic) => put(&mut out, b'Q', &[topic]),
         }
         out
@@ -237,6 +240,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'J' => Key::Journal(text(&mut rest)?, text(&mut rest)?),
         b'G' => Key::Rejoining,
         b'K' => Key::Fork,
+        b'M' => Key::Renamed,
         b'Q' => Key::Pruned(text(&mut rest)?),
         _ => return None,
     };
@@ -310,6 +314,7 @@ mod tests {
             Key::Rejoining,
             Key::Fork,
             Key::Pruned("t".into()),
+            Key::Renamed,
         ] {
             let bytes = key.encode();
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));

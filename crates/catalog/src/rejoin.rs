@@ -4,7 +4,7 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::{Catalog, MemberId, Outcome, Published, Window, received};
-use alert::{AlertKey, Handler, Known, NO_SHARD, Role, Sent, Wake};
+use alert::{AlertKey, Delivery, Handler, Known, NO_SHARD, Role, Sent, Wake};
 use model::{Event, EventState, Identity, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -133,6 +133,7 @@ impl Catalog {
         self.topics.rejoining.insert(member, until);
         self.dirty.insert(Key::Rejoining);
         for Merged { topic, event, sent, deadline } in alerts {
+            let topic = &self.present_name(topic, fork.index);
             // Backfilled points reproduce the events of tasks, but not those that the catalog made itself.
             let Identity { shard, index, .. } = event.identity;
             let is_derived = shard == NO_SHARD && index > fork.index && !is_built_in(event);
@@ -164,9 +165,9 @@ impl Catalog {
         let mut other =
             concurrent.map_or(if may_be_pruned { Level::Ok } else { sent.level }, |ours| ours.level);
         let time = concurrent.map_or(sent.time, |ours| ours.time.max(sent.time));
-        let pending = self.outbox.pending(name, &sent.handler, id);
-        let (superseded, later): (Vec<_>, Vec<_>) =
-            pending.partition(|one| one.event.state.time <= sent.time);
+        let pending: Vec<Delivery> = self.outbox.pending(name, &sent.handler, id).collect();
+        let last = pending.iter().rposition(|one| one.event.state.time <= sent.time);
+        let (superseded, later) = pending.split_at(last.map_or(0, |last| last + 1));
         // The first may be in flight. One from before the fork would have been delivered or have failed long ago.
         let in_flight = superseded.first().filter(|first| first.id.0 >= fork.delivery);
         if let Some(first) = in_flight.filter(|_| other == sent.level) {

@@ -11,6 +11,9 @@ use std::sync::Arc;
 /// Precedes the name of a topic that a deleted task has left. The name of no other topic has a space.
 const DELETED: &str = "deleted ";
 
+/// Renames of topics that are remembered.
+const RENAMED_MAX: usize = 200;
+
 fn own_handlers(topic: Option<&Topic>) -> impl Iterator<Item = &Handler> + Clone {
     topic.into_iter().flat_map(Topic::handlers).filter(|handler| !handler.defined)
 }
@@ -130,9 +133,22 @@ impl Catalog {
         }
     }
 
-    /// Moves the pending deliveries of a script's handlers, so that they stay ahead of those in the new topic.
+    /// The present name of a topic that had `name` after the command at `index`.
+    pub(crate) fn present_name(&self, name: &Name, index: u64) -> Name {
+        let since = self.renamed.iter().filter(|(renamed, ..)| *renamed > index);
+        since.fold(name, |name, (_, from, to)| if from == name { to } else { name }).clone()
+    }
+
+    /// Moves the pending deliveries of a script's handlers, so that they stay ahead of those in the new topic, and
+    /// remembers the new name for members that are isolated.
     pub(crate) fn move_deliveries(&mut self, from: &Name, to: &Name) {
-        let handlers = own_handlers(self.topics.get(from)).filter(|_| self.has_reconciler());
+        if !self.has_reconciler() {
+            return;
+        }
+        self.renamed.drain(..self.renamed.len().saturating_sub(RENAMED_MAX - 1));
+        self.renamed.push((self.applied, from.clone(), to.clone()));
+        self.dirty.insert(Key::Renamed);
+        let handlers = own_handlers(self.topics.get(from));
         for handler in handlers.map(|handler| handler.spec.id.clone()).collect::<Vec<_>>() {
             let moved = self.outbox.move_lane((from, &handler), to, &mut self.dirty);
             self.withdrawn.extend(moved.into_iter().map(|id| (from.clone(), handler.clone(), id)));

@@ -192,9 +192,7 @@ impl World {
             }
             Step::Enable { .. } if side.topic.is_some() => {}
             Step::Enable { node, has_inserted } => {
-                // An isolated member knows the topic only by its old name.
-                let known = self.isolated.as_ref().and_then(|isolated| isolated.topic.clone());
-                let topic: Name = known.unwrap_or_else(|| format!("main:t:alert{node}").into());
+                let topic: Name = format!("main:t:alert{node}").into();
                 let receivers = &["inserted", "script"][usize::from(!has_inserted)..];
                 let handlers =
                     receivers.iter().enumerate().map(|(at, name)| post(&format!("post{at}"), name));
