@@ -102,7 +102,7 @@ async fn pending_and_dropped() {
         }
     })
     .await;
-    assert_eq!(topic["dropped"][0]["handlers"], json!({"slack0": 1}));
+    assert_eq!(topic["dropped"][0]["handlers"], json!({"slack1": 1}));
     let pending = &topic["handlers"][log]["pending"];
     assert_eq!((&pending["count"], &pending["level"]), (&json!(2), &json!("WARNING")));
     assert!(pending["error"].as_str().is_some_and(|error| error.contains("directory")), "{pending}");
