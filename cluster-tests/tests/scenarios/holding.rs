@@ -17,7 +17,8 @@ const LATE: Duration = Duration::from_secs(40);
 const DOWN: [&str; 5] = ["h0", "h1", "h2", "h3", "h4"];
 const UP: [&str; 5] = ["h5", "h6", "h7", "h8", "h9"];
 
-/// Hosts go down, services of all hosts fail, a leader dies, hosts come up, services fail again.
+/// Hosts go down, services of all hosts fail, a leader dies, and the hosts come up. The alerts that outlast
+/// their inhibitors are then sent.
 pub fn back_across_a_kill(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     for task in [HOSTS_DOWN, SERVICES] {
@@ -40,15 +41,15 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
     write(&run, "errors", &[DOWN, UP].concat(), 1)?;
     events(&run, SERVICES.id, "CRITICAL", &UP)?;
     let who = run.cluster.shard_leader()?;
-    run.act("kill -9 of a leader of shards, and the hosts come up", SUDDEN, |cluster| cluster.kill9(who))?;
-    write(&run, "up", &DOWN, 1)?;
-    events(&run, HOSTS_DOWN.id, "OK", &DOWN)?;
+    run.act("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.goes_on(40)?;
     let held: Vec<Value> = came(&run, SERVICES.id).into_iter().filter(|event| is_of(event, &DOWN)).collect();
     if !held.is_empty() {
         return Err(Failure::broken(format!("these were to be held back, and came: {held:?}")));
     }
-    run.act("services fail again, and the member returns", None, |cluster| cluster.start_member(who))?;
-    write(&run, "errors", &DOWN, 2)?;
+    write(&run, "up", &DOWN, 1)?;
+    events(&run, HOSTS_DOWN.id, "OK", &DOWN)?;
+    run.act("the hosts are up, and the member returns", None, |cluster| cluster.start_member(who))?;
     events(&run, SERVICES.id, "CRITICAL", &[DOWN, UP].concat())?;
     let summaries = wait::until("all events to be put together", LATE, || {
         let summaries: Vec<Value> = came(&run, "summary");

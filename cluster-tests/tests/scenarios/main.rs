@@ -19,6 +19,7 @@ mod overrides;
 mod pause;
 mod queries;
 mod quorum;
+mod receivers;
 mod silence;
 mod soak;
 mod stop;

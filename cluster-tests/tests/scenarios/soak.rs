@@ -1,7 +1,9 @@
 //! Random storms of alerts and faults, for as long as one likes: `make soak`,
 //! `FARAD_SEED=7 FARAD_MINUTES=60 make soak`. Many groups are summed up meanwhile, so that checkpoints are
-//! large. After each fault every sum must be exact, and no member may have grown without bound.
+//! large. After each fault every sum must be exact, every kind of receiver must have the true levels, and no
+//! member may have grown without bound.
 
+use crate::receivers::Receivers;
 use cluster_tests::member::Member;
 use cluster_tests::network::Network;
 use cluster_tests::random::Random;
@@ -56,6 +58,8 @@ pub fn soak(stage: &Stage) -> Outcome {
     }
     let (mut random, mut run) = (Random::new(seed), Run::start(stage, 3)?);
     let sums = Sums::start(&run)?;
+    // A generator of its own, so that a seed's faults do not depend on the levels.
+    let (mut receivers, mut levels) = (Receivers::start(&run)?, Random::new(!seed));
     let begun = Instant::now();
     for round in 0.. {
         if begun.elapsed() > time {
@@ -77,12 +81,16 @@ pub fn soak(stage: &Stage) -> Outcome {
             // The fault then leaves a new checkpoint and little log after it.
             sums::checkpointed(&run.cluster)?;
         }
+        // The fault meets notifications in flight, open groups and running escalation timers.
+        receivers.change(&run, &mut levels)?;
+        receivers.change(&run, &mut levels)?;
         let member = run.cluster.member(who)?.name();
         run.act(&format!("{name}: {member}"), None, |_| Ok(()))?;
         fault(&mut run, who, network.as_ref().ok())?;
         run.cluster.whole()?;
         run.goes_on(writes)?;
         let points = sums.check(&run.cluster)?;
+        receivers.check()?;
         run.step(&format!("{} sums hold {points} points, each once; {}", sums::GROUPS, bounded(&run)?));
     }
     sums::checkpointed(&run.cluster)?;

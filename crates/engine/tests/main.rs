@@ -11,6 +11,7 @@ mod influxdb;
 mod outside;
 mod overrides;
 mod pressure;
+mod receivers;
 mod recordings;
 mod recordings_cluster;
 mod recordings_influxd;

@@ -5,22 +5,13 @@ use super::oracle::{Reference, Rows, sorted};
 use super::points::ENDPOINTS;
 use super::story::Story;
 use std::time::{Duration, Instant};
+use test_support::LIMIT;
 
-/// Longest time without any acknowledged write after the last fault.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Longest time in which nothing gets better, until all points are counted and all alerts delivered. A busy machine is
-/// slow.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
-
-/// Longest wait for all of it.
+/// Longest wait until all points are counted and all alerts delivered. It ends sooner if nothing changes for [`LIMIT`].
 const END_TIMEOUT: Duration = Duration::from_secs(200);
 
-/// Longest time until a member that is to leave has ended.
-const REMOVE_TIMEOUT: Duration = Duration::from_secs(40);
-
 /// Wait before the members are asked again.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Story {
     /// Ends all faults, and returns what is wrong.
@@ -35,11 +26,11 @@ impl Story {
             if wrong != before {
                 (before, changed) = (wrong.clone(), Instant::now());
             }
-            let is_late = changed.elapsed() >= SETTLE_TIMEOUT || begun.elapsed() >= END_TIMEOUT;
+            let is_late = changed.elapsed() >= LIMIT || begun.elapsed() >= END_TIMEOUT;
             if wrong.is_empty() || is_late {
                 self.log.note("ends".to_owned());
                 if !wrong.is_empty() {
-                    wrong.push(format!("the members have come to no other end for {SETTLE_TIMEOUT:?}"));
+                    wrong.push(format!("the members have come to no other end for {LIMIT:?}"));
                 }
                 return wrong;
             }
@@ -50,7 +41,7 @@ impl Story {
     async fn repair(&mut self) -> Result<(), String> {
         self.log.note("no more faults".to_owned());
         self.renew_hardware();
-        self.sink.answer(200);
+        self.answer(200);
         self.restart_all().await?;
         self.finish_writing().await?;
         self.log.note("all points are written".to_owned());
@@ -62,7 +53,7 @@ impl Story {
     async fn finish_writing(&mut self) -> Result<(), String> {
         loop {
             let before = self.log.acknowledged();
-            match tokio::time::timeout(WRITE_TIMEOUT, self.writers.join_next()).await {
+            match tokio::time::timeout(LIMIT, self.writers.join_next()).await {
                 Ok(Some(done)) => done.map_err(|error| error.to_string())?,
                 Ok(None) => return Ok(()),
                 Err(_) if self.log.acknowledged() > before => {}
@@ -76,11 +67,9 @@ impl Story {
         let Some(removed) = self.removed else { return Ok(()) };
         let (begun, mut last) = (Instant::now(), None);
         while self.members.iter().any(|member| member.id == removed) {
-            if begun.elapsed() >= REMOVE_TIMEOUT {
+            if begun.elapsed() >= LIMIT {
                 let removed = name(removed);
-                return Err(format!(
-                    "{removed} is not removed after {REMOVE_TIMEOUT:?}; the last answer is {last:?}"
-                ));
+                return Err(format!("{removed} is not removed after {LIMIT:?}; the last answer is {last:?}"));
             }
             let client = self.clients.lock().iter().find(|client| client.id != removed).cloned();
             let client = client.ok_or("no other member is left")?;
@@ -108,7 +97,13 @@ impl Story {
             Ok(rows) => rows,
             Err(why) => return vec![why],
         };
-        let mut wrong = reference.compare(&rows, &self.sink.accepted(), self.is_late);
+        let mut wrong = match self.is_scattered {
+            true => reference.compare_counts(&rows),
+            false => reference.compare(&rows, &self.sink.accepted(), self.is_late),
+        };
+        if wrong.is_empty() {
+            wrong.extend(self.check_receivers().await.err());
+        }
         for (client, catalog) in clients.iter().zip(&catalogs) {
             if *catalog != catalogs[0] {
                 wrong.push(format!(
@@ -119,6 +114,18 @@ impl Story {
             }
         }
         wrong
+    }
+
+    /// Checks that no member has anything left to send, and that every kind of receiver has the level of each alert.
+    pub async fn check_receivers(&self) -> Result<(), String> {
+        let clients = self.clients.lock().clone();
+        for client in &clients {
+            catalog(client).await.map_err(|why| format!("{}: {why}", name(client.id)))?;
+        }
+        let entries = catalog(clients.first().ok_or("no member is left")?).await?;
+        let catalog = catalog::Catalog::load(entries).map_err(|error| error.to_string())?;
+        let violations = self.receivers.violations(&catalog);
+        if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
     }
 
     /// Ends members that were removed from the cluster, as the server does.
@@ -147,11 +154,20 @@ impl Story {
     }
 }
 
-/// Keys and values of all that a member has agreed on, once no deliveries wait.
+/// Keys and values of all that a member has agreed on, once it has rejoined and no notification is pending or held back.
 async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
     let asked = client.ask(|engine| async move {
         engine.linearizable().await.map_err(|error| error.to_string())?;
+        if engine.is_alone() {
+            return Err("it has not rejoined".to_owned());
+        }
         let catalog = engine.catalog();
+        if let Some(alert) = catalog.unsettled().keys().next() {
+            return Err(format!("{alert:?} is not reconciled"));
+        }
+        if let Some(window) = catalog.windows().next() {
+            return Err(format!("the handler {} of {} still has events", window.handler, window.topic));
+        }
         match catalog.deliveries().count() {
             0 => Ok(catalog.entries()),
             count => Err(format!("{count} alerts are not delivered")),

@@ -12,13 +12,19 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use store::{DataDir, Log, State};
 use tempfile::TempDir;
+use test_support::{LIMIT, until_async};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// Shards of a simulated cluster.
 pub const SHARDS: u32 = 2;
 
-/// Longest wait until a killed member has closed its files.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Raft discards the response to a heartbeat that takes longer than the heartbeat interval. With a shorter one, the leaders on
+/// a busy machine are never confirmed, and no write succeeds.
+const TIMING: Timing = Timing {
+    heartbeat: Duration::from_millis(250),
+    election: Duration::from_millis(500)..Duration::from_millis(900),
+    patience: Duration::from_millis(10),
+};
 
 /// Settings and network, shared by all members of a simulated cluster.
 #[derive(Clone)]
@@ -32,7 +38,7 @@ pub struct Cluster {
     pub replace_after: Duration,
     /// How often each shard is asked for a checkpoint.
     pub checkpoint_interval: Duration,
-    /// Time without a majority after which members go on alone. Then each writer has a member of its own.
+    /// Time without a majority after which members go on alone.
     pub alone_after: Option<Duration>,
 }
 
@@ -79,6 +85,14 @@ impl Client {
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => None,
         }
+    }
+
+    pub async fn is_isolated(&self) -> bool {
+        self.ask(|engine| async move { engine.is_alone() }).await == Some(true)
+    }
+
+    pub async fn until_isolated(&self) {
+        until_async("the isolation", async || self.is_isolated().await).await;
     }
 
     /// Changes how the disk behaves until the member is killed.
@@ -146,6 +160,17 @@ impl Member {
         }
     }
 
+    /// Stops the member in order, as the server does on SIGTERM.
+    pub async fn stop(&mut self) {
+        let Some(client) = self.client() else { return };
+        let stopped = client.ask(|engine| async move {
+            engine.leave(LIMIT).await;
+            engine.stop(LIMIT).await;
+        });
+        stopped.await;
+        self.kill(false).await;
+    }
+
     /// Ends the member at this moment. Its disk may be used until [`Member::close`] returns.
     pub fn switch_off(&mut self, power_off: bool) -> Option<Arc<Engine>> {
         let Life { engine, runtime } = self.life.take()?;
@@ -168,12 +193,12 @@ impl Member {
             let begun = Instant::now();
             // Tasks that were running hold the engine until they yield.
             while let Err(used) = Arc::try_unwrap(engine).map(drop) {
-                assert!(begun.elapsed() < CLOSE_TIMEOUT, "a killed member is still used");
+                assert!(begun.elapsed() < LIMIT, "a killed member is still used");
                 engine = used;
                 std::thread::sleep(Duration::from_millis(1));
             }
             while let Some(file) = open_file(&dir) {
-                assert!(begun.elapsed() < CLOSE_TIMEOUT, "a killed member still has {} open", file.display());
+                assert!(begun.elapsed() < LIMIT, "a killed member still has {} open", file.display());
                 std::thread::sleep(Duration::from_millis(2));
             }
         });
@@ -236,7 +261,6 @@ impl Member {
             started: shard::clock::wall() / 1_000_000,
         };
         let Cluster { net, cards, founders, replace_after, .. } = &self.cluster;
-        let (heartbeat, election) = (Duration::from_millis(100), Duration::from_millis(300));
         ClusterOptions {
             name,
             version: "test".into(),
@@ -252,7 +276,7 @@ impl Member {
             api_advertise: address,
             roles: Vec::new(),
             replace_after: *replace_after,
-            raft: Timing { heartbeat, election: election..election * 2, patience: heartbeat / 10 },
+            raft: TIMING,
             network: Some(SimNetwork::new(net.clone(), cards.clone(), about)),
         }
     }
@@ -265,7 +289,7 @@ fn options_in(dir: &Path, sync: store::Sync) -> Options {
     options.sync = sync;
     options.log_segment_bytes = 128 << 10;
     options.past_log_bytes_max = 512 << 10;
-    options.write_timeout = Duration::from_secs(1);
+    options.write_timeout = Duration::from_secs(5);
     options.deliveries.backoff_min = Duration::from_millis(20);
     options.deliveries.backoff_max = Duration::from_millis(200);
     options

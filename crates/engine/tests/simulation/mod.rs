@@ -1,6 +1,6 @@
 //! Simulated clusters of whole members in one process, with faults that are drawn from a seed, while points are written
 //! and alerts go out. In the end everything must be as on a member alone that had the same points without faults: counts,
-//! windows and alerts. The catalogs of all members must be equal.
+//! windows and alerts. The catalogs of all members must be equal, and every kind of receiver must have each alert's level.
 //!
 //! # How to use it
 //!
@@ -17,6 +17,8 @@
 //!   RocksDB. With `sync = always` nothing that was confirmed may be missing. With `sync = interval` it may, so the
 //!   writers write everything again, and nothing may count twice.
 //! * Every fourth seed is a member alone. In every fourth members go on alone when they hear no majority.
+//! * In every eighth seed writers also send to isolated members at random. Points then lose their order, so only the counts
+//!   and the receivers' last levels are checked.
 //!
 //! # What is not simulated
 //!
@@ -46,10 +48,11 @@
 //! started the tasks again that a power failure had taken from its log (seed 90); the others founded a second cluster when
 //! the founder was killed before they had joined (seed 12).
 //!
-//! [`scenes`] has faults in a fixed order, which seeds rarely meet.
+//! [`scenes`] has faults in a fixed order, which seeds rarely meet. [`isolation`] has those that concern notifications.
 
 mod ending;
 mod hardware;
+mod isolation;
 mod log;
 mod member;
 #[path = "../../../cluster/tests/raft_sim/net.rs"]
@@ -59,35 +62,35 @@ mod oracle;
 mod points;
 mod power;
 mod scenes;
+mod setup;
 mod story;
 mod writers;
 
 use futures::StreamExt;
 use oracle::Reference;
 use std::io::Write;
-use std::sync::Arc;
 use story::Story;
 
-/// Number of seeds without `FARAD_SEEDS`. Four consecutive seeds cover every kind of cluster.
+/// Number of seeds without `FARAD_SEEDS`. Eight consecutive seeds cover every kind of cluster.
 fn default_seeds() -> u64 {
     if test_support::is_full_run() { 20 } else { 8 }
 }
 
-/// Clusters that run at once. They spend much of the time waiting.
+/// Seeds that run at once, if the machine has the cores.
 const AT_ONCE: usize = 4;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Returns what is wrong, with the story that led to it.
-async fn play(seed: u64, reference: Arc<Reference>) -> Option<String> {
+/// Returns what is wrong, and the story that led to it.
+async fn play(seed: u64, reference: &Reference) -> Option<(String, String)> {
     let mut story = match Story::begin(seed).await {
         Ok(story) => story,
-        Err(why) => return Some(format!("seed {seed} does not begin: {why}")),
+        Err(why) => return Some((format!("seed {seed} does not begin: {why}"), String::new())),
     };
     let wrong = match story.unfold().await {
-        Ok(()) => story.end(&reference).await,
+        Ok(()) => story.end(reference).await,
         Err(why) => vec![why],
     };
     if !wrong.is_empty() {
@@ -99,7 +102,8 @@ async fn play(seed: u64, reference: Arc<Reference>) -> Option<String> {
         // Without a reader there is nobody to tell.
         let _ = writeln!(std::io::stderr(), "{told}");
     }
-    (!wrong.is_empty()).then(|| format!("seed {seed}:\n{}\nWhat happened:\n{told}", wrong.join("\n")))
+    (!wrong.is_empty())
+        .then(|| (format!("seed {seed}: {}", wrong.join("\n    ")), format!("Seed {seed}:\n{told}")))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -111,11 +115,17 @@ async fn whatever_happens_a_cluster_counts_and_alerts_as_a_member_alone() {
         Some(seed) => vec![seed; variable("FARAD_TIMES").unwrap_or(1) as usize],
         None => (0..variable("FARAD_SEEDS").unwrap_or_else(default_seeds)).collect(),
     };
-    let reference = Arc::new(Reference::new().await);
-    let play = |seed| tokio::spawn(play(seed, reference.clone()));
+    let reference = Reference::new().await;
+    let play = |seed| play(seed, &reference);
     let played = futures::stream::iter(seeds).map(play).buffer_unordered(AT_ONCE);
     let played: Vec<_> = played.collect().await;
-    let failed: Vec<String> =
-        played.into_iter().filter_map(|played| played.expect("a seed panicked")).collect();
-    assert!(failed.is_empty(), "{} seeds failed\n{}", failed.len(), failed.join("\n\n"));
+    let (wrong, stories): (Vec<String>, Vec<String>) = played.into_iter().flatten().unzip();
+    // The summary comes last, because a test report shows the end of the output.
+    assert!(
+        wrong.is_empty(),
+        "{}\n\n{} seeds failed:\n{}",
+        stories.join("\n\n"),
+        wrong.len(),
+        wrong.join("\n")
+    );
 }

@@ -1,7 +1,7 @@
 //! The expected rows and events: those of a member alone that gets the same points without faults.
 
 use super::points::{self, BODIES, ENDPOINTS, WRITERS};
-use crate::support::{Member, row_text, sink::Sink};
+use crate::support::{Member, receivers::Receivers, row_text, sink::Sink};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,8 +37,9 @@ impl Reference {
     pub async fn new() -> Reference {
         let (dir, sink) = (tempfile::tempdir().expect("a folder"), Sink::start(200));
         let member = Member::open(dir.path()).await;
-        for task in points::tasks(&format!("http://{}/", sink.address)) {
-            member.engine.create_task(task).await.expect("the tasks are good");
+        let receivers = Receivers::start();
+        for (id, script) in points::scripts(&format!("http://{}/", sink.address), &receivers.url("script")) {
+            member.engine.create_task(points::task(id, &script)).await.expect("the tasks are good");
         }
         for writer in 0..WRITERS {
             let all: String = (0..BODIES).map(|number| points::body(writer, number)).collect();
@@ -67,8 +68,8 @@ impl Reference {
                 let (more, less) = (found.difference(&expected), expected.difference(&found));
                 wrong.push(format!(
                     "{endpoint} shows {:?} instead of {:?}",
-                    more.collect::<Vec<_>>(),
-                    less.collect::<Vec<_>>()
+                    more.take(SHOWN_MAX).collect::<Vec<_>>(),
+                    less.take(SHOWN_MAX).collect::<Vec<_>>()
                 ));
             }
         }
@@ -79,6 +80,19 @@ impl Reference {
             wrong.push(format!("and {more} more"));
         }
         wrong
+    }
+
+    /// Returns the differences in the number of points of each host, whatever their order was.
+    pub fn compare_counts(&self, rows: &Rows) -> Vec<String> {
+        let counts = |rows: &Rows| -> BTreeSet<String> {
+            let rows = ["count", "visits"].into_iter().filter_map(|endpoint| rows.get(endpoint)).flatten();
+            let rows = rows.map(|row| serde_json::from_str::<Value>(row).expect("rows are JSON"));
+            rows.map(|row| format!("{} points of {}", row["values"][0][1], row["tags"]["host"])).collect()
+        };
+        let (found, expected) = (counts(rows), counts(&self.rows));
+        let more = found.difference(&expected).take(SHOWN_MAX).map(|count| format!("counted {count}"));
+        let less = expected.difference(&found).take(SHOWN_MAX).map(|count| format!("expected {count}"));
+        more.chain(less).collect()
     }
 
     fn compare_events(&self, deliveries: &[(String, String)], is_late: bool, wrong: &mut Vec<String>) {

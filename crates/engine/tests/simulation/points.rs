@@ -1,6 +1,7 @@
 //! The points that are written and the tasks that read them. Every seed writes the same points, so that one
 //! reference serves all.
 
+use crate::support::receivers::TOPIC;
 use engine::NewTask;
 use std::fmt::Write;
 use test_support::chance::Chance;
@@ -10,6 +11,9 @@ pub const WRITERS: u64 = 3;
 
 /// Hosts of a writer.
 const HOSTS: u64 = 3;
+
+/// Each has hosts of several writers.
+const DATA_CENTERS: u64 = 4;
 
 /// Hosts that a body names and no other one does. Later checkpoints do not have their state again, so it is missing in
 /// the end if one that had it was lost.
@@ -27,7 +31,7 @@ const CALM: u64 = 25;
 /// Tasks and their endpoints.
 pub const ENDPOINTS: [(&str, &str); 3] = [("levels", "count"), ("windows", "sum"), ("visits", "visits")];
 
-const LEVELS: &str = r#"dbrp "db"."rp"
+const LEVELS: &str = r#"
 var data = stream
     |from()
         .measurement('cpu')
@@ -40,14 +44,16 @@ data
         .warn(lambda: "value" > 70)
         .crit(lambda: "value" > 90)
         .stateChangesOnly()
+        .topic('TOPIC')
         .post('URL')
+        .post('RECEIVER')
 data
     |eval(lambda: count())
         .as('count')
     |httpOut('count')
 "#;
 
-const WINDOWS: &str = r#"dbrp "db"."rp"
+const WINDOWS: &str = r#"
 var sums = stream
     |from()
         .measurement('cpu')
@@ -68,7 +74,7 @@ sums
     |httpOut('sum')
 "#;
 
-const VISITS: &str = r#"dbrp "db"."rp"
+const VISITS: &str = r#"
 stream
     |from()
         .measurement('visits')
@@ -78,15 +84,17 @@ stream
     |httpOut('visits')
 "#;
 
-/// The tasks, with their alerts posted to `url`.
-pub fn tasks(url: &str) -> Vec<NewTask> {
-    let task = |(id, script): (&str, &str)| NewTask {
-        id: id.to_owned(),
-        script: script.replace("URL", url),
-        status: catalog::Status::Enabled,
-        ..NewTask::default()
-    };
-    [("levels", LEVELS), ("windows", WINDOWS), ("visits", VISITS)].map(task).into()
+/// The ids and scripts of the tasks. All alerts are posted to `sink`, the changes of level also to `receiver`.
+pub fn scripts(sink: &str, receiver: &str) -> [(&'static str, String); 3] {
+    let fill =
+        |script: &str| script.replace("URL", sink).replace("RECEIVER", receiver).replace("TOPIC", TOPIC);
+    [("levels", fill(LEVELS)), ("windows", fill(WINDOWS)), ("visits", fill(VISITS))]
+}
+
+/// An enabled task.
+pub fn task(id: &str, script: &str) -> NewTask {
+    let script = format!("dbrp \"db\".\"rp\"\n{script}");
+    NewTask { id: id.to_owned(), script, status: catalog::Status::Enabled, ..NewTask::default() }
 }
 
 /// Line protocol with a point of each host of the writer and of some visitors, times in seconds.
@@ -95,7 +103,9 @@ pub fn body(writer: u64, number: u64) -> String {
     for host in writer * HOSTS..(writer + 1) * HOSTS {
         let level = Chance::new((host << 32) | ((number + host * 7) / CALM)).below(3);
         let value = [40, 75, 92][level as usize] + number % 5;
-        writeln!(lines, "cpu,host=h{host} value={value}i,number={number}i {time}").expect("strings take all");
+        let dc = host % DATA_CENTERS;
+        writeln!(lines, "cpu,dc=d{dc},host=h{host} value={value}i,number={number}i {time}")
+            .expect("strings take all");
     }
     for visitor in 0..VISITORS {
         writeln!(lines, "visits,host=v{writer}-{number}-{visitor} value=1i {time}")

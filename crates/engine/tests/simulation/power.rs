@@ -6,15 +6,13 @@ use super::member::{SHARDS, name};
 use super::story::Story;
 use engine::status::{GroupView, Role};
 use std::time::{Duration, Instant};
+use test_support::LIMIT;
 
 /// Voters of a shard.
 const REPLICAS: usize = 3;
 
 /// Longest time from the return of the power to the next failure that belongs to it, in milliseconds.
 const FLICKER_MAX: u64 = 60;
-
-/// Longest wait for the replicas of all shards to have the same.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Story {
     /// Ends a member alone, and starts it again.
@@ -92,7 +90,7 @@ impl Story {
         for (shard, group) in self.groups().await {
             goals[shard as usize] = group.last_index.max(goals[shard as usize]);
         }
-        while begun.elapsed() < CATCH_UP_TIMEOUT {
+        while begun.elapsed() < LIMIT {
             self.end_removed().await;
             let voters = self.clients.lock().len().min(REPLICAS);
             let groups = self.groups().await;

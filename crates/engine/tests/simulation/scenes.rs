@@ -29,7 +29,7 @@ async fn open(founders: u64, sync: Sync) -> Story {
     open_with(founders, sync, None).await
 }
 
-async fn open_with(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Story {
+pub async fn open_with(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Story {
     let cluster = Cluster {
         net: Net::new(founders, Duration::ZERO),
         cards: Cards::default(),
@@ -46,7 +46,7 @@ async fn end(mut story: Story) {
     let wrong = story.end(&Reference::new().await).await;
     let told = story.log.text();
     story.close().await;
-    assert!(wrong.is_empty(), "{}\nWhat happened:\n{told}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "{told}\nWhat is wrong:\n{}", wrong.join("\n"));
 }
 
 /// The catalog is flushed at once. The logs of the shards are not, and lose the starts of the tasks.
@@ -212,7 +212,7 @@ async fn leader(clients: &[Client], shard: Option<usize>) -> Option<Client> {
 async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
     let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
     story.define_tasks().await.unwrap();
-    assert!(story.catch_up().await);
+    story.prepare().await.unwrap();
     let (net, clients) = (story.cluster.net.clone(), story.clients.lock().clone());
     let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
     let cut = |other: &Client| {

@@ -4,27 +4,31 @@ use super::log::Log;
 use super::member::{Client, Cluster, Member, name};
 use super::net::Net;
 use super::network::Cards;
-use super::points::{self, WRITERS};
+use super::points::WRITERS;
 use super::writers::{Clients, write_all};
-use crate::support::sink::Sink;
+use crate::support::{receivers::Receivers, sink::Sink};
 use cluster::MemberId;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use test_support::chance::Chance;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 
-/// Longest wait for a new cluster to take tasks.
-const FOUND_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// Longest time of faults. Then all is well again, and the writers write what is left.
-const FAULTS_MAX: Duration = Duration::from_secs(6);
+const FAULTS_MAX: Duration = Duration::from_secs(8);
 
 /// Time-out of a request by an operator.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Limits the clusters that run at once, over all tests. Their heartbeats and checkpoints take CPU even when they are idle.
+static CLUSTERS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from).min(4)));
+
 pub struct Story {
     pub log: Log,
     pub sink: Sink,
+    pub receivers: Receivers,
     pub members: Vec<Member>,
     pub clients: Clients,
     pub writers: JoinSet<()>,
@@ -38,12 +42,16 @@ pub struct Story {
     pub removed: Option<MemberId>,
     /// A member may lack points when it goes on alone.
     pub is_late: bool,
+    /// Writers choose a member at random even if members can be isolated. Otherwise each then has a member of its own.
+    pub is_scattered: bool,
+    _permit: SemaphorePermit<'static>,
 }
 
 impl Story {
-    /// Founds a cluster of three members, or starts a member alone, defines the tasks, and begins to write.
+    /// Founds a cluster of three members, or starts a member alone.
     pub async fn begin(seed: u64) -> Result<Story, String> {
         let (chance, hardware) = (Chance::new(seed), Chance::new(seed ^ 0x1234));
+        let is_scattered = seed % 8 == 6;
         let cluster = Cluster {
             net: Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000))),
             cards: Cards::default(),
@@ -55,19 +63,17 @@ impl Story {
             founders: if seed % 4 == 3 { 1 } else { 3 },
             replace_after: Duration::from_secs(if chance.one_in(2) { 2 } else { 300 }),
             checkpoint_interval: Duration::from_millis(20 + hardware.below(200)),
-            alone_after: (seed % 4 == 1).then(|| Duration::from_millis(300 + hardware.below(500))),
+            alone_after: (seed % 4 == 1 || is_scattered)
+                .then(|| Duration::from_millis(300 + hardware.below(500))),
         };
         let mut story = Story::open(cluster, chance, hardware).await?;
-        story.define_tasks().await?;
-        if story.cluster.alone_after.is_some() && !story.catch_up().await {
-            return Err("the shards do not come to their places".to_owned());
-        }
-        story.write_all();
+        story.is_scattered = is_scattered;
         Ok(story)
     }
 
     /// Starts the founders.
     pub async fn open(cluster: Cluster, chance: Chance, hardware: Chance) -> Result<Story, String> {
+        let permit = CLUSTERS.acquire().await.map_err(|error| error.to_string())?;
         let log = Log::new();
         log.note(format!(
             "{} members begin with {:?}, checkpoints every {:?}, shards move after {:?}",
@@ -76,6 +82,7 @@ impl Story {
         let mut story = Story {
             log,
             sink: Sink::start(200),
+            receivers: Receivers::start(),
             members: (1..=cluster.founders).map(|id| Member::new(id, &cluster)).collect(),
             clients: Clients::default(),
             writers: JoinSet::new(),
@@ -85,6 +92,8 @@ impl Story {
             orders: JoinSet::new(),
             removed: None,
             is_late: false,
+            is_scattered: false,
+            _permit: permit,
         };
         for at in 0..story.members.len() {
             story.members[at].start().await?;
@@ -97,30 +106,22 @@ impl Story {
     pub fn write_all(&mut self) {
         for writer in 0..WRITERS {
             let chance = Chance::new(self.chance.next_u64());
-            let home = self.cluster.alone_after.map(|_| writer % self.cluster.founders + 1);
+            let has_home = self.cluster.alone_after.is_some() && !self.is_scattered;
+            let home = has_home.then_some(writer % self.cluster.founders + 1);
             self.writers.spawn(write_all((writer, home), chance, self.clients.clone(), self.log.clone()));
         }
     }
 
-    /// Waits until the cluster takes tasks, and defines them.
-    pub async fn define_tasks(&self) -> Result<(), String> {
-        let client = self.members[0].client().ok_or("the first member does not run")?;
-        let url = format!("http://{}/", self.sink.address);
-        let defined = client.ask(|engine| async move {
-            while engine.ready().await.is_err() {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-            for task in points::tasks(&url) {
-                engine.create_task(task).await.map_err(|error| error.to_string())?;
-            }
-            Ok(())
-        });
-        let defined = tokio::time::timeout(FOUND_TIMEOUT, defined).await;
-        defined.map_err(|_| "the new cluster takes no tasks")?.ok_or("the first member has ended")?
-    }
-
-    /// Lets faults happen while the writers write.
+    /// Defines the tasks, and lets faults happen while the writers write.
     pub async fn unfold(&mut self) -> Result<(), String> {
+        self.define_tasks().await?;
+        if self.cluster.alone_after.is_some() {
+            self.prepare().await?;
+        }
+        if self.is_scattered {
+            self.isolate(self.hardware.below(self.cluster.founders) + 1).await;
+        }
+        self.write_all();
         let begun = Instant::now();
         while !self.writers.is_empty() && begun.elapsed() < FAULTS_MAX {
             if self.cluster.is_alone() {
@@ -173,10 +174,16 @@ impl Story {
             1 => self.jump_clock(),
             2 => {
                 self.log.note("the receiver of alerts answers 500".to_owned());
-                self.sink.answer(500);
+                self.answer(500);
             }
-            _ => self.sink.answer(200),
+            _ => self.answer(200),
         }
+    }
+
+    /// Sets the status with which all receivers respond.
+    pub fn answer(&self, status: u16) {
+        self.sink.answer(status);
+        self.receivers.set_down(status != 200);
     }
 
     /// Notes how each member sees its groups, and what the catalog wants them to be.

@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use test_support::chance::Chance;
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time after which a writer tries again. It doubles with each timeout, so that retries do not overload a busy machine.
+const TIMEOUT_MIN: Duration = Duration::from_secs(1);
+const TIMEOUT_MAX: Duration = Duration::from_secs(12);
 
 /// Time without an acknowledged write after which the story says so.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -23,8 +25,17 @@ pub type Clients = Arc<Mutex<Vec<Client>>>;
 pub async fn write_all((writer, home): (u64, Option<MemberId>), chance: Chance, clients: Clients, log: Log) {
     for number in 0..BODIES {
         let begun = Instant::now();
-        let mut last = String::new();
-        while let Err(why) = write_once((writer, home), number, &chance, &clients).await {
+        let (mut last, mut timeout) = (String::new(), TIMEOUT_MIN);
+        loop {
+            let written = write_once((writer, home), number, &chance, &clients);
+            let why = match tokio::time::timeout(timeout, written).await {
+                Ok(Ok(())) => break,
+                Ok(Err(why)) => why,
+                Err(elapsed) => {
+                    timeout = TIMEOUT_MAX.min(timeout * 2);
+                    elapsed.to_string()
+                }
+            };
             if last.is_empty() && begun.elapsed() >= SILENCE {
                 log.note(format!("writer {writer} cannot write body {number} for {SILENCE:?}: {why}"));
                 last = why;
@@ -56,13 +67,18 @@ async fn write_once(
 
 /// Writes a body through one member.
 pub async fn write(client: &Client, writer: u64, number: u64) -> Result<(), String> {
+    write_lines(client, format!("writer {writer}, body {number}"), points::body(writer, number)).await
+}
+
+/// Writes lines with times in seconds under an idempotency key.
+pub async fn write_lines(client: &Client, key: String, lines: String) -> Result<(), String> {
     let written = client.ask(move |engine| async move {
         engine.ready().await?;
         let mut write = engine.write("db", "rp", line::Precision::Second);
-        write.name(&format!("writer {writer}, body {number}"));
-        write.feed(points::body(writer, number).as_bytes());
+        write.name(&key);
+        write.feed(lines.as_bytes());
         write.finish().await.map(drop)
     });
-    let written = tokio::time::timeout(ANSWER_TIMEOUT, written).await.map_err(|error| error.to_string())?;
+    let written = tokio::time::timeout(TIMEOUT_MAX, written).await.map_err(|error| error.to_string())?;
     written.ok_or("the member was killed")?.map_err(|error: WriteError| error.to_string())
 }

@@ -8,6 +8,7 @@ pub mod cluster;
 pub mod fake_influxdb;
 pub mod kubernetes;
 pub mod op;
+pub mod receivers;
 pub mod sink;
 
 use catalog::{Catalog, Command};

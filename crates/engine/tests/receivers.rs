@@ -1,0 +1,271 @@
+//! What receivers get from a single server when inhibitors, silences and operators interfere with an alert.
+
+use crate::support::receivers::{
+    CRITICAL, OK, Receivers, TOPIC, WARNING, alert_script, group_id, handler, point, prometheus_alert,
+    silence,
+};
+use crate::support::{Member, until};
+use alert::HandlerSpec;
+use catalog::Status;
+use catalog::received::RECEIVED;
+use engine::TaskChange;
+use model::Level;
+use serde_json::json;
+use tempfile::TempDir;
+
+/// A node that changes the number of the alert node behind it.
+const INSERTED: &str = "|where(lambda: \"v\" > 0)";
+
+struct Server {
+    member: Member,
+    receivers: Receivers,
+    /// The timestamp of the last point.
+    seconds: u64,
+    dir: TempDir,
+}
+
+impl Server {
+    async fn start() -> Server {
+        let dir = tempfile::tempdir().expect("a directory");
+        Server { member: Member::open(dir.path()).await, receivers: Receivers::start(), seconds: 0, dir }
+    }
+
+    /// With the task `t`, which posts to the receiver `script`. `more` are further properties of its alert node.
+    async fn with_task(more: &str) -> Server {
+        let server = Server::start().await;
+        server.member.define("t", &server.script("", more)).await;
+        server
+    }
+
+    /// With a task `t` whose alerts are inhibited by those of the measurement `up`.
+    async fn with_inhibitor() -> Server {
+        let server = Server::with_task(".category('service')").await;
+        let inhibitor = alert_script("up", "") + ".inhibit('service', 'host').topic('hosts')";
+        server.member.define("hosts", &inhibitor).await;
+        server
+    }
+
+    fn script(&self, before: &str, more: &str) -> String {
+        format!("{}{more}.post('{}')", alert_script("m", before), self.receivers.url("script"))
+    }
+
+    async fn define_handler(&self, topic: &str, spec: HandlerSpec) {
+        self.member.engine.define_handler(topic, spec).await.expect("a valid handler");
+    }
+
+    /// Writes a point, and waits until its events are in their topics.
+    async fn write_to(&mut self, measurement: &str, host: &str, level: &str) {
+        self.seconds += 10;
+        self.member.write(&point(measurement, host, level, self.seconds)).await;
+        self.member.engine.settle().await;
+    }
+
+    async fn write(&mut self, level: &str) {
+        self.write_to("m", "a", level).await;
+    }
+
+    async fn edit(&self, script: String) {
+        let change = TaskChange { script: Some(script), ..TaskChange::default() };
+        self.member.engine.update_task("t", change).await.expect("a valid script");
+    }
+
+    async fn reload(&self) {
+        self.member.engine.reload_task("t", false).await.expect("it starts");
+    }
+
+    async fn disable_and_enable(&self) {
+        for status in [Status::Disabled, Status::Enabled] {
+            let change = TaskChange { status: Some(status), ..TaskChange::default() };
+            self.member.engine.update_task("t", change).await.expect("it exists");
+        }
+    }
+
+    /// Waits until no notification is held back or pending.
+    async fn reconciled(&self) {
+        self.member.engine.settle().await;
+        until("the reconciler", || self.member.engine.catalog().unsettled().keys().next().is_none()).await;
+        self.delivered().await;
+    }
+
+    /// Waits until no group, escalation or delivery is pending.
+    async fn delivered(&self) {
+        until("groups and escalations", || self.member.engine.catalog().windows().next().is_none()).await;
+        self.member.delivered().await;
+    }
+
+    /// The levels that `script` has got for host `a` once nothing is pending.
+    async fn levels(&self) -> Vec<String> {
+        self.delivered().await;
+        self.receivers.levels("script", "a")
+    }
+
+    /// Checks all levels that `script` gets for host `a`, and stops.
+    async fn end(self, expected: &[&str]) {
+        self.reconciled().await;
+        assert_eq!(self.levels().await, expected);
+        self.member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_alert_that_outlasts_its_inhibitor_is_sent() {
+    let mut server = Server::with_inhibitor().await;
+    server.write_to("up", "a", CRITICAL).await;
+    server.write(CRITICAL).await;
+    assert_eq!(server.levels().await, [""; 0]);
+    server.write_to("up", "a", OK).await;
+    server.end(&[CRITICAL]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_is_sent_during_an_inhibition() {
+    let mut server = Server::with_inhibitor().await;
+    server.write(CRITICAL).await;
+    server.write_to("up", "a", CRITICAL).await;
+    server.write(OK).await;
+    assert_eq!(server.levels().await, [CRITICAL, OK]);
+    server.write_to("up", "a", OK).await;
+    server.end(&[CRITICAL, OK]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_is_sent_once_and_during_a_silence() {
+    let mut server = Server::with_task(&format!(".topic('{TOPIC}')")).await;
+    for (topic, spec) in server.receivers.routes() {
+        server.define_handler(topic, spec).await;
+    }
+    server.write(CRITICAL).await;
+    server.delivered().await;
+    server.member.engine.put_silence(silence("a")).await.expect("a valid silence");
+    server.write(OK).await;
+    assert_eq!(server.levels().await, [CRITICAL, OK]);
+    assert_eq!(server.receivers.violations(&server.member.engine.catalog()), [""; 0]);
+    server.disable_and_enable().await;
+    server.member.engine.end_silence("a").await.expect("it exists");
+    server.reconciled().await;
+    for receiver in ["topic", "published", "escalated"] {
+        assert_eq!(server.receivers.levels(receiver, "a"), [CRITICAL, OK], "{receiver}");
+    }
+    assert_eq!(server.receivers.levels("grouped", &group_id("a")), [CRITICAL, OK]);
+    server.end(&[CRITICAL, OK]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_alert_that_began_in_a_silence_is_sent_after_it_despite_a_task_restart() {
+    let mut server = Server::with_task("").await;
+    server.member.engine.put_silence(silence("a")).await.expect("a valid silence");
+    server.write(CRITICAL).await;
+    server.disable_and_enable().await;
+    server.write(CRITICAL).await;
+    assert_eq!(server.levels().await, [""; 0]);
+    server.member.engine.end_silence("a").await.expect("it exists");
+    server.end(&[CRITICAL]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_alert_recovers_after_a_node_was_inserted() {
+    for is_reloaded in [false, true] {
+        let mut server = Server::with_task("").await;
+        server.write(CRITICAL).await;
+        server.member.delivered().await;
+        server.edit(server.script(INSERTED, "")).await;
+        if is_reloaded {
+            server.reload().await;
+        } else {
+            server.disable_and_enable().await;
+        }
+        server.write(OK).await;
+        server.end(&[CRITICAL, OK]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pending_notifications_keep_their_receiver_when_a_handler_is_inserted() {
+    let mut server = Server::with_task("").await;
+    server.receivers.set_down(true);
+    server.write(CRITICAL).await;
+    server.edit(server.script("", &format!(".post('{}')", server.receivers.url("added")))).await;
+    server.reload().await;
+    server.write_to("m", "b", CRITICAL).await;
+    server.receivers.set_down(false);
+    server.reconciled().await;
+    let added: Vec<String> = server.receivers.accepted("added").into_iter().map(|one| one.id).collect();
+    assert_eq!(added, ["b"]);
+    server.end(&[CRITICAL]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resolved_alert_fires_again_with_its_next_bad_point() {
+    let mut server = Server::with_task("").await;
+    server.write(CRITICAL).await;
+    let alerts = vec![("main:t:alert2".into(), "a".into(), Level::Critical)];
+    server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
+    assert_eq!(server.levels().await, [CRITICAL, OK]);
+    server.write(CRITICAL).await;
+    server.write(CRITICAL).await;
+    server.end(&[CRITICAL, OK, CRITICAL]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_alert_keeps_its_start_time_when_its_task_or_the_server_restarts() {
+    let mut server = Server::start().await;
+    server.member.define("t", &server.script("", "").replace(".stateChangesOnly()", "")).await;
+    server.write(CRITICAL).await;
+    server.write(CRITICAL).await;
+    server.disable_and_enable().await;
+    server.write(CRITICAL).await;
+    server.member.stop().await;
+    server.member = Member::open(server.dir.path()).await;
+    server.write(CRITICAL).await;
+    server.reconciled().await;
+    let accepted = server.receivers.accepted("script");
+    let seconds: Vec<i64> = accepted.iter().map(|one| one.duration / 1_000_000_000).collect();
+    assert_eq!(seconds, [0, 10, 20, 30]);
+    server.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_alert_that_stays_critical_and_unacknowledged_is_escalated() {
+    let escalate = |after: &str| HandlerSpec {
+        matching: "level() == CRITICAL".into(),
+        ..handler("escalate", "escalate", json!({"after": after, "topic": "boss"}))
+    };
+    let mut server = Server::with_task(&format!(".topic('{TOPIC}')")).await;
+    server.define_handler(TOPIC, escalate("1h")).await;
+    server.define_handler("boss", server.receivers.post("boss")).await;
+    for host in ["acknowledged", "recovered", "warning", "a"] {
+        server.write_to("m", host, CRITICAL).await;
+    }
+    let alerts = vec![(TOPIC.into(), "acknowledged".into(), Level::Critical)];
+    server.member.engine.acknowledge(alerts, "ann".into(), String::new()).await.expect("it is firing");
+    server.write_to("m", "recovered", OK).await;
+    server.write_to("m", "warning", WARNING).await;
+    // The shorter time applies to the timers that are running.
+    server.member.engine.replace_handler(TOPIC, "escalate", escalate("1ms")).await.expect("a valid handler");
+    server.receivers.wait_for("boss", "a", CRITICAL).await;
+    server.write(OK).await;
+    server.member.delivered().await;
+    let accepted = server.receivers.accepted("boss");
+    let escalated: Vec<_> = accepted.iter().map(|one| (&*one.id, &*one.level)).collect();
+    assert_eq!(escalated, [("a", CRITICAL), ("a", OK)]);
+    server.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_alert_from_two_prometheus_servers_does_not_flap() {
+    let server = Server::start().await;
+    server.define_handler(RECEIVED, server.receivers.post("topic")).await;
+    let now = engine::clock::wall();
+    let send = async |reports: &[(i64, i64)]| {
+        for &(start, end) in reports {
+            server.member.engine.receive_alerts(prometheus_alert(now, start, end)).await.expect("accepted");
+        }
+        server.reconciled().await;
+        server.receivers.levels("topic", "Down")
+    };
+    // The second server evaluates its rules 7 seconds after the first. Both repeat the end of an alert.
+    assert_eq!(send(&[(-300, 900), (-293, 900), (-300, 900)]).await, [CRITICAL]);
+    assert_eq!(send(&[(-300, -100), (-293, -93), (-300, -100)]).await, [CRITICAL, OK]);
+    assert_eq!(send(&[(-10, 900), (-293, -93), (-3, 900)]).await, [CRITICAL, OK, CRITICAL]);
+    server.member.stop().await;
+}

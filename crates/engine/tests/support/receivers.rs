@@ -1,0 +1,213 @@
+//! Fake webhook receivers that record the notifications they accept, and handlers of every kind that lead to them.
+
+use alert::HandlerSpec;
+use catalog::Catalog;
+use model::{Event, EventState, Level, TagSet, Time};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use test_support::http::{Response, Server};
+
+pub const OK: &str = "OK";
+pub const WARNING: &str = "WARNING";
+pub const CRITICAL: &str = "CRITICAL";
+
+/// The topic whose alerts [`Receivers::routes`] passes on. Its alerts have the tag `dc`.
+pub const TOPIC: &str = "cpu";
+
+#[derive(Clone, Debug)]
+pub struct Notification {
+    pub receiver: String,
+    pub id: String,
+    pub level: String,
+    pub time: Time,
+    pub duration: i64,
+    /// An isolated member sent it.
+    pub provisional: bool,
+}
+
+/// One server. The path of a request names the receiver.
+pub struct Receivers {
+    state: Arc<Mutex<State>>,
+    server: Server,
+}
+
+#[derive(Default)]
+struct State {
+    is_down: bool,
+    delay: Duration,
+    accepted: Vec<Notification>,
+}
+
+impl Receivers {
+    pub fn start() -> Receivers {
+        let state = Arc::new(Mutex::new(State::default()));
+        let served = state.clone();
+        let server = Server::start(move |request| {
+            let (event, mut state) = (request.json(), served.lock());
+            if state.is_down {
+                return Response::status(500);
+            }
+            let text = |name: &str| event[name].as_str().expect("a string").to_owned();
+            let time: jiff::Timestamp = text("time").parse().expect("a timestamp");
+            state.accepted.push(Notification {
+                receiver: request.target()[1..].to_owned(),
+                id: text("id"),
+                level: text("level"),
+                time: time.as_nanosecond() as Time,
+                duration: event["duration"].as_i64().expect("nanoseconds"),
+                provisional: event["provisional"] == true,
+            });
+            let delay = state.delay;
+            drop(state);
+            std::thread::sleep(delay);
+            Response::status(200)
+        });
+        Receivers { state, server }
+    }
+
+    pub fn url(&self, receiver: &str) -> String {
+        format!("{}/{receiver}", self.server.url())
+    }
+
+    pub fn set_down(&self, is_down: bool) {
+        self.state.lock().is_down = is_down;
+    }
+
+    /// Sets the time between accepting a notification and responding.
+    pub fn set_delay(&self, delay: Duration) {
+        self.state.lock().delay = delay;
+    }
+
+    /// In the order of arrival.
+    pub fn accepted(&self, receiver: &str) -> Vec<Notification> {
+        self.state.lock().accepted.iter().filter(|one| one.receiver == receiver).cloned().collect()
+    }
+
+    /// The levels of all notifications of one alert.
+    pub fn levels(&self, receiver: &str, id: &str) -> Vec<String> {
+        self.accepted(receiver).into_iter().filter(|one| one.id == id).map(|one| one.level).collect()
+    }
+
+    /// [`Self::levels`] without repetitions.
+    pub fn changes(&self, receiver: &str, id: &str) -> Vec<String> {
+        let mut levels = self.levels(receiver, id);
+        levels.dedup();
+        levels
+    }
+
+    /// Waits until the last notification of an alert has this level.
+    pub async fn wait_for(&self, receiver: &str, id: &str, level: &str) {
+        test_support::until(&format!("{receiver} to have {id} as {level}"), || {
+            let levels = self.levels(receiver, id);
+            if levels.last().is_some_and(|last| last == level) { Ok(()) } else { Err(levels) }
+        })
+        .await;
+    }
+
+    /// A handler that posts to a receiver.
+    pub fn post(&self, receiver: &str) -> HandlerSpec {
+        handler(receiver, "post", json!({ "url": self.url(receiver) }))
+    }
+
+    /// Topics and handlers that bring the alerts of [`TOPIC`] to the receivers `topic`, `published`, `grouped` and
+    /// `escalated`.
+    pub fn routes(&self) -> Vec<(&'static str, HandlerSpec)> {
+        let group = json!({"by": ["dc"], "wait": "10ms", "interval": "100ms", "topic": "groups"});
+        vec![
+            (TOPIC, self.post("topic")),
+            ("all", self.post("published")),
+            ("groups", self.post("grouped")),
+            ("boss", self.post("escalated")),
+            (TOPIC, handler("publish", "publish", json!({"topics": ["all"]}))),
+            (TOPIC, handler("group", "aggregate", group)),
+            (TOPIC, handler("escalate", "escalate", json!({"after": "100ms", "topic": "boss"}))),
+        ]
+    }
+
+    /// Checks the invariant for the receiver `script` and those of [`Self::routes`]: the last notification of each alert has
+    /// the level that [`TOPIC`] has. Returns the violations.
+    pub fn violations(&self, catalog: &Catalog) -> Vec<String> {
+        let (mut alerts, mut groups) = (BTreeMap::new(), BTreeMap::new());
+        if let Some(topic) = catalog.topic(TOPIC) {
+            for state in topic.events(Level::Info) {
+                let dc = topic.tags(&state.id).and_then(|tags| tags.get("dc")).unwrap_or_default();
+                let group = groups.entry(group_id(dc)).or_insert(Level::Ok);
+                *group = state.level.max(*group);
+                alerts.insert(state.id.clone(), state.level);
+            }
+        }
+        let mut violations = Vec::new();
+        for receiver in ["script", "topic", "published", "escalated", "grouped"] {
+            let firing = if receiver == "grouped" { &groups } else { &alerts };
+            let notified = self.accepted(receiver).into_iter().map(|one| one.id);
+            for id in notified.chain(firing.keys().cloned()).collect::<BTreeSet<_>>() {
+                let level = firing.get(&id).unwrap_or(&Level::Ok).to_string();
+                let levels = self.levels(receiver, &id);
+                if levels.last().map_or(OK, String::as_str) != level {
+                    violations.push(format!("{id} is {level}, but the receiver `{receiver}` got {levels:?}"));
+                }
+            }
+        }
+        violations
+    }
+}
+
+/// The alert id of a data center at the receiver `grouped`.
+pub fn group_id(dc: &str) -> String {
+    format!("{TOPIC} dc={dc}")
+}
+
+pub fn handler(id: &str, kind: &str, options: Value) -> HandlerSpec {
+    HandlerSpec::new(id, kind, options.as_object().expect("an object").clone())
+}
+
+/// A script that alerts on the changes of each host in a measurement. `before` stands in front of the alert node.
+pub fn alert_script(measurement: &str, before: &str) -> String {
+    format!(
+        "stream|from().measurement('{measurement}').groupBy('host'){before}\
+         |alert().id('{{{{ index .Tags \"host\" }}}}').warn(lambda: \"v\" > 10).crit(lambda: \"v\" > 20)\
+         .stateChangesOnly()"
+    )
+}
+
+/// A line that has this level in [`alert_script`]. Each host is in a data center of its own name.
+pub fn point(measurement: &str, host: &str, level: &str, seconds: u64) -> String {
+    let value = match level {
+        CRITICAL => 25,
+        WARNING => 15,
+        _ => 5,
+    };
+    format!("{measurement},dc={host},host={host} v={value} {seconds}\n")
+}
+
+/// The alert `Down` as the API passes it on from Prometheus. `start` and `end` are seconds after `now`.
+pub fn prometheus_alert(now: Time, start: i64, end: i64) -> Vec<(Arc<Event>, Time)> {
+    let [start, end] = [start, end].map(|seconds| now + seconds * 1_000_000_000);
+    let (level, previous, time, duration) = match end <= now {
+        true => (Level::Ok, Level::Critical, end, end - start),
+        false => (Level::Critical, Level::Ok, start, 0),
+    };
+    let state =
+        EventState { id: "Down".into(), message: "Down".into(), details: "".into(), time, duration, level };
+    let event = catalog::received::event(state, previous, TagSet::new([("alertname", "Down")]), Vec::new());
+    vec![(Arc::new(event), end)]
+}
+
+/// Silences a host for an hour. The host's name is the id.
+pub fn silence(host: &str) -> alert::SilenceSpec {
+    let start = engine::clock::wall();
+    let end = start + 3600 * 1_000_000_000;
+    alert::SilenceSpec {
+        id: host.into(),
+        matchers: vec![format!("host={host}")],
+        start,
+        end,
+        every: 0,
+        until: end,
+        author: "ann".into(),
+        comment: "maintenance".into(),
+    }
+}
