@@ -186,10 +186,11 @@ impl Story {
         self.receivers.set_down(status != 200);
     }
 
-    /// Notes how each member sees its groups, and what the catalog wants them to be.
+    /// Notes how each member sees its groups, what the catalog wants them to be, and its notification log.
     pub async fn note_groups(&self) {
         let clients = self.clients.lock().clone();
-        for client in clients {
+        for (at, client) in clients.into_iter().enumerate() {
+            let is_first = at == 0;
             let seen = client.ask(|engine| async move {
                 let (status, catalog) = (engine.local_status(), engine.catalog());
                 let mut lines = vec![format!("the control group: {:?}", status.control)];
@@ -204,6 +205,12 @@ impl Story {
                 for (topic, count) in late {
                     let owner = catalog.topic_owner(&topic);
                     lines.push(format!("{count} alerts of {topic} are not delivered by {owner:?}"));
+                }
+                for (name, topic) in catalog.topics().filter(|_| is_first) {
+                    for state in topic.events(model::Level::Ok) {
+                        let (id, log) = (&state.id, topic.log.of(&state.id));
+                        lines.push(format!("{id} in {name}: {} at {}, {log:?}", state.level, state.time));
+                    }
                 }
                 lines.extend(engine.stats().lanes.iter().map(|lane| format!("{lane:?}")));
                 lines
@@ -319,11 +326,13 @@ impl Story {
         });
     }
 
+    /// Clocks jump in both directions, but are never ahead of the real one. The timers of groups and escalations start by a
+    /// member's clock and end by the real one, so they would outlast the test.
     fn jump_clock(&mut self) {
         let at = self.chance.below(self.members.len() as u64) as usize;
-        let seconds = self.chance.below(7200).cast_signed() - 3600;
-        self.log.note(format!("the clock of {} is {seconds} s ahead", name(self.members[at].id)));
-        self.members[at].set_clock(seconds * 1_000_000_000);
+        let seconds = self.chance.below(7200).cast_signed();
+        self.log.note(format!("the clock of {} is {seconds} s behind", name(self.members[at].id)));
+        self.members[at].set_clock(-seconds * 1_000_000_000);
     }
 
     /// Starts a new member, which joins by itself.
