@@ -65,7 +65,14 @@ pub fn warnings(spec: &HandlerSpec) -> Vec<String> {
         )),
         _ => None,
     };
-    spec.options.iter().filter_map(of_option).chain(Matcher::warnings(&spec.matching)).collect()
+    let retired = (&*spec.kind == "opsgenie")
+        .then(|| "opsgenie uses version 1 of the API, which was shut down in 2018: use opsgenie2".to_owned());
+    spec.options
+        .iter()
+        .filter_map(of_option)
+        .chain(retired)
+        .chain(Matcher::warnings(&spec.matching))
+        .collect()
 }
 
 /// True if a template in this option would be an error of its author. A password may contain anything.
@@ -136,6 +143,7 @@ mod tests {
                 "kind: slack\noptions:\nchannel: '#db'\n",
                 "\"channel\" is ignored here: indent it below options",
             ),
+            ("kind: opsgenie\n", "use opsgenie2"),
             ("kind: slack\nstatus: disabled\n", "\"status\" is ignored"),
             ("kind: escalate\noptions: {after: 900, topic: boss}\n", "write a duration such as 900s"),
             ("kind: post\noptions: {url: 'http://a/{{ .ID }}', timeout: 10}\n", "timeout: 10 has no unit"),
