@@ -213,7 +213,8 @@ fn backfilled_points_do_not_move_an_alert_to_an_older_level() {
 fn a_group_is_computed_again_from_the_alerts_of_both_sides() {
     let at = |host, level, isolated| Step::Point { host, level, isolated };
     let (wait, isolate) = (|| Step::Wait(5 * SECOND), |outage| Step::Isolate { outage, skew: 0 });
-    let split = [at("b", Warning, false), wait(), isolate(false), at("a", Warning, true), at("b", Ok, false), wait()];
+    let split =
+        [at("b", Warning, false), wait(), isolate(false), at("a", Warning, true), at("b", Ok, false), wait()];
     let steps = [&split[..], &[Step::Rejoin, isolate(true), Step::Deliver]].concat();
     let world = play(OutboxLimits::default(), &steps);
     assert_eq!(world.last("group", "cpu dc=eu"), Warning, "{:?}", world.got);
