@@ -136,6 +136,11 @@ fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
     if is_silent {
         return (Verdict::NoMatch, Effect::Settled);
     }
+    // The isolated member has withheld a backfilled event for a silence that may be over by now.
+    let was_silenced = || topics.silences.covering(&Labels::of(topic, event), event.state.time).is_some();
+    if !topics.rejoining.is_empty() && !is_recheck && hold.is_none() && level != Level::Ok && was_silenced() {
+        return (Verdict::Suppressed, Effect::Waits(Wake::Rejoined));
+    }
     let is_recovery = level == Level::Ok && previous != Level::Ok;
     if let Some(hold) = hold.filter(|_| !is_recovery) {
         let held = if *hold == Hold::Acknowledged { Verdict::Acknowledged } else { Verdict::Suppressed };

@@ -29,7 +29,7 @@ impl Topics {
 
     /// Memory of all events, about.
     pub fn bytes(&self) -> usize {
-        self.topics.values().map(Topic::bytes).sum::<usize>() + self.unsettled.bytes() as usize
+        self.topics.values().map(Topic::bytes).sum()
     }
 
     /// Forgets the oldest events of the largest topic. Returns its name, and their ids.

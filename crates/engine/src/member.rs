@@ -35,6 +35,7 @@ use crate::agreement::Agreed;
 use crate::error::Error;
 use crate::host::Host;
 use crate::membership::Way;
+use crate::wire::Settled;
 use cluster::gossip::{self, Gossip};
 use cluster::network::{Network, Sockets};
 use cluster::raft::{self, Group, Groups};
@@ -55,6 +56,9 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use unsent::Sender;
+
+/// Longest wait of a stopping member until the others have applied its last reports.
+const CONFIRMATION_MAX: Duration = Duration::from_secs(2);
 
 pub struct Member {
     host: Arc<Host>,
@@ -248,6 +252,11 @@ impl Member {
             && Instant::now() < deadline
         {
             tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        if self.no_quorum().is_none() {
+            // The other member of a pair continues in isolation from what it has applied.
+            let applied = *self.agreed().applied.borrow();
+            let _ = tokio::time::timeout(CONFIRMATION_MAX, self.settle_all(applied, Settled::InForce)).await;
         }
         let all = self.groups.all();
         let handed = futures::future::join_all(all.iter().map(|group| self.hand_over_any(group)));

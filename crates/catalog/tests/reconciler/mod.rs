@@ -219,3 +219,10 @@ fn a_group_is_computed_again_from_the_alerts_of_both_sides() {
     let world = play(OutboxLimits::default(), &steps);
     assert_eq!(world.last("group", "cpu dc=eu"), Warning, "{:?}", world.got);
 }
+
+#[test]
+fn what_an_isolated_member_has_silenced_is_not_sent_at_the_rejoin() {
+    let isolate = Step::Isolate { outage: true, skew: 0 };
+    let steps = [Step::Silence(None), isolate, point(Critical), point(Ok), Step::Wait(HOUR), Step::Rejoin];
+    assert_eq!(stories("script", &steps), [vec![], vec![]]);
+}

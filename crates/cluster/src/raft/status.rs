@@ -121,7 +121,11 @@ impl Group {
         let voters: BTreeSet<MemberId> = membership.voter_ids().collect();
         let silence = match server.state {
             _ if voters.iter().eq([&self.me()]) => None,
-            ServerState::Leader => metrics.last_quorum_acked.map(|acked| acked.elapsed()),
+            ServerState::Leader => Some(match metrics.last_quorum_acked {
+                Some(acked) => acked.elapsed(),
+                // Its voters may be gone before their first acknowledgement. The election itself takes a while.
+                None => self.heard().lock().elapsed() / 3,
+            }),
             _ => Some(self.heard().lock().elapsed()),
         };
         Status {

@@ -80,7 +80,7 @@ impl Engine {
                     if is_last || upto == ends {
                         // The cluster is about to catch up. From here on only it notifies.
                         alone.host.agreed.finish_deliveries(IN_FLIGHT_MAX).await;
-                        alone.reports_passed().await;
+                        let _ = tokio::time::timeout(IN_FLIGHT_MAX, alone.reports_passed()).await;
                     }
                     self.merge(alone, fork, &mut merged).await?;
                 }
