@@ -213,10 +213,11 @@ async fn a_failure_after_a_recovery_that_nobody_heard_of_is_told() {
     write("quiet v=20 5\nservice v=20 5\n").await;
     let critical = |id: &str| (id.to_owned(), "CRITICAL".to_owned(), "OK".to_owned());
     assert_eq!(told(&own), [critical("quiet"), critical("quiet")]);
-    for id in ["quiet", "service"] {
-        let of_id: Vec<_> = told(&file).into_iter().filter(|event| event.0 == id).collect();
-        assert_eq!(of_id, [critical(id), critical(id)]);
-    }
+    let of_id = |id: &str| told(&file).into_iter().filter(|event| event.0 == id).collect::<Vec<_>>();
+    assert_eq!(of_id("quiet"), [critical("quiet"), critical("quiet")]);
+    // An inhibitor does not hold back the recovery of a failure that the receiver knows.
+    let recovery = ("service".to_owned(), "OK".to_owned(), "CRITICAL".to_owned());
+    assert_eq!(of_id("service"), [critical("service"), recovery, critical("service")]);
     member.stop().await;
 }
 

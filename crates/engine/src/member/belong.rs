@@ -353,6 +353,10 @@ impl Member {
             ));
         }
         let uuid = newcomer.uuid.clone();
+        if self.status_of(newcomer.id) == Some(MemberStatus::Leaving) {
+            // It has lost its vote and asks whether it is removed. Registering it again would cancel the removal.
+            return Joined::Welcome { cluster: cluster.id, uuid };
+        }
         match self.change(&Command::PutMember { member: newcomer, now: wall() }).await {
             Ok(_) => Joined::Welcome { cluster: cluster.id, uuid },
             Err(crate::error::ChangeError::Rejected(why)) => Joined::Refused(why),
