@@ -492,7 +492,8 @@ fn event_json(topics: &mut Topics, event: &Event, now: Time) -> Option<String> {
     if !matches!(decision.reason, alert::Reason::Taken | alert::Reason::NoTopic) {
         return None;
     }
-    let previous = decision.topics.first().map_or(event.previous_level, |topic| topic.level_before);
+    let previous =
+        decision.topics.first().map_or(event.previous_level, |topic| topic.offer.known.default_level());
     Some(String::from_utf8(alert::event_json(event, previous)).expect("the JSON writer writes text"))
 }
 
