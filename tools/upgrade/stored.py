@@ -59,6 +59,24 @@ EXCLUSIONS = [
         r"\w+ /alerts/topics(/no_recoveries/events|\.topics\[no_recoveries\])",
         "With noRecoveries, the topic wrongly kept the last level after the alert had recovered.",
     ),
+    *(
+        (
+            release,
+            r"\w+ /alerts/topics/inhibited/events\.events: 6 items, expected 5; missing \[\], extra \['h1'\]",
+            "A topic now has the state of an inhibited alert.",
+        )
+        for release in ("dcc9e947", "08c927d9")
+    ),
+    (
+        "08c927d9",
+        r"\w+ /alerts/history\?limit=10000\.changes\[h3 .*\]\.silence: '', expected 'lasting'",
+        "A silence no longer withholds the recovery of a failure that was sent.",
+    ),
+    (
+        "08c927d9",
+        r"\w+ /config/smtp/\.redacted: 2 items, expected 1; missing \[\], extra \['oauth-client-secret'\]",
+        "The section has a new secret.",
+    ),
 ]
 
 

@@ -3,11 +3,11 @@
 
 use crate::handlers::Terms;
 use crate::key::Key;
-use crate::{Catalog, MemberId, Outcome, Published, Window, received};
+use crate::{Catalog, MemberId, Outcome, Published, received};
 use alert::{AlertKey, Delivery, Handler, Known, NO_SHARD, Role, Sent, Wake};
 use model::{Event, EventState, Identity, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The topic of the alerts that Farad raises about itself.
@@ -216,14 +216,17 @@ impl Catalog {
         };
         let feeding: Vec<AlertKey> =
             self.unsettled().waiting_for(&Wake::Rejoined).filter(feeds).cloned().collect();
+        // The groups that an isolated member has sent do not wait for their interval.
+        let mut groups = BTreeSet::new();
+        for (name, id) in &feeding {
+            let Some(topic) = self.topics.get(name) else { continue };
+            let sent = topic.log.of(id).iter().filter(|sent| sent.isolated);
+            let sent = sent.filter(|sent| topic.handler(&sent.handler).is_some_and(is_group));
+            groups.extend(sent.map(|sent| (name.clone(), sent.handler.clone())));
+        }
         feeding.iter().for_each(|alert| self.reconcile(alert, terms, &mut published));
-        for Window { topic, handler, .. } in self.windows().collect::<Vec<_>>() {
-            let is_fed = feeding.binary_search_by(|(of, _)| of.cmp(&topic)).is_ok();
-            if is_fed
-                && self.topics.get(&topic).and_then(|topic| topic.handler(&handler)).is_some_and(is_group)
-            {
-                published.append(self.close_window(&topic, &handler, terms));
-            }
+        for (topic, handler) in groups {
+            published.append(self.close_window(&topic, &handler, terms));
         }
         Outcome::Published(published)
     }
