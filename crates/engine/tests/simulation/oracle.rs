@@ -107,9 +107,11 @@ impl Reference {
                 expected["previousLevel"] = event["previousLevel"].clone();
                 expected["provisional"] = true.into();
             }
-            let (id, _, level) = &key;
+            let (id, time, level) = &key;
+            // After a rejoin the cluster sends the current level, a nanosecond later, where a receiver may have another.
+            let is_correction = time.contains(".00000000");
             let is_wrong = expected.as_ref() != Some(&event);
-            if is_wrong && is_late && is_provisional || misjudged.contains_key(id) {
+            if is_wrong && is_late && (is_provisional || is_correction) || misjudged.contains_key(id) {
                 if !found.contains_key(&key) {
                     misjudged.insert(id.clone(), level.clone());
                 }
