@@ -111,16 +111,9 @@ async fn brokers_that_want_tls_and_a_login() {
     {
         let mut rig = Rig::with(fast(), services(table));
         rig.submit(1, "e", Level::Critical, &spec);
-        let mut logins = 0;
-        loop {
-            let line = cluster.json().await;
-            if line["topic"] == "alerts" {
-                break;
-            }
-            // A refused login of before may still be told.
-            logins += usize::from(line["login"] == login);
-        }
-        assert!(logins > 0, "{login:?}");
+        // Logins and messages of the earlier connections may still be printed.
+        while cluster.json().await["login"] != login {}
+        while cluster.json().await["topic"] != "alerts" {}
         assert_eq!(rig.delivered(1).await, [1]);
         cluster.say("cut").await;
         rig.submit(2, "e", Level::Ok, &spec);
