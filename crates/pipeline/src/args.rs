@@ -237,6 +237,11 @@ fn wrong_quotes() -> Refused {
     Refused::Here(why.into())
 }
 
+/// Kapacitor looks a name up with its first letter in upper case: `.Period` is `.period`.
+pub(crate) fn same_name(written: &str, name: &str) -> bool {
+    written == name || upper_first(written) == upper_first(name)
+}
+
 /// Go's exported spelling of a name.
 pub fn upper_first(name: &str) -> String {
     let mut chars = name.chars();

@@ -1,12 +1,12 @@
 //! Compiles a script to its graph. The evaluator asks the [`Host`] here about nodes and properties.
 
-use crate::args::{Args, Refused, upper_first};
+use crate::args::{Args, Refused, same_name, upper_first};
 use crate::canonical::write_call;
 use crate::constant;
 use crate::graph::{Graph, GraphNode};
+use crate::node::handlers::InlineKind;
 use crate::node::{Definition, Kind};
 use crate::nodes;
-use crate::nodes::alert::handlers::InlineKind;
 use crate::nodes::deadman::{self, Deadman};
 use crate::nodes::noop::Noop;
 use crate::nodes::udf::Udf;
@@ -114,11 +114,6 @@ fn source_kind(task_type: TaskType) -> &'static Kind {
 
 fn create(kind: &'static Kind, values: &[Value]) -> Result<Box<dyn Definition>, Refused> {
     (kind.create)(&Args { values, name: kind.name, receiver: kind.go })
-}
-
-/// Kapacitor looks a name up with its first letter in upper case: `.Period` is `.period`.
-pub(crate) fn same_name(written: &str, name: &str) -> bool {
-    written == name || upper_first(written) == upper_first(name)
 }
 
 impl<'a> Builder<'a> {

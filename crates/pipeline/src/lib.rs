@@ -7,7 +7,6 @@ pub mod args;
 pub mod budget;
 pub mod buffer;
 mod canonical;
-pub mod checkpoint;
 pub mod compile;
 mod constant;
 pub mod dimensions;
@@ -15,6 +14,7 @@ pub mod edge;
 pub mod endpoint;
 #[cfg(test)]
 mod fixture;
+mod fusion;
 #[cfg(test)]
 mod golden;
 pub mod graph;
@@ -22,7 +22,6 @@ pub mod group;
 pub mod health;
 pub mod idle;
 mod kept;
-mod lifetime;
 pub mod lines;
 pub mod logfmt;
 pub mod memory;
@@ -46,9 +45,8 @@ mod tag_map;
 pub mod task;
 pub mod tracking;
 pub mod view;
-mod walk;
 
 pub use idle::Lifetimes;
 pub use node::{Effects, Server};
-pub use shard::Shard;
+pub use shard::{Shard, checkpoint};
 pub use task::Task;

@@ -2,19 +2,26 @@
 //! [`Node`] that runs. A node's file has all three, in that order.
 
 mod effects;
+pub mod handlers;
+pub mod needs;
+mod server;
 
 use crate::args::{Args, Refused};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
-use crate::nodes::alert::handlers::InlineKind;
 use crate::partition::Placement;
 use crate::state::{AnyStates, GroupState, States};
 use crate::stats::NodeStats;
-use model::{Identity, Name, Origin, SeriesTable, TagSet, Time};
+use handlers::InlineKind;
+use model::{Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
+use needs::Need;
 use std::any::Any;
 use std::sync::Arc;
 
-pub use effects::{Answer, Call, Effects, Influx, Log, LogLevel, Request, ToAgent, Write};
+pub use effects::{
+    Answer, Call, Effects, Influx, Log, LogLevel, Platform, Request, Resource, ToAgent, Write,
+};
+pub use server::{Endpoint, Server};
 
 /// A kind of node: one line of the list in `nodes.rs`.
 pub struct Kind {
@@ -143,6 +150,21 @@ pub trait Definition: Any + Send + Sync {
         false
     }
 
+    /// True if the node buffers points and can send each of them several times.
+    fn keeps_points(&self) -> bool {
+        false
+    }
+
+    /// The condition for an alert level as the script has it, with the values of its variables.
+    fn condition(&self, _level: Level) -> Option<String> {
+        None
+    }
+
+    /// What the node needs from outside the pipeline. `index` is its position in the graph.
+    fn need(&self, _cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        Ok(None)
+    }
+
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String>;
 }
 
@@ -170,23 +192,6 @@ pub struct Build<'a> {
     pub server: &'a Server,
     /// Databases and retention policies that the task reads.
     pub dbrps: &'a [(Name, Name)],
-}
-
-/// The server, as `{{ .ServerInfo }}` and alert topics know it.
-#[derive(Clone, Debug, Default)]
-pub struct Server {
-    pub hostname: String,
-    pub cluster_id: String,
-    pub server_id: String,
-    /// `main`, or the id of a replay: the first part of an anonymous topic.
-    pub task_master: String,
-    /// The `[[httppost]]` endpoints of the configuration.
-    pub endpoints: std::collections::BTreeMap<String, crate::nodes::http_post::Endpoint>,
-    /// The namespaces of the `[kubernetes]` tables that have one, by the id of the table.
-    pub namespaces: std::collections::BTreeMap<String, String>,
-    pub global_handlers: crate::nodes::alert::handlers::GlobalHandlers,
-    /// On an isolated member, the index of the first entry that it has logged in isolation, by shard. Otherwise empty.
-    pub isolated_from: Vec<u64>,
 }
 
 /// A running node. It is immutable, and its state of each group is in [`States`].
@@ -368,7 +373,7 @@ pub struct Cx<'a> {
     pub name: &'a Name,
     pub effects: &'a mut Effects,
     /// Event states that topics remember, for alerts of a group seen for the first time.
-    pub restored: &'a crate::task::Restored,
+    pub restored: &'a crate::restored::Restored,
     /// The groups that have reached the node in this shard.
     pub seen: &'a mut crate::seen::Seen,
     /// Errors are counted, not logged.

@@ -1,6 +1,6 @@
 //! The list of nodes. To add one: write `nodes/NAME.rs` with its `KIND`, and put it here in
 //! alphabetical order. Script checking, statistics and the manual come from this list. Its state
-//! needs a script in `golden.rs`.
+//! needs a script in `golden.rs`. It declares what it needs from the server in `Definition::need`.
 
 use crate::node::Kind;
 

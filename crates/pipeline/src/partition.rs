@@ -3,7 +3,6 @@
 //! All points of a group must be in the same shard at every stateful node. So the tags that decide the shard
 //! are those by which *every* stateful node groups. If there are none, the whole task is in one shard.
 
-use crate::graph::Graph;
 use crate::group::GroupBy;
 use model::{Name, TagSet};
 use serde::{Deserialize, Serialize};
@@ -38,7 +37,8 @@ impl Placement {
         (hash % u64::from(shards)) as u32
     }
 
-    fn narrow(self, by: &GroupBy, changed: &[String]) -> Placement {
+    /// Keeps only the tags that `by` groups by and that are not among `changed`.
+    pub(crate) fn narrow(self, by: &GroupBy, changed: &[String]) -> Placement {
         let usable = |tag: &Name| !changed.iter().any(|c| **c == **tag);
         match self {
             Placement::AllBut(out) if by.all => {
@@ -60,33 +60,5 @@ impl Placement {
             }
             whole @ Placement::Whole(_) => whole,
         }
-    }
-}
-
-/// The placement of a task, from how the inputs of its nodes are grouped (`inputs[node]` has one
-/// grouping a parent).
-pub fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
-    let mut changed: Vec<Vec<String>> = Vec::with_capacity(graph.nodes.len());
-    let mut placement = Placement::AllBut(Vec::new());
-    for (at, node) in graph.nodes.iter().enumerate() {
-        let mut above: Vec<String> = node.parents.iter().flat_map(|&p| changed[p].clone()).collect();
-        if node.definition.is_stateful() {
-            for by in &inputs[at] {
-                placement = placement.narrow(by, &above);
-            }
-        }
-        if let Some(by) = node.definition.meets_by() {
-            placement = placement.narrow(&by, &above);
-        }
-        let edge = node.parents.first().map(|&parent| graph.nodes[parent].provides);
-        if edge.is_some_and(|edge| node.definition.spans_groups(edge)) {
-            placement = placement.narrow(&GroupBy::default(), &above);
-        }
-        above.extend(node.definition.changes_tags());
-        changed.push(above);
-    }
-    match placement {
-        Placement::Tags(tags) if tags.is_empty() => Placement::Whole(task.clone()),
-        other => other,
     }
 }

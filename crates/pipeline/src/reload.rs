@@ -1,15 +1,13 @@
 //! Replaces the script of a running task. A node keeps its state if its definition and all of its inputs are
 //! unchanged.
 
+use crate::fusion::{Half, half};
 use crate::graph::Graph;
 use crate::node::Effects;
 use crate::nodes::join;
-use crate::nodes::window::Window;
-use crate::nodes::window_fused::{Half, half};
 use crate::shard::{Running, Shard};
 use crate::task::{Restored, Task, demand};
 use model::{Name, Time};
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
 use std::sync::Arc;
@@ -129,12 +127,11 @@ impl<'g> Classes<'g> {
 /// The influence of the nodes below a window on its state: the function that does its work, or the part of each
 /// point that it keeps for them.
 fn wanted_below(graph: &Graph, at: usize) -> String {
-    let definition: &dyn Any = &*graph.nodes[at].definition;
     if half(graph, at) == Some(Half::Window) {
         let function = &graph.nodes[graph.nodes[at].children[0]];
         return function.calls.clone();
     }
-    if definition.is::<Window>() { format!("{:?}", demand(graph, at)) } else { String::new() }
+    if graph.nodes[at].definition.keeps_points() { format!("{:?}", demand(graph, at)) } else { String::new() }
 }
 
 impl Shard {

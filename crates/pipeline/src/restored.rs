@@ -1,9 +1,14 @@
-//! What alert nodes learn from their topics beyond the level at the start of the task. [`Restored`] is a stored format, so
-//! these are further tables in its map, under names that no node has.
+//! The alert states that alert nodes restore from their topics. [`Restored`] is a stored format, so start times and
+//! resets are additional tables in its map, under names that no node has.
 
-use crate::task::Restored;
 use model::{Level, Time};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// The states from which alert nodes continue when they first see a group: the level and the time of each event
+/// that is not OK, by node name and event id.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Restored(pub BTreeMap<String, BTreeMap<String, (Level, Time)>>);
 
 type Table = BTreeMap<String, (Level, Time)>;
 
@@ -66,18 +71,6 @@ impl Restored {
                 Some(table) => self.0.insert(format!("{to}{suffix}"), table),
                 None => self.0.remove(&format!("{to}{suffix}")),
             };
-        }
-    }
-}
-
-impl crate::shard::Shard {
-    /// Replaces the resets of all tasks. Each takes effect with the next point of its group.
-    pub fn set_resets(&mut self, mut by_task: BTreeMap<String, Restored>) {
-        for running in &mut self.tasks {
-            let id = &running.task.id;
-            if running.restored.replace_resets(by_task.remove(&**id).unwrap_or_default()) {
-                self.saved.task_started(id);
-            }
         }
     }
 }

@@ -3,9 +3,14 @@
 use crate::memory::Allowance;
 use crate::node::Cx;
 use crate::state::{GroupState, States};
-use lambda::{Binding, Errors, Input, Lambda, State};
+use lambda::{Errors, Input, Lambda, State};
 use model::{Column, Field, Mask, Name, Rows};
 use std::sync::Arc;
+
+/// Compiles a lambda of a script. An error begins with `what`, as in Kapacitor.
+pub fn compile_lambda(expr: &tick::ast::Expr, what: &str) -> Result<Arc<Lambda>, String> {
+    Lambda::compile(expr, lambda::FunctionSet::Task).map(Arc::new).map_err(|error| format!("{what}: {error}"))
+}
 
 /// A lambda with a boolean result.
 pub struct Predicate {
@@ -183,22 +188,5 @@ impl Expression {
         }
         let first = errors.kept().first();
         (column, first.map(|(_, first)| (errors.count() as u64, first.to_string())))
-    }
-}
-
-/// Caches of lambdas about a shard's series. Not part of the saved state.
-#[derive(Debug, Default)]
-pub struct Bindings(Vec<Binding>);
-
-impl<S> States<S> {
-    fn take_binding(&mut self, slot: usize) -> Binding {
-        self.bindings.0.get_mut(slot).map(std::mem::take).unwrap_or_default()
-    }
-
-    fn put_binding(&mut self, slot: usize, binding: Binding) {
-        if self.bindings.0.len() <= slot {
-            self.bindings.0.resize_with(slot + 1, Binding::default);
-        }
-        self.bindings.0[slot] = binding;
     }
 }

@@ -1,6 +1,10 @@
 //! A shard: the tasks, the series and the groups of one slice of the key space. It is a
 //! deterministic state machine: entries go in, effects come out.
 
+pub mod checkpoint;
+mod lifetime;
+mod walk;
+
 use crate::budget::{Budget, Share};
 use crate::edge::{Message, Run};
 use crate::endpoint::Shown;
@@ -14,14 +18,15 @@ use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::task::{Failure, PANICKED, Restored, Task};
 use crate::view::{Arrived, Surroundings, View, groups_of};
-use crate::walk::Stage;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
 use lambda::Env;
 use model::{Entry, Identity, Name, Origin, SeriesTable, Time};
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use walk::Stage;
 
 /// Reads a clock in nanoseconds, for the statistics. Nothing that the pipeline computes depends on it.
 pub type Stopwatch = fn() -> u64;
@@ -40,7 +45,7 @@ pub struct Shard {
     /// Number of operators that use each space. 0 frees the slot.
     pub(crate) space_users: Vec<u32>,
     pub(crate) tasks: Vec<Running>,
-    pub(crate) saved: crate::checkpoint::Saved,
+    pub(crate) saved: checkpoint::Saved,
     views: Vec<View>,
     /// For each origin, the `(task, source)` pairs that read it. Forgotten when tasks change.
     routes: HashMap<Arc<Origin>, Arc<[(usize, usize)]>>,
@@ -111,7 +116,7 @@ impl Shard {
             spaces: Vec::new(),
             space_users: Vec::new(),
             tasks: Vec::new(),
-            saved: crate::checkpoint::Saved::default(),
+            saved: checkpoint::Saved::default(),
             views: Vec::new(),
             routes: HashMap::new(),
             zone,
@@ -565,6 +570,16 @@ impl Shard {
         if let Some(states) = named.and_then(|node| running.states[node].as_mut()) {
             // Another kind of node has no source.
             crate::nodes::sideload::begin(&mut **states, content);
+        }
+    }
+
+    /// Replaces the resets of all tasks. Each takes effect with the next point of its group.
+    pub fn set_resets(&mut self, mut by_task: BTreeMap<String, Restored>) {
+        for running in &mut self.tasks {
+            let id = &running.task.id;
+            if running.restored.replace_resets(by_task.remove(&**id).unwrap_or_default()) {
+                self.saved.task_started(id);
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 //! is done here, so that no node can forget it.
 
 use crate::memory::Meter;
+use lambda::Binding;
 use model::Time;
 use postcard::ser_flavors::Size;
 use serde::{Serialize, de::DeserializeOwned};
@@ -35,7 +36,8 @@ pub struct States<S> {
     due: Time,
     /// `None` if the next save must write `due` in any case.
     due_saved: Option<Time>,
-    pub(crate) bindings: crate::rowwise::Bindings,
+    /// What each lambda of the node has cached about the shard's series. Not saved.
+    bindings: Vec<Binding>,
 }
 
 impl<S> Default for States<S> {
@@ -47,8 +49,21 @@ impl<S> Default for States<S> {
             dirty: Vec::new(),
             due: Time::MAX,
             due_saved: Some(Time::MAX),
-            bindings: Default::default(),
+            bindings: Vec::new(),
         }
+    }
+}
+
+impl<S> States<S> {
+    pub(crate) fn take_binding(&mut self, slot: usize) -> Binding {
+        self.bindings.get_mut(slot).map(std::mem::take).unwrap_or_default()
+    }
+
+    pub(crate) fn put_binding(&mut self, slot: usize, binding: Binding) {
+        if self.bindings.len() <= slot {
+            self.bindings.resize_with(slot + 1, Binding::default);
+        }
+        self.bindings[slot] = binding;
     }
 }
 

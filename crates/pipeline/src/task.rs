@@ -1,36 +1,22 @@
 //! A task that is ready to run: the script's graph with every node built.
 
 use crate::edge::EdgeKind;
+use crate::fusion::{self, Half};
 use crate::graph::Graph;
 use crate::group::GroupBy;
 use crate::memory::Limit;
+use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
-use crate::nodes::from::Source;
-use crate::nodes::query::runs::PastRuns;
-use crate::nodes::window_fused::{self, Half};
-use crate::nodes::{kapacitor_loopback, sideload, window};
-use crate::partition::{Placement, placement};
+use crate::partition::Placement;
 use crate::stats::NodeStats;
 use jiff::tz::TimeZone;
-use lambda::Lambda;
 use model::{Level, Name, Origin, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The event states that alert nodes go on from when they see a group for the first time: the level
-/// and the time of each event that is not OK, by node name and event id.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Restored(pub BTreeMap<String, BTreeMap<String, (Level, Time)>>);
-
-/// A handler that a script attaches to an alert.
-#[derive(Clone, Debug, PartialEq)]
-pub struct InlineHandler {
-    /// `log`, `post`, ...
-    pub kind: &'static str,
-    /// In the form of a topic handler's options.
-    pub options: serde_json::Map<String, serde_json::Value>,
-}
+pub use crate::node::needs::{AlertTopics, InlineHandler};
+pub use crate::restored::Restored;
+pub use crate::rowwise::compile_lambda;
 
 /// The reason why a task takes no more points in a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,18 +34,6 @@ impl Failure {
     pub fn is_bug(&self) -> bool {
         self.why.starts_with(PANICKED)
     }
-}
-
-/// The topics that an alert node feeds.
-#[derive(Clone, Debug, PartialEq)]
-pub struct AlertTopics {
-    pub node: String,
-    /// `main:task:alert2`; only when the node has handlers of its own.
-    pub anonymous: Option<String>,
-    /// The topic that the script names.
-    pub named: Option<String>,
-    /// The handlers on the anonymous topic.
-    pub handlers: Vec<InlineHandler>,
 }
 
 /// A node that is ready to run.
@@ -102,11 +76,11 @@ pub struct Task {
     pub endpoints: Vec<(String, usize)>,
     pub alerts: Vec<AlertTopics>,
     /// Places in the server itself that its nodes write to.
-    pub loopbacks: Vec<kapacitor_loopback::Target>,
+    pub loopbacks: Vec<Target>,
     /// The queries of a batch task, in order: the node, and what it asks.
     pub queries: Vec<(Name, Box<dyn PastRuns>)>,
     /// Sources that must be read when it starts.
-    pub sideloads: Vec<sideload::Sideload>,
+    pub sideloads: Vec<Sideload>,
     /// Its nodes may make many points of one, so an entry goes through them in small pieces.
     pub multiplies: bool,
     /// Memory that it takes before it has state. 0 if nobody has measured it.
@@ -129,7 +103,7 @@ impl Task {
         check_edges(&graph, &names)?;
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
-        let mut operators = Vec::new();
+        let (mut operators, mut needs) = (Vec::new(), Vec::new());
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
                 operators.push(None);
@@ -146,9 +120,9 @@ impl Task {
                 dbrps: &dbrps,
             };
             let of_parent = operators[first].as_ref().map(|operator: &Operator| &operator.stats);
-            let fused = of_parent.and_then(|stats| window_fused::build(&graph, at, stats));
+            let fused = of_parent.and_then(|stats| fusion::build(&graph, at, stats));
             operators.push(Some(Operator {
-                half: fused.as_ref().and_then(|_| window_fused::half(&graph, at)),
+                half: fused.as_ref().and_then(|_| fusion::half(&graph, at)),
                 node: fused.map_or_else(|| node.definition.build(&cx), Ok)?,
                 parents: node.parents.clone(),
                 by_in: inputs.of_parents[at][0].clone(),
@@ -161,6 +135,7 @@ impl Task {
                 }),
                 quiet: node.quiet,
             }));
+            needs.extend(node.definition.need(&cx, at)?.map(|need| (at, need)));
         }
         let mut task = Task {
             source_stats: Arc::new(NodeStats::new(0, shards)),
@@ -183,7 +158,9 @@ impl Task {
             operators,
             placement,
         };
-        task.collect(server)?;
+        for (at, need) in needs {
+            task.add_need(at, need)?;
+        }
         Ok(task)
     }
 
@@ -192,41 +169,26 @@ impl Task {
         of_shard.map(|limit| Limit { bytes: self.memory_max.unwrap_or(limit.bytes), ..limit })
     }
 
-    /// Collects what the rest of the server needs from the definitions: sources, endpoints, topics.
-    fn collect(&mut self, server: &Server) -> Result<(), String> {
-        use crate::nodes::{alert, from, http_out, query, query_flux};
-        for (at, node) in self.graph.nodes.iter().enumerate() {
-            let any: &dyn std::any::Any = &*node.definition;
-            if let Some(from) = any.downcast_ref::<from::From>()
-                && node.parents == [0]
-            {
-                self.group_ttl = agreed_ttl(self.group_ttl, from.group_ttl)?;
-                self.sources.push(from.source(at)?);
+    /// Records the need of the node `at`. Fails if it conflicts with that of another node.
+    fn add_need(&mut self, at: usize, need: Need) -> Result<(), String> {
+        match need {
+            Need::Points { source, group_ttl } => {
+                self.group_ttl = agreed_ttl(self.group_ttl, group_ttl)?;
+                self.sources.push(source);
             }
-            if let Some(http) = any.downcast_ref::<http_out::HttpOut>() {
-                if self.endpoints.iter().any(|(name, _)| *name == http.endpoint) {
+            Need::Endpoint(endpoint) => {
+                if self.endpoints.iter().any(|(name, _)| *name == endpoint) {
                     return Err(format!(
-                        "two httpOut nodes of task {} share the endpoint {:?}: give each its own",
-                        self.id, http.endpoint
+                        "two httpOut nodes of task {} share the endpoint {endpoint:?}: give each its own",
+                        self.id
                     ));
                 }
-                self.endpoints.push((http.endpoint.clone(), at));
+                self.endpoints.push((endpoint, at));
             }
-            if let Some(alert) = any.downcast_ref::<alert::Alert>() {
-                self.alerts.push(alert.topics(server, &self.id, &self.names[at]));
-            }
-            if let Some(loopback) = any.downcast_ref::<kapacitor_loopback::Loopback>() {
-                self.loopbacks.push(loopback.target(&self.names[at]));
-            }
-            if let Some(query) = any.downcast_ref::<query::Query>() {
-                self.queries.push((self.names[at].clone(), query.past_runs()?));
-            }
-            if let Some(query) = any.downcast_ref::<query_flux::QueryFlux>() {
-                self.queries.push((self.names[at].clone(), query.past_runs()?));
-            }
-            if let Some(definer) = any.downcast_ref::<sideload::Definer>() {
-                self.sideloads.push(definer.sideload(&self.names[at], server)?);
-            }
+            Need::Topics(topics) => self.alerts.push(topics),
+            Need::Loopback(target) => self.loopbacks.push(target),
+            Need::Query(runs) => self.queries.push((self.names[at].clone(), runs)),
+            Need::Sideload(sideload) => self.sideloads.push(sideload),
         }
         Ok(())
     }
@@ -259,8 +221,7 @@ impl Task {
         let mut feeding = self.alerts.iter().filter(feeds);
         let (alert, None) = (feeding.next()?, feeding.next()) else { return None };
         let at = self.names.iter().position(|name| **name == *alert.node)?;
-        let definition: &dyn std::any::Any = &*self.graph.nodes[at].definition;
-        definition.downcast_ref::<crate::nodes::alert::Alert>()?.condition(level)
+        self.graph.nodes[at].definition.condition(level)
     }
 
     /// True if the task was given that database and retention policy.
@@ -295,8 +256,7 @@ impl Task {
 
 /// True for a window that keeps its points, because it sends a point on with each of its batches.
 fn multiplies(graph: &Graph, at: usize) -> bool {
-    let definition: &dyn std::any::Any = &*graph.nodes[at].definition;
-    definition.is::<window::Window>() && window_fused::half(graph, at).is_none()
+    graph.nodes[at].definition.keeps_points() && fusion::half(graph, at).is_none()
 }
 
 /// The lifetime of groups on which the `from` nodes of a task agree.
@@ -326,6 +286,34 @@ fn groupings(graph: &Graph) -> Groupings {
     found
 }
 
+/// The placement of a task, from how the inputs of its nodes are grouped (`inputs[node]` has one
+/// grouping per parent).
+fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
+    let mut changed: Vec<Vec<String>> = Vec::with_capacity(graph.nodes.len());
+    let mut placement = Placement::AllBut(Vec::new());
+    for (at, node) in graph.nodes.iter().enumerate() {
+        let mut above: Vec<String> = node.parents.iter().flat_map(|&p| changed[p].clone()).collect();
+        if node.definition.is_stateful() {
+            for by in &inputs[at] {
+                placement = placement.narrow(by, &above);
+            }
+        }
+        if let Some(by) = node.definition.meets_by() {
+            placement = placement.narrow(&by, &above);
+        }
+        let edge = node.parents.first().map(|&parent| graph.nodes[parent].provides);
+        if edge.is_some_and(|edge| node.definition.spans_groups(edge)) {
+            placement = placement.narrow(&GroupBy::default(), &above);
+        }
+        above.extend(node.definition.changes_tags());
+        changed.push(above);
+    }
+    match placement {
+        Placement::Tags(tags) if tags.is_empty() => Placement::Whole(task.clone()),
+        other => other,
+    }
+}
+
 /// The part of each point that the children of a node need. This is one field if all need the same.
 pub(crate) fn demand(graph: &Graph, node: usize) -> Demand {
     let mut demands = graph.nodes[node].children.iter().map(|&c| graph.nodes[c].definition.demand());
@@ -352,9 +340,4 @@ fn check_edges(graph: &Graph, names: &[Name]) -> Result<(), String> {
         }
     }
     Ok(())
-}
-
-/// Compiles a lambda of a script. An error begins with `what`, as in Kapacitor.
-pub fn compile_lambda(expr: &tick::ast::Expr, what: &str) -> Result<Arc<Lambda>, String> {
-    Lambda::compile(expr, lambda::FunctionSet::Task).map(Arc::new).map_err(|error| format!("{what}: {error}"))
 }

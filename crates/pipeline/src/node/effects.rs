@@ -2,10 +2,10 @@
 
 use crate::edge::EdgeKind;
 use crate::logfmt::pair;
-use crate::nodes::autoscale::Resource;
 use model::{Event, Identity, Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use std::fmt;
 use std::sync::Arc;
 
 /// Requests for side effects, in the order in which they were made.
@@ -90,6 +90,46 @@ pub enum Request {
     /// Reads how many replicas a resource has. With `change`, it gets the second number of them if it still has the
     /// first. Answered with [`crate::nodes::autoscale::answer_bytes`].
     Scale { resource: Resource, change: Option<(i64, i64)> },
+}
+
+/// A platform that runs replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Platform {
+    Kubernetes,
+    Swarm,
+    Ec2,
+}
+
+impl Platform {
+    /// Name of its sections in the configuration.
+    pub fn table(self) -> &'static str {
+        match self {
+            Platform::Kubernetes => "kubernetes",
+            Platform::Swarm => "swarm",
+            Platform::Ec2 => "ec2",
+        }
+    }
+}
+
+/// Something that runs as a number of equal replicas.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Resource {
+    pub platform: Platform,
+    /// Id of a section in the configuration. Empty for the only one.
+    pub cluster: String,
+    /// Empty outside of Kubernetes, as is `kind`.
+    pub namespace: String,
+    pub kind: String,
+    pub name: String,
+}
+
+impl fmt::Display for Resource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.platform {
+            Platform::Kubernetes => write!(f, "{}/{}/{}", self.namespace, self.kind, self.name),
+            Platform::Swarm | Platform::Ec2 => f.write_str(&self.name),
+        }
+    }
 }
 
 /// A request to the agent of a user-defined function. There is one for each node.

@@ -15,10 +15,10 @@ mod templates;
 mod tests;
 
 use crate::args::{Args, Duration, Refused};
-use crate::node::{AnyNode, Build, Definition, Kind, Server};
+use crate::node::needs::{AlertTopics, InlineHandler, Need};
+use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
 use crate::stats::NodeStats;
-use crate::task::{AlertTopics, InlineHandler};
 use handlers::{Inline, InlineKind, Receiver};
 use inhibiting::Inhibiting;
 use marks::Marks;
@@ -172,12 +172,6 @@ impl Alert {
         &mut self.levels[level as usize - 1]
     }
 
-    /// The condition of a level as the script has it, with the values of its variables.
-    pub fn condition(&self, level: Level) -> Option<String> {
-        let at = (level as usize).checked_sub(1)?;
-        self.levels[at].as_ref().map(|expr| tick::format_expr(expr))
-    }
-
     fn reset(&mut self, level: Level) -> &mut Option<Arc<Expr>> {
         &mut self.resets[level as usize - 1]
     }
@@ -218,8 +212,9 @@ impl Alert {
         Ok(())
     }
 
-    /// The topics that the node `node` of the task feeds.
-    pub fn topics(&self, server: &Server, task: &Name, node: &Name) -> AlertTopics {
+    /// The topics that the node feeds.
+    fn topics(&self, cx: &Build<'_>) -> AlertTopics {
+        let Build { server, task, name: node, .. } = *cx;
         let anonymous = format!("{}:{task}:{node}", server.task_master);
         let mut handlers: Vec<InlineHandler> = self.handlers.iter().map(Inline::definition).collect();
         for &kind in &server.global_handlers.kinds {
@@ -228,7 +223,7 @@ impl Alert {
             }
         }
         AlertTopics {
-            node: node.to_string(),
+            node: node.to_owned(),
             anonymous: (!handlers.is_empty()).then_some(anonymous),
             named: (!self.topic.is_empty()).then(|| self.topic.clone()),
             handlers,
@@ -295,6 +290,15 @@ impl Definition for Alert {
     /// The catalog knows by the node's name which alerts its groups inhibit.
     fn is_known_by_name(&self) -> bool {
         !self.inhibits.is_empty()
+    }
+
+    fn condition(&self, level: Level) -> Option<String> {
+        let at = (level as usize).checked_sub(1)?;
+        self.levels[at].as_ref().map(|expr| tick::format_expr(expr))
+    }
+
+    fn need(&self, cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        Ok(Some(Need::Topics(self.topics(cx))))
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

@@ -5,67 +5,31 @@
 //! survive a change of leader. Points that come meanwhile wait, because Kapacitor judges one after the other.
 
 mod decision;
+mod kinds;
 mod operator;
 
 use crate::args::Duration;
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
 use crate::node::{AnyNode, Build, Definition};
-use crate::task::compile_lambda;
+use crate::rowwise::compile_lambda;
 use decision::Limits;
 use model::Name;
 use operator::Operator;
-use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::sync::Arc;
 use tick::ast::Expr;
 
+pub use crate::node::{Platform, Resource};
+
 pub const COUNTERS: &[&str] = &["cooldown_drops", "decrease_events", "increase_events"];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Platform {
-    Kubernetes,
-    Swarm,
-    Ec2,
-}
-
 impl Platform {
-    /// Name of its tables in the configuration.
-    pub fn table(self) -> &'static str {
-        match self {
-            Platform::Kubernetes => "kubernetes",
-            Platform::Swarm => "swarm",
-            Platform::Ec2 => "ec2",
-        }
-    }
-
     /// The word for what it scales, with which the names of properties begin.
     fn noun(self) -> &'static str {
         match self {
             Platform::Kubernetes => "resource",
             Platform::Swarm => "service",
             Platform::Ec2 => "group",
-        }
-    }
-}
-
-/// Something that runs as a number of equal replicas.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Resource {
-    pub platform: Platform,
-    /// Id of a table in the configuration. Empty for the only one.
-    pub cluster: String,
-    /// Empty outside of Kubernetes, as is `kind`.
-    pub namespace: String,
-    pub kind: String,
-    pub name: String,
-}
-
-impl fmt::Display for Resource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.platform {
-            Platform::Kubernetes => write!(f, "{}/{}/{}", self.namespace, self.kind, self.name),
-            Platform::Swarm | Platform::Ec2 => f.write_str(&self.name),
         }
     }
 }
@@ -148,7 +112,7 @@ impl Definition for Autoscale {
             return Err(format!("set either {noun}Name or {noun}NameTag: the name, or the tag that has it"));
         }
         if self.resource.platform == Platform::Kubernetes {
-            super::k8s_autoscale::plural(&self.resource.kind)?;
+            kinds::plural(&self.resource.kind)?;
         }
         if self.min < 1 {
             return Err(format!("min must be at least 1, it is {}", self.min));
@@ -198,7 +162,7 @@ impl Definition for Autoscale {
         let mut node = self.clone();
         let resource = &mut node.resource;
         if resource.platform == Platform::Kubernetes {
-            resource.kind = super::k8s_autoscale::plural(&resource.kind)?;
+            resource.kind = kinds::plural(&resource.kind)?;
             if resource.namespace.is_empty() {
                 let configured = cx.server.namespaces.get(&resource.cluster);
                 resource.namespace = configured.cloned().unwrap_or_else(|| "default".to_owned());

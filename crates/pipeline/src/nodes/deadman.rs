@@ -7,7 +7,6 @@ use crate::edge::EdgeKind;
 use crate::node::{AnyNode, Build, Definition, Kind};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-use template::number::format_duration;
 use tick::Value;
 use tick::ast::{BinaryOp, Expr, ExprKind, Span};
 
@@ -96,8 +95,7 @@ impl Deadman {
     /// Properties of the `alert` node. `of` names the node whose throughput it checks.
     pub fn alert(&self, of: &str, settings: &Settings) -> [Setting; 3] {
         let id = settings.id.replacen("NODE_NAME", of, 1);
-        let mut interval = String::new();
-        format_duration(&mut interval, self.interval);
+        let interval = gofmt::duration(self.interval);
         let message = settings.message.replacen("INTERVAL", &interval, 1);
         [
             ("crit", vec![Value::Lambda(Arc::new(self.condition()))]),

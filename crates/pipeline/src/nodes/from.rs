@@ -4,14 +4,14 @@ use crate::args::{Args, Refused};
 use crate::dimensions::{dimensions, go_round, go_truncate};
 use crate::edge::{EdgeKind, Message, Run};
 use crate::group::GroupBy;
+use crate::node::needs::{Need, Source};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
-use crate::rowwise::Predicate;
+use crate::rowwise::{Predicate, compile_lambda};
 use crate::state::States;
-use crate::task::compile_lambda;
 use crate::view::{FILTER_FAILED, groups_of};
 use lambda::Lambda;
-use model::{Name, Origin};
+use model::Name;
 use std::sync::Arc;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 
@@ -112,32 +112,6 @@ fn and(left: Arc<Expr>, right: Arc<Expr>) -> Arc<Expr> {
     Arc::new(Expr { span, comment: None, kind })
 }
 
-/// The points that a `from` below the source selects.
-pub struct Source {
-    /// Index in the graph.
-    pub node: usize,
-    db: Option<Name>,
-    rp: Option<Name>,
-    /// `None` for all.
-    pub measurement: Option<Name>,
-    /// The `where`, if the shard can apply it once for all tasks that select the same points.
-    pub filter: Option<Arc<Lambda>>,
-}
-
-fn is(wanted: &Option<Name>, got: &Name) -> bool {
-    wanted.as_ref().is_none_or(|wanted| wanted == got)
-}
-
-impl Source {
-    pub fn matches(&self, origin: &Origin) -> bool {
-        self.reads_from(&origin.db, &origin.rp) && is(&self.measurement, &origin.name)
-    }
-
-    pub fn reads_from(&self, db: &Name, rp: &Name) -> bool {
-        is(&self.db, db) && is(&self.rp, rp)
-    }
-}
-
 impl Definition for From {
     fn validate(&self, _parents: usize) -> Result<(), String> {
         self.wrong.clone().map_or(Ok(()), Err)
@@ -149,6 +123,14 @@ impl Definition for From {
 
     fn is_stateful(&self) -> bool {
         matches!(self.compiled_filter(), Ok(Some(filter)) if filter.is_stateful())
+    }
+
+    fn need(&self, cx: &Build<'_>, index: usize) -> Result<Option<Need>, String> {
+        // Another `from` node gets its points from its parent.
+        if !cx.below_source {
+            return Ok(None);
+        }
+        Ok(Some(Need::Points { source: self.source(index)?, group_ttl: self.group_ttl }))
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

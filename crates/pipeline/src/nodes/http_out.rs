@@ -3,6 +3,7 @@
 
 use crate::edge::Message;
 use crate::endpoint::Shown;
+use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::rowshape::{batch_row, point_row};
 use crate::state::States;
@@ -36,6 +37,10 @@ impl Definition for HttpOut {
 
     fn is_transparent(&self) -> bool {
         true
+    }
+
+    fn need(&self, _cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        Ok(Some(Need::Endpoint(self.endpoint.clone())))
     }
 
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use template::{Template, TimeZone};
 
+pub use crate::node::Endpoint;
+
 pub static KIND: Kind = Kind {
     name: "httpPost",
     stem: "http_post",
@@ -51,27 +53,6 @@ const PENDING_MAX: usize = 10_000;
 
 /// Start of Kapacitor's log line for a post that failed.
 const FAILED: &str = "failed to POST data";
-
-/// An endpoint from the configuration (`[[httppost]]`).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Endpoint {
-    /// The URL may be a template over the row.
-    pub url: String,
-    pub headers: BTreeMap<String, String>,
-    /// Basic authentication is used if both user and password are set.
-    pub username: String,
-    pub password: String,
-    /// A template of the body, in place of the row's JSON.
-    pub row_template: Option<String>,
-}
-
-impl Endpoint {
-    /// User and password, if both are set.
-    pub fn basic(&self) -> Option<(String, String)> {
-        let both = !self.username.is_empty() && !self.password.is_empty();
-        both.then(|| (self.username.clone(), self.password.clone()))
-    }
-}
 
 #[derive(Debug, Default)]
 pub struct HttpPost {

@@ -3,6 +3,7 @@
 //! [`aggregate`].
 
 mod aggregate;
+mod answer;
 mod fold;
 mod function;
 mod holt_winters;

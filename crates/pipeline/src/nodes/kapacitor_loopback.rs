@@ -3,11 +3,14 @@
 
 use crate::edge::Message;
 use crate::lines;
+use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node, Write};
 use crate::properties;
 use crate::state::States;
 use model::{Name, Rows, TagSet};
 use std::collections::BTreeMap;
+
+pub use crate::node::needs::Target;
 
 pub static KIND: Kind = Kind {
     name: "kapacitorLoopback",
@@ -47,26 +50,6 @@ pub struct Loopback {
     tags: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    pub node: Name,
-    pub db: Name,
-    pub rp: Name,
-    /// `None` keeps the measurement of each point.
-    pub measurement: Option<Name>,
-}
-
-impl Loopback {
-    pub fn target(&self, node: &Name) -> Target {
-        Target {
-            node: node.clone(),
-            db: self.database.as_str().into(),
-            rp: self.retention_policy.as_str().into(),
-            measurement: (!self.measurement.is_empty()).then(|| self.measurement.as_str().into()),
-        }
-    }
-}
-
 impl Definition for Loopback {
     fn validate(&self, _parents: usize) -> Result<(), String> {
         if self.database.is_empty() {
@@ -80,6 +63,15 @@ impl Definition for Loopback {
 
     fn is_stateful(&self) -> bool {
         false
+    }
+
+    fn need(&self, cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        Ok(Some(Need::Loopback(Target {
+            node: cx.name.into(),
+            db: self.database.as_str().into(),
+            rp: self.retention_policy.as_str().into(),
+            measurement: (!self.measurement.is_empty()).then(|| self.measurement.as_str().into()),
+        })))
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

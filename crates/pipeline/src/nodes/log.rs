@@ -161,7 +161,7 @@ fn fields(text: &mut String, rows: &Rows, row: usize) {
             Value::Float(v) if v.is_infinite() => if v > 0.0 { "+Inf" } else { "-Inf" }.to_owned(),
             Value::Float(v) => v.to_string(),
             Value::Int(v) => v.to_string(),
-            Value::Duration(v) => tick::duration::format_go(v),
+            Value::Duration(v) => gofmt::duration(v),
             Value::Time(v) => rfc3339(v),
             Value::Bool(v) => v.to_string(),
             Value::Str(v) => v.to_string(),

@@ -10,12 +10,13 @@ pub mod schedule;
 use crate::args::{Args, Duration, Refused};
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
+use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Definition, Influx, Kind};
 use crate::properties;
 use influxql::ast::Expr;
 use influxql::{Fill, PreparedQuery, Select, TimeGrouping};
 use model::{Name, Time};
-use runs::{PastRuns, Question, Runner};
+use runs::{Question, Runner};
 use schedule::Timing;
 use tick::Value;
 
@@ -127,10 +128,6 @@ impl Query {
         Runner::new(question, &self.timing, &self.cluster)
     }
 
-    pub fn past_runs(&self) -> Result<Box<dyn PastRuns>, String> {
-        Ok(Box::new(self.runner()?))
-    }
-
     /// The databases and retention policies that the query reads.
     pub fn dbrps(&self) -> Result<Vec<(Name, Name)>, String> {
         let name = |part: &Option<String>| Name::from(part.as_deref().unwrap_or_default());
@@ -197,6 +194,10 @@ impl Definition for Query {
     /// Answers come to the node's name.
     fn is_known_by_name(&self) -> bool {
         true
+    }
+
+    fn need(&self, _cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        Ok(Some(Need::Query(Box::new(self.runner()?))))
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

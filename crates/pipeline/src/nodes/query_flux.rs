@@ -1,10 +1,11 @@
 //! `|queryFlux()`: asks InfluxDB 2 or 3 on a schedule, and sends each table of the answer on as a batch.
 
-use super::query::runs::{self, PastRuns, Question, Runner};
+use super::query::runs::{self, Question, Runner};
 use super::query::schedule::Timing;
 use crate::args::Duration;
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
+use crate::node::needs::Need;
 use crate::node::{AnyNode, Build, Definition, Influx, Kind};
 use crate::properties;
 use model::Time;
@@ -42,12 +43,6 @@ pub struct QueryFlux {
     org_id: String,
 }
 
-impl QueryFlux {
-    pub fn past_runs(&self) -> Result<Box<dyn PastRuns>, String> {
-        Ok(Box::new(Runner::new(self.clone(), &self.timing, &self.cluster)?))
-    }
-}
-
 impl Definition for QueryFlux {
     fn has_own_rhythm(&self) -> bool {
         self.timing.every > 0 && !self.timing.align
@@ -78,6 +73,10 @@ impl Definition for QueryFlux {
     /// Answers come to the node's name.
     fn is_known_by_name(&self) -> bool {
         true
+    }
+
+    fn need(&self, _cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        Ok(Some(Need::Query(Box::new(Runner::new(self.clone(), &self.timing, &self.cluster)?))))
     }
 
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

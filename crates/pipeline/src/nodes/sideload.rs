@@ -11,11 +11,12 @@ mod source;
 #[cfg(test)]
 mod tests;
 
+pub use crate::node::needs::{Sideload, SideloadSource as Source};
 pub use content::{Content, Datum, of_object};
-pub use source::{Sideload, Source};
 
 use super::default::{self, check_fields};
 use crate::edge::{Flow, Message, Run};
+use crate::node::needs::Need;
 use crate::node::{Answer, AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
 use crate::state::{AnyStates, CHUNK, States};
@@ -74,21 +75,6 @@ fn field_value(value: &tick::Value) -> Option<Value> {
     }
 }
 
-impl Definer {
-    /// Returns the source of the node, and the keys that it needs.
-    pub fn sideload(&self, node: &Name, server: &crate::Server) -> Result<Sideload, String> {
-        let source = Source::of(&self.source, server)?;
-        let mut keys: Vec<String> =
-            self.fields.keys().chain(self.tags.keys()).map(|key| content::clean(key)).collect();
-        keys.sort();
-        keys.dedup();
-        let typed = self.fields.iter().filter(|(_, default)| !matches!(default, tick::Value::String(_)));
-        let typed: Vec<String> = typed.map(|(key, _)| content::clean(key)).collect();
-        let string_keys = keys.iter().filter(|key| !typed.contains(key)).cloned().collect();
-        Ok(Sideload { node: node.clone(), source, keys, string_keys })
-    }
-}
-
 impl Definition for Definer {
     fn validate(&self, _parents: usize) -> Result<(), String> {
         check_fields(&self.fields, field_value)
@@ -100,6 +86,18 @@ impl Definition for Definer {
 
     fn changes_tags(&self) -> Vec<String> {
         self.tags.keys().cloned().collect()
+    }
+
+    fn need(&self, cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
+        let source = Source::of(&self.source, cx.server)?;
+        let mut keys: Vec<String> =
+            self.fields.keys().chain(self.tags.keys()).map(|key| content::clean(key)).collect();
+        keys.sort();
+        keys.dedup();
+        let typed = self.fields.iter().filter(|(_, default)| !matches!(default, tick::Value::String(_)));
+        let typed: Vec<String> = typed.map(|(key, _)| content::clean(key)).collect();
+        let string_keys = keys.iter().filter(|key| !typed.contains(key)).cloned().collect();
+        Ok(Some(Need::Sideload(Sideload { node: cx.name.into(), source, keys, string_keys })))
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {

@@ -3,8 +3,7 @@
 
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
-use crate::rowwise::Predicate;
-use crate::task::compile_lambda;
+use crate::rowwise::{Predicate, compile_lambda};
 use crate::tracking::{Track, Tracking};
 use model::{Column, Time};
 use std::sync::Arc;

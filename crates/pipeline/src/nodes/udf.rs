@@ -9,8 +9,7 @@ mod convert;
 pub mod data;
 mod runner;
 
-use crate::args::{Args, Refused};
-use crate::compile::same_name;
+use crate::args::{Args, Refused, same_name};
 use crate::edge::EdgeKind;
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::nodes::alert::handlers::InlineKind;

@@ -2,9 +2,8 @@
 
 use crate::edge::Message;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
-use crate::rowwise::Predicate;
+use crate::rowwise::{Predicate, compile_lambda};
 use crate::state::States;
-use crate::task::compile_lambda;
 use std::sync::Arc;
 use tick::ast::Expr;
 

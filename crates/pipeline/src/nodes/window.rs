@@ -100,6 +100,10 @@ impl Window {
 }
 
 impl Definition for Window {
+    fn keeps_points(&self) -> bool {
+        true
+    }
+
     fn has_own_rhythm(&self) -> bool {
         !self.align && (self.every > 0 || self.every_count > 1)
     }

@@ -12,68 +12,40 @@ use super::influxql::{Acc, Among, Fold, InfluxQl, Place, Sent, why_not};
 use super::window::Window;
 use super::window::ahead::WindowsAhead;
 use crate::edge::{Flow, Mark, Message, Run};
-use crate::graph::Graph;
 use crate::node::{AnyNode, Cx, Node};
 use crate::state::States;
 use crate::stats::NodeStats;
 use model::{Column, Data, Kind, Name, Time};
 use serde::{Deserialize, Serialize};
-use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The role of a node in a fused pair.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Half {
-    Window,
-    Function,
+pub(crate) fn can_fuse(window: &Window, function: &InfluxQl) -> bool {
+    window.is_tumbling() && function.fusable().is_some()
 }
 
-/// Returns the role of a node in the graph, or `None` if it is not in a pair.
-pub fn half(graph: &Graph, at: usize) -> Option<Half> {
-    if pair(graph, at).is_some() {
-        return Some(Half::Window);
-    }
-    let [parent] = graph.nodes[at].parents[..] else { return None };
-    pair(graph, parent).map(|_| Half::Function)
-}
-
-/// Returns the window at a node and the function below it, if the two can be fused.
-fn pair(graph: &Graph, at: usize) -> Option<(&Window, &InfluxQl)> {
-    let definition = |at: usize| -> &dyn Any { &*graph.nodes[at].definition };
-    let window: &Window = definition(at).downcast_ref()?;
-    let [child] = graph.nodes[at].children[..] else { return None };
-    if !graph.nodes[at].taps.is_empty() {
-        // A `stats` node that counts the window's batches needs them.
-        return None;
-    }
-    let function: &InfluxQl = definition(child).downcast_ref()?;
-    (window.is_tumbling() && function.fusable().is_some()).then_some((window, function))
-}
-
-/// Returns the operator of a node that is in a pair. `of_window` are the counters of the pair's window.
-pub fn build(graph: &Graph, at: usize, of_window: &Arc<NodeStats>) -> Option<Box<dyn AnyNode>> {
-    match half(graph, at)? {
-        Half::Window => Some(Box::new(HandThrough)),
-        Half::Function => {
-            let (window, function) = pair(graph, *graph.nodes[at].parents.first()?)?;
-            let function = function.fusable()?;
-            Some(Box::new(Fused {
-                window: window.clone(),
-                fold: function.fold,
-                function: function.name,
-                field: function.field.into(),
-                as_: function.as_.into(),
-                point_times: function.point_times,
-                of_window: of_window.clone(),
-                name_of_window: graph.name(*graph.nodes[at].parents.first()?).as_str().into(),
-            }))
-        }
-    }
+/// Returns the function's operator. It does the work of the window too, so it needs the window's counters and name.
+pub(crate) fn build(
+    window: &Window,
+    function: &InfluxQl,
+    of_window: &Arc<NodeStats>,
+    name_of_window: &str,
+) -> Option<Box<dyn AnyNode>> {
+    let function = function.fusable()?;
+    Some(Box::new(Fused {
+        window: window.clone(),
+        fold: function.fold,
+        function: function.name,
+        field: function.field.into(),
+        as_: function.as_.into(),
+        point_times: function.point_times,
+        of_window: of_window.clone(),
+        name_of_window: name_of_window.into(),
+    }))
 }
 
 /// The window's operator.
-struct HandThrough;
+pub(crate) struct HandThrough;
 
 impl Node for HandThrough {
     type State = ();

@@ -1,13 +1,25 @@
 //! The state that an alert keeps of groups that are over. If a group with the same id comes again, it
 //! continues from the level that the topics still have. Alerts that the group inhibited must be released.
 
-use super::memory::Legacy;
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Most groups that are kept in one shard. If there are more, the older half is dropped.
 const GROUPS_MAX: usize = 10_000;
+
+/// State of a group that must outlive it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Legacy {
+    /// The group's id.
+    pub group: Name,
+    /// The topics or an earlier group with the same id knew its level.
+    pub found: bool,
+    /// It inhibits other alerts.
+    pub inhibits: bool,
+    /// The last event that the topics got of it has a level other than OK.
+    pub open: bool,
+}
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Departed {

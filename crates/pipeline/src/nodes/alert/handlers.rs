@@ -2,10 +2,11 @@
 //! anonymous topic, with the options that topic handlers have. The crate `handler` describes the kinds, and
 //! whoever compiles a script passes them.
 
-use crate::args::{Arg, Args, Refused, TOO_MANY};
-use crate::compile::same_name;
-use crate::task::InlineHandler;
+use crate::args::{Args, Refused, TOO_MANY, same_name};
+use crate::node::needs::InlineHandler;
 use serde_json::{Map, Value};
+
+pub use crate::node::handlers::{GlobalHandlers, InlineKind, Method, Property, Setter, field, flag};
 
 /// The object that the next property of a script belongs to. Kapacitor's errors distinguish these, and only a
 /// handler has a handler's properties.
@@ -16,15 +17,6 @@ pub(super) enum Receiver {
     Data,
     /// The handler that was opened last.
     Handler,
-}
-
-/// A kind of handler that a script can open.
-#[derive(Clone, Debug)]
-pub struct InlineKind {
-    /// The name in the definition of a topic handler.
-    pub name: &'static str,
-    pub method: &'static Method,
-    pub properties: Vec<Property>,
 }
 
 impl InlineKind {
@@ -40,69 +32,6 @@ impl InlineKind {
             (refused, _) => refused,
         }
     }
-}
-
-/// Handlers that the configuration adds to every alert (`global = true`).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GlobalHandlers {
-    /// An alert that opens a handler of the kind itself does not get another.
-    pub kinds: Vec<&'static str>,
-    /// Every alert behaves as if it had `.stateChangesOnly()`.
-    pub state_changes_only: bool,
-}
-
-/// The options that a handler is opened with, by name.
-type Opened = Vec<(&'static str, Value)>;
-
-/// The method of the alert node that opens a handler.
-#[derive(Debug)]
-pub struct Method {
-    pub name: &'static str,
-    /// The type of the handler in Kapacitor's errors.
-    pub go: &'static str,
-    /// Start of Kapacitor's error if the handler cannot be created. Empty for `failed to create KIND alert handler`.
-    pub failed: &'static str,
-    /// Returns the options that the arguments set.
-    pub open: fn(&Args<'_>) -> Result<Opened, Refused>,
-    /// Checks the options once the script has been read.
-    pub validate: fn(&Map<String, Value>) -> Result<(), String>,
-    /// Checks the options when the task starts.
-    pub check: fn(&Map<String, Value>) -> Result<(), String>,
-}
-
-impl Method {
-    /// A method without arguments and checks, to be completed with its names.
-    pub const PLAIN: Method = Method {
-        name: "",
-        go: "",
-        failed: "",
-        open: |a| a.exactly(0).map(|()| Vec::new()),
-        validate: |_| Ok(()),
-        check: |_| Ok(()),
-    };
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct Property {
-    pub name: &'static str,
-    /// The option that it changes.
-    pub option: &'static str,
-    pub set: Setter,
-}
-
-/// Changes the value of an option, which is null at first.
-pub type Setter = fn(&mut Value, &Args<'_>) -> Result<(), Refused>;
-
-/// For a property that is a field in Kapacitor.
-pub fn field<T: Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
-    *option = a.set::<T>()?.into();
-    Ok(())
-}
-
-/// For a property without arguments, which switches the option on.
-pub fn flag(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
-    *option = a.flag()?.into();
-    Ok(())
 }
 
 /// A handler as the script describes it.

@@ -1,6 +1,6 @@
 //! The state of an alert for one group.
 
-use super::departed::Departed;
+use super::departed::{Departed, Legacy};
 use super::levels::SLOTS;
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -33,19 +33,6 @@ pub(super) struct Memory {
     pub legacy: Option<Box<Legacy>>,
     /// State of groups that are over. Only group 0 has it, whichever group that is.
     pub departed: Option<Box<Departed>>,
-}
-
-/// State of a group that must outlive it.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Legacy {
-    /// The group's id.
-    pub group: Name,
-    /// The topics or an earlier group with the same id knew its level.
-    pub found: bool,
-    /// It inhibits other alerts.
-    pub inhibits: bool,
-    /// The last event that the topics got of it has a level other than OK.
-    pub open: bool,
 }
 
 impl Memory {

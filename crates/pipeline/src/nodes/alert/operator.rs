@@ -100,7 +100,7 @@ impl Operator {
     pub fn new(alert: &Alert, cx: &Build<'_>) -> Result<Operator, String> {
         let templates = Templates::parse(&alert.id, &alert.message, &alert.details, cx.server)?;
         alert.handlers.iter().try_for_each(|handler| handler.check())?;
-        let topics = alert.topics(cx.server, cx.task, &cx.name.into());
+        let topics = alert.topics(cx);
         Ok(Operator {
             templates,
             rules: Rules::compile(&alert.levels, &alert.resets)?,

@@ -1,10 +1,10 @@
 //! Functions of several points: those of a batch, or those of equal time on a stream. On a stream
 //! the result is due when a point with another time arrives.
 
+use super::answer::Answer;
 use super::fold::Acc;
 use super::function::{Function, Method};
 use super::points::{Among, Points, Unused};
-use super::reduce::Answer;
 use super::sent::{Place, Sent, nowhere};
 use crate::buffer::{Buffer, Wanted};
 use crate::edge::{Batch, Message, Run};

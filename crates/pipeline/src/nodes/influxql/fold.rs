@@ -1,7 +1,6 @@
 //! Functions that remember a few numbers and not the points: count, sum, mean, spread.
 
-use super::points::{Points, Values};
-use super::reduce::Answer;
+use super::answer::Answer;
 use model::{Kind, Value};
 use serde::{Deserialize, Serialize};
 
@@ -52,23 +51,6 @@ impl Acc {
         matches!(fold, Fold::Count | Fold::Sum).then(|| Acc::new(fold, Kind::Float))
     }
 
-    pub fn of(fold: Fold, points: &Points<'_>) -> Acc {
-        match &points.values {
-            Values::Float(values) => {
-                let mut acc = Acc::new(fold, Kind::Float);
-                values.iter().for_each(|&v| acc.float(v));
-                acc
-            }
-            Values::Int(values) => {
-                let mut acc = Acc::new(fold, Kind::Int);
-                values.iter().for_each(|&v| acc.int(v));
-                acc
-            }
-            // Only count takes booleans and texts.
-            Values::Bool(_) | Values::Str(_) => Acc::Count(points.len() as u64),
-        }
-    }
-
     /// Adds a point. Its value must have the kind given to [`Self::new`].
     pub fn add(&mut self, value: &Value) {
         match value {
@@ -85,7 +67,7 @@ impl Acc {
     }
 
     #[inline]
-    fn float(&mut self, v: f64) {
+    pub fn float(&mut self, v: f64) {
         match self {
             Acc::SumFloat(sum) => *sum += v,
             Acc::MeanFloat(sum, n) => {
@@ -101,7 +83,7 @@ impl Acc {
     }
 
     #[inline]
-    fn int(&mut self, v: i64) {
+    pub fn int(&mut self, v: i64) {
         match self {
             Acc::SumInt(sum) => *sum = sum.wrapping_add(v),
             Acc::MeanInt(sum, n) => {

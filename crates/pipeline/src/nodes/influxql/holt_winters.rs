@@ -1,8 +1,8 @@
 //! Forecasts by the damped Holt-Winters method. The parameters that fit the points best are searched from a
 //! grid of guesses.
 
+use super::answer::Answer;
 use super::nelder_mead::minimise;
-use super::reduce::Answer;
 use model::{Time, Value};
 
 #[derive(Clone, Copy, Debug)]

@@ -1,18 +1,29 @@
 //! Applies a function to a number of points.
 
-use super::fold::Acc;
+use super::answer::Answer;
+use super::fold::{Acc, Fold};
 use super::function::{Function, Method};
 use super::points::{Points, Values};
 use super::{select, statistics, top};
-use model::{Time, Value};
+use model::Kind;
 
-#[derive(Clone, Debug, PartialEq)]
-pub struct Answer {
-    /// `None` if the result has the time of the batch.
-    pub time: Option<Time>,
-    pub value: Value,
-    /// Index of the selected point, if the result is one.
-    pub at: Option<usize>,
+impl Acc {
+    pub fn of(fold: Fold, points: &Points<'_>) -> Acc {
+        match &points.values {
+            Values::Float(values) => {
+                let mut acc = Acc::new(fold, Kind::Float);
+                values.iter().for_each(|&v| acc.float(v));
+                acc
+            }
+            Values::Int(values) => {
+                let mut acc = Acc::new(fold, Kind::Int);
+                values.iter().for_each(|&v| acc.int(v));
+                acc
+            }
+            // Only count takes booleans and strings.
+            Values::Bool(_) | Values::Str(_) => Acc::Count(points.len() as u64),
+        }
+    }
 }
 
 impl Function {

@@ -1,8 +1,8 @@
 //! Functions that select a point: first, last, min, max, percentile.
 
+use super::answer::Answer;
 use super::number::Number;
 use super::points::Values;
-use super::reduce::Answer;
 use model::{Time, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

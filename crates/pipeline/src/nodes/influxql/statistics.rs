@@ -1,8 +1,8 @@
 //! Functions of all values together: median, mode, stddev, distinct.
 
+use super::answer::Answer;
 use super::number::Number;
 use super::points::Values;
-use super::reduce::Answer;
 use hashbrown::HashSet;
 use model::{Time, Value};
 

@@ -37,7 +37,7 @@ proptest! {
     #[test]
     fn selectors_select_what_no_other_point_beats(points in prop::collection::vec((-5i64..5, 0i64..9), 1..40)) {
         let (values, times): (Vec<i64>, Vec<i64>) = points.iter().copied().unzip();
-        let found = |answer: super::reduce::Answer| points[answer.at.unwrap_or(usize::MAX)];
+        let found = |answer: super::answer::Answer| points[answer.at.unwrap_or(usize::MAX)];
         let all = Values::Int(Cow::Borrowed(&values));
         let earliest = |v: i64| points.iter().filter(|p| p.0 == v).map(|p| p.1).min();
         let greatest = |t: i64| points.iter().filter(|p| p.1 == t).map(|p| p.0).max();
@@ -93,7 +93,7 @@ proptest! {
         let times: Vec<i64> = (0..values.len() as i64).collect();
         let numbers = values.iter().filter(|v| !v.is_nan()).count().min(n as usize);
         for which in [Best::Greatest, Best::Smallest] {
-            let nan = |answer: &super::reduce::Answer| matches!(answer.value, Value::Float(v) if v.is_nan());
+            let nan = |answer: &super::answer::Answer| matches!(answer.value, Value::Float(v) if v.is_nan());
             let rows = best(&times, &values, n, which);
             prop_assert_eq!(rows.len(), values.len().min(n as usize));
             prop_assert!(!rows[..numbers].iter().any(nan) && rows[numbers..].iter().all(nan));

@@ -1,8 +1,8 @@
 //! `top` and `bottom`: the points with the best values, best first. Kapacitor keeps them in a binary heap,
 //! which decides which of several equal points stay. So this uses the same heap.
 
+use super::answer::Answer;
 use super::number::Number;
-use super::reduce::Answer;
 use model::Time;
 use std::cmp::Ordering;
 

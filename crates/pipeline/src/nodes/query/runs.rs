@@ -3,6 +3,7 @@
 use super::answer::{End, Part, RECORDED, Recorded, Series};
 use super::schedule::{Schedule, Timing};
 use crate::edge::{Batch, Flow, Message};
+use crate::node::needs::PastRuns;
 use crate::node::{Answer, Call, Cx, Influx, Node, Request};
 use crate::state::States;
 use jiff::tz::TimeZone;
@@ -112,20 +113,6 @@ impl<Q: Question> Runner<Q> {
         let message = if batches.is_empty() { Message::None } else { Message::Batches(batches) };
         vec![message.into()]
     }
-}
-
-/// The queries of a node for times that have passed, as recordings make them.
-pub trait PastRuns: Send + Sync {
-    /// Name of the InfluxDB. Empty for the default one.
-    fn cluster(&self) -> &str;
-
-    /// The first run after a time. `Time::MAX` if there is none.
-    fn after(&self, time: Time, zone: &TimeZone) -> Time;
-
-    fn question(&self, run: Time) -> Influx;
-
-    /// Time of a batch from a run, whose last point has the time `last`.
-    fn batch_time(&self, run: Time, last: Option<Time>) -> Time;
 }
 
 impl<Q: Question> PastRuns for Runner<Q> {

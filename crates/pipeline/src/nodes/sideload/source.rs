@@ -1,30 +1,8 @@
 //! The location of a source.
 
-use crate::Server;
-use model::Name;
+use super::Source;
+use crate::node::Server;
 use template::{Template, TextMap, Value};
-
-/// A sideload node and its source.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sideload {
-    pub node: Name,
-    pub source: Source,
-    /// The keys that it looks for, sorted.
-    pub keys: Vec<String>,
-    /// Those of the keys that only tags and string fields get their values from.
-    pub string_keys: Vec<String>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// Path of a folder.
-    Folder(String),
-    Http {
-        url: String,
-        /// User and password.
-        basic: Option<(String, String)>,
-    },
-}
 
 impl Source {
     /// Parses the source in a script, which is a URL or the name of an endpoint.
@@ -80,22 +58,7 @@ fn path(url: &str) -> String {
         // It is no path.
         None => "",
     };
-    let bytes = path.as_bytes();
-    let (mut decoded, mut at) = (Vec::with_capacity(bytes.len()), 0);
-    while at < bytes.len() {
-        let hex = |at: usize| bytes.get(at).and_then(|&digit| char::from(digit).to_digit(16));
-        match (bytes[at], hex(at + 1), hex(at + 2)) {
-            (b'%', Some(high), Some(low)) => {
-                decoded.push((high * 16 + low) as u8);
-                at += 3;
-            }
-            (byte, ..) => {
-                decoded.push(byte);
-                at += 1;
-            }
-        }
-    }
-    String::from_utf8_lossy(&decoded).into_owned()
+    gofmt::url::unescape_lossy(path).into_owned()
 }
 
 #[cfg(test)]

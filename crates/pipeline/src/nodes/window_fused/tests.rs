@@ -1,9 +1,9 @@
 //! A fused pair gives what the two nodes give. A second child of the window keeps it from being
 //! fused.
 
-use super::Half;
 use crate::Task;
 use crate::fixture::task;
+use crate::fusion::Half;
 use crate::nodes::influxql::tests::fixture::{Layout, Seen, observe, points};
 use proptest::prelude::*;
 use std::collections::BTreeMap;

@@ -5,8 +5,8 @@
 //! `m` the outline · `s` chunk · `g` space chunk · `l` space chunk (when its groups were last seen) ·
 //! `t` task · `n` task 0 node chunk
 
+use super::Shard;
 use crate::group::GroupBy;
-use crate::shard::Shard;
 use crate::task::{Failure, Restored, Task};
 use model::{Name, Origin, Series, TagSet, Time};
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::shard::{Running, Shard};
+use super::{Running, Shard};
 use model::Time;
 use std::sync::atomic::Ordering::Relaxed;
 

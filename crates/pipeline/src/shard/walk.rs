@@ -5,13 +5,13 @@
 //! fall silent at once, barriers close the windows of all groups, and copies of all that they hold
 //! would be too much.
 
+use super::{Running, Shard, Stopwatch, tell_once};
 use crate::edge::{Flow, Mark, Message};
+use crate::fusion::Half;
 use crate::group::GroupTable;
 use crate::memory::{Allowance, Points};
 use crate::node::{Answer, Cx, Effects, Turn};
-use crate::nodes::window_fused::Half;
 use crate::pieces::Pace;
-use crate::shard::{Running, Shard, Stopwatch, tell_once};
 use crate::task::{Operator, Task};
 use lambda::Env;
 use model::{Identity, Name, SeriesTable, Time};

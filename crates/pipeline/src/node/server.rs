@@ -1,0 +1,42 @@
+//! The identity and the configuration of the server, as far as nodes depend on them.
+
+use super::handlers::GlobalHandlers;
+use std::collections::BTreeMap;
+
+/// The server, as `{{ .ServerInfo }}` and alert topics know it.
+#[derive(Clone, Debug, Default)]
+pub struct Server {
+    pub hostname: String,
+    pub cluster_id: String,
+    pub server_id: String,
+    /// `main`, or the id of a replay: the first part of an anonymous topic.
+    pub task_master: String,
+    /// The `[[httppost]]` endpoints of the configuration.
+    pub endpoints: BTreeMap<String, Endpoint>,
+    /// The namespaces of the `[kubernetes]` sections that have one, by the id of the section.
+    pub namespaces: BTreeMap<String, String>,
+    pub global_handlers: GlobalHandlers,
+    /// On an isolated member, the index of the first entry that it has logged in isolation, by shard. Otherwise empty.
+    pub isolated_from: Vec<u64>,
+}
+
+/// An endpoint from the configuration (`[[httppost]]`).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Endpoint {
+    /// The URL may be a template over the row.
+    pub url: String,
+    pub headers: BTreeMap<String, String>,
+    /// Basic authentication is used if both user and password are set.
+    pub username: String,
+    pub password: String,
+    /// A template of the body, in place of the row's JSON.
+    pub row_template: Option<String>,
+}
+
+impl Endpoint {
+    /// User and password, if both are set.
+    pub fn basic(&self) -> Option<(String, String)> {
+        let both = !self.username.is_empty() && !self.password.is_empty();
+        both.then(|| (self.username.clone(), self.password.clone()))
+    }
+}
