@@ -8,6 +8,7 @@ mod inputs;
 mod interface;
 mod links;
 mod migration;
+mod module_cycles;
 mod moving;
 mod notifications;
 mod overrides;

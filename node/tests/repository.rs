@@ -39,11 +39,11 @@ fn root() -> PathBuf {
     root.expect("node/ lies in the repository").to_owned()
 }
 
-fn read(path: &Path) -> String {
+pub(crate) fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()))
 }
 
-fn folder(package: &str) -> PathBuf {
+pub(crate) fn folder(package: &str) -> PathBuf {
     match package {
         "node" | "cli" | "proto" => root().join(package),
         _ => root().join("crates").join(package),
@@ -66,7 +66,7 @@ fn files(dir: &Path, ending: &str) -> Vec<PathBuf> {
     found
 }
 
-fn none(wrong: &[String]) {
+pub(crate) fn none(wrong: &[String]) {
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n"));
 }
 
@@ -124,7 +124,7 @@ fn code(text: &str) -> String {
 
 /// Skips the item that an attribute belongs to, up to the closing bracket that is indented like the attribute,
 /// as rustfmt does it.
-fn skip_item<'a>(attribute: &str, lines: &mut impl Iterator<Item = &'a str>) {
+pub(crate) fn skip_item<'a>(attribute: &str, lines: &mut impl Iterator<Item = &'a str>) {
     let depth = attribute.len() - attribute.trim_start().len();
     for line in lines {
         let ends = line.len() - line.trim_start().len() == depth && line.ends_with(['}', ';']);
