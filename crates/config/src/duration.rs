@@ -89,36 +89,9 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(end)
 }
 
-/// Writes a duration as Go does: `0s`, `1.5s`, `5m0s`, `1h0m0s`, `250ms`, `10µs`.
+/// Writes a duration as Go does. It saturates at the longest one that [`parse_duration`] accepts.
 pub fn format_duration(duration: Duration) -> String {
-    let nanos = duration.as_nanos();
-    if nanos == 0 {
-        return "0s".to_owned();
-    }
-    for (limit, unit, name) in [(1_000, 1, "ns"), (1_000_000, 1_000, "µs"), (1_000_000_000, 1_000_000, "ms")]
-    {
-        if nanos < limit {
-            return format!("{}{name}", decimal(nanos, unit));
-        }
-    }
-    let minutes = nanos / 60_000_000_000;
-    let seconds = decimal(nanos % 60_000_000_000, 1_000_000_000);
-    match (minutes / 60, minutes % 60) {
-        (0, 0) => format!("{seconds}s"),
-        (0, minutes) => format!("{minutes}m{seconds}s"),
-        (hours, minutes) => format!("{hours}h{minutes}m{seconds}s"),
-    }
-}
-
-/// `value / unit` in decimal without trailing zeros; `unit` is a power of ten.
-fn decimal(value: u128, unit: u128) -> String {
-    let (whole, fraction) = (value / unit, value % unit);
-    if fraction == 0 {
-        return whole.to_string();
-    }
-    let width = unit.ilog10() as usize;
-    let digits = format!("{fraction:0width$}");
-    format!("{whole}.{}", digits.trim_end_matches('0'))
+    gofmt::duration(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX))
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Addresses of pages.
 
+use gofmt::url::escape;
+
 /// The address of the first page. All others are below it.
 pub const ROOT: &str = "/console";
 
@@ -8,7 +10,7 @@ pub fn page(path: &[&str], query: &[(&str, &str)]) -> String {
     let mut url = ROOT.to_owned();
     for part in path {
         url.push('/');
-        escape(part, &mut url);
+        url.push_str(&escape(part));
     }
     with_query(url, query)
 }
@@ -17,20 +19,11 @@ pub fn page(path: &[&str], query: &[(&str, &str)]) -> String {
 pub fn with_query(mut url: String, query: &[(&str, &str)]) -> String {
     for (at, (name, value)) in query.iter().filter(|(_, value)| !value.is_empty()).enumerate() {
         url.push(if at == 0 { '?' } else { '&' });
-        escape(name, &mut url);
+        url.push_str(&escape(name));
         url.push('=');
-        escape(value, &mut url);
+        url.push_str(&escape(value));
     }
     url
-}
-
-fn escape(text: &str, url: &mut String) {
-    for byte in text.bytes() {
-        match byte {
-            b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' | b'_' | b'~' => url.push(char::from(byte)),
-            _ => url.push_str(&format!("%{byte:02X}")),
-        }
-    }
 }
 
 /// Parameters of an address that a page changes for its links.

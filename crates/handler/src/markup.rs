@@ -79,7 +79,7 @@ impl Markup {
             }
             (Markup::TelegramMarkdownV2, _) => backslashes(text, "\\_*[]()~`>#+-=|{}.!"),
             (_, "`" | "``" | "```") => text.replace('`', BACKTICK),
-            (_, ")") => percent_encoded(text, " ()"),
+            (_, ")") => gofmt::url::escape_only(text, " ()"),
             (_, "]") => text.replace(']', "\u{ff3d}"),
             (Markup::TelegramMarkdown, "") => backslashes(text, "_*`["),
             // Escapes do not work inside an entity, so it is closed and opened again.
@@ -151,11 +151,6 @@ fn backslashes(text: &str, special: &str) -> String {
     text.chars().flat_map(|c| backslash(c).into_iter().chain([c])).collect()
 }
 
-fn percent_encoded(text: &str, special: &str) -> String {
-    let encode = |c: char| if special.contains(c) { format!("%{:02X}", u32::from(c)) } else { c.to_string() };
-    text.chars().map(encode).collect()
-}
-
 /// Backslashes are not escapes inside URLs, and some characters are markup only at the start of a line.
 fn markdown(text: &str, before: &str, special: &str) -> String {
     let is_url = |word: &str| word.starts_with("http://") || word.starts_with("https://");
@@ -165,7 +160,7 @@ fn markdown(text: &str, before: &str, special: &str) -> String {
     let mut out = String::new();
     for word in text.split_inclusive(char::is_whitespace) {
         if std::mem::take(&mut in_url) || is_url(word) {
-            out.push_str(&percent_encoded(word, "<>[]*|`\\"));
+            out.push_str(&gofmt::url::escape_only(word, "<>[]*|`\\"));
         } else {
             if starts_line && word.starts_with(['#', '-', '>']) {
                 out.push('\\');

@@ -4,7 +4,6 @@
 use crate::node::{Const, Node};
 use crate::text::verb_float;
 use std::fmt;
-use tick::duration::format_go;
 
 impl fmt::Display for Const {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -13,7 +12,7 @@ impl fmt::Display for Const {
             Const::Int(v) => write!(f, "{v}"),
             Const::Bool(v) => write!(f, "{v}"),
             Const::Str(v) => f.write_str(v),
-            Const::Duration(v) => f.write_str(&format_go(*v)),
+            Const::Duration(v) => f.write_str(&gofmt::duration(*v)),
             Const::Regex(_, source) => f.write_str(source),
         }
     }

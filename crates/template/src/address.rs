@@ -1,6 +1,6 @@
 //! Escapes the values in URLs and MQTT topics, so that data cannot redirect a request or make it invalid.
 
-use std::fmt::Write as _;
+use gofmt::url::{escape_where, is_escape_at};
 
 use crate::marked::{Marked, Origin};
 
@@ -24,21 +24,13 @@ impl Marked {
                 continue;
             }
             let in_host = slashes <= 2 && !in_query;
-            for (at, c) in text.char_indices() {
-                let encode = match c {
-                    '?' | '#' | '+' | '\\' | ' ' => true,
-                    '&' | ';' => in_query,
-                    '@' => in_host,
-                    '%' => !text.get(at + 1..at + 3).is_some_and(is_hex),
-                    c => c.is_ascii_control(),
-                };
-                if encode {
-                    // Writing to a String cannot fail.
-                    let _ = write!(url, "%{:02X}", u32::from(c));
-                } else {
-                    url.push(c);
-                }
-            }
+            url.push_str(&escape_where(&text, |at, c| match c {
+                '?' | '#' | '+' | '\\' | ' ' => true,
+                '&' | ';' => in_query,
+                '@' => in_host,
+                '%' => !is_escape_at(&text, at),
+                c => c.is_ascii_control(),
+            }));
         }
         url
     }
@@ -54,10 +46,6 @@ impl Marked {
         });
         parts.collect()
     }
-}
-
-fn is_hex(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Replaces the segments `.` and `..` by underscores, also where dots or slashes are percent-encoded.

@@ -186,7 +186,7 @@ impl fmt::Display for Action {
 
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{{{{template {}", crate::quote::quote(&self.name))?;
+        write!(f, "{{{{template {}", gofmt::quote(&self.name))?;
         if let Some(pipe) = &self.pipe {
             write!(f, " {pipe}")?;
         }

@@ -31,7 +31,7 @@ pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, max: 
         Function::Printf => Value::owned(format::printf(first.text().unwrap_or_default(), rest, max)),
         Function::Html => Value::owned(text::html(&text::join(args))),
         Function::Js => Value::owned(text::js(&text::join(args))),
-        Function::UrlQuery => Value::owned(text::url_query(&text::join(args))),
+        Function::UrlQuery => Value::owned(gofmt::url::query_escape(&text::join(args))),
         Function::Raw => Value::Safe(Content::Html, Cow::Owned(text::join(args))),
         Function::Eq => Value::Bool(compare::eq(first, rest)?),
         Function::Ne => Value::Bool(!compare::eq(first, rest)?),

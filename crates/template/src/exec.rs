@@ -8,7 +8,6 @@ use crate::ast::{Action, Arg, Branch, Call, Command, Node, Pipe, Pos, Tree};
 use crate::error::Error;
 use crate::format;
 use crate::marked::{Marked, Marker, Origin};
-use crate::quote;
 use crate::template::Limits;
 use crate::value::Value;
 
@@ -105,7 +104,7 @@ impl<'r> State<'r, '_> {
             return Err(Box::new(Error::Execute(text)));
         };
         let (line, column) = place(self.source, pos);
-        let (name, tree) = (self.name, quote::quote(&self.tree.name));
+        let (name, tree) = (self.name, gofmt::quote(&self.tree.name));
         Err(Box::new(Error::Execute(format!(
             "template: {name}:{line}:{column}: executing {tree} at <{context}>: {message}"
         ))))
@@ -333,7 +332,7 @@ impl<'r> State<'r, '_> {
         let trees = self.trees;
         self.charge(trees.len() / 64)?;
         let Some(tree) = trees.iter().find(|tree| tree.name == call.name) else {
-            let name = quote::quote(&call.name);
+            let name = gofmt::quote(&call.name);
             return self.fail(format_args!("template {name} not defined"));
         };
         let data = match &call.pipe {

@@ -73,9 +73,9 @@ impl Token<'_> {
             }
             _ if self.text.len() > 10 => {
                 let short: String = self.text.chars().take(10).collect();
-                format!("{}...", crate::quote::quote(&short))
+                format!("{}...", gofmt::quote(&short))
             }
-            _ => crate::quote::quote(&self.text),
+            _ => gofmt::quote(&self.text),
         }
     }
 }
@@ -387,7 +387,7 @@ impl<'s> Lexer<'s> {
         let complex = plain && self.peek().is_some_and(|c| matches!(c, '+' | '-'));
         let good = if complex { self.scan_number() && self.source[..self.pos].ends_with('i') } else { plain };
         if !good {
-            let text = crate::quote::quote(&self.source[self.start..self.pos]);
+            let text = gofmt::quote(&self.source[self.start..self.pos]);
             return Err(format!("bad number syntax: {text}"));
         }
         self.emit(if complex { Kind::Complex } else { Kind::Number });
@@ -433,9 +433,5 @@ fn describe(c: Option<char>) -> String {
     let Some(c) = c else {
         return "U+FFFFFFFFFFFFFFFF".into();
     };
-    if crate::quote::is_print(c) {
-        format!("U+{:04X} '{c}'", c as u32)
-    } else {
-        format!("U+{:04X}", c as u32)
-    }
+    if gofmt::is_print(c) { format!("U+{:04X} '{c}'", c as u32) } else { format!("U+{:04X}", c as u32) }
 }

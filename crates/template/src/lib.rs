@@ -48,7 +48,6 @@ mod marked;
 mod method;
 pub mod number;
 mod parse;
-mod quote;
 mod template;
 mod text;
 mod time;
@@ -63,8 +62,3 @@ pub use value::{
     AnyMap, Content, Element, Encoded, LEVEL, List, MONTH, Map, NamedInt, Object, Slot, Span, TextMap, Value,
     WEEKDAY,
 };
-
-/// Quotes a text like Go's `%q`, as error messages show names.
-pub fn quote(text: &str) -> String {
-    quote::quote(text)
-}

@@ -1,20 +1,19 @@
 //! Parses numeric literals into every type that can hold them, like Go's ideal constants.
 
 use crate::ast::Number;
-use crate::quote;
 
 /// Parses a number or, if it begins with a quote, a character constant. `Err` carries Go's message.
 pub(crate) fn number(text: &str) -> Result<Number, String> {
     let mut number = Number { text: text.to_owned(), ..Number::default() };
     if text.starts_with('\'') {
-        let code = quote::unquote_char(text)?;
+        let code = gofmt::unquote_char(text)?;
         number.int = Some(i64::from(code));
         number.uint = Some(u64::from(code));
         number.float = Some(f64::from(code));
         return Ok(number);
     }
     if text.ends_with('i') && !is_hex(text) {
-        return Err(format!("complex constants are not supported: {}", quote::quote(text)));
+        return Err(format!("complex constants are not supported: {}", gofmt::quote(text)));
     }
     let magnitude = integer(text.trim_start_matches(['+', '-']));
     let signs = text.len() - text.trim_start_matches(['+', '-']).len();
@@ -35,7 +34,7 @@ pub(crate) fn number(text: &str) -> Result<Number, String> {
         read_float(&mut number)?;
     }
     if number.int.is_none() && number.uint.is_none() && number.float.is_none() {
-        return Err(format!("illegal number syntax: {}", quote::quote(text)));
+        return Err(format!("illegal number syntax: {}", gofmt::quote(text)));
     }
     Ok(number)
 }
@@ -48,7 +47,7 @@ fn read_float(number: &mut Number) -> Result<(), String> {
         return Ok(());
     };
     if !number.text.contains(['.', 'e', 'E', 'p', 'P']) {
-        return Err(format!("integer overflow: {}", quote::quote(&number.text)));
+        return Err(format!("integer overflow: {}", gofmt::quote(&number.text)));
     }
     number.float = Some(value);
     if value.fract() == 0.0 && (-INT_MAX..INT_MAX).contains(&value) {

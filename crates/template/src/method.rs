@@ -4,7 +4,6 @@ use jiff::tz::TimeZone;
 
 use crate::duration::{self, HOUR, MINUTE, SECOND};
 use crate::layout;
-use crate::number;
 use crate::time::Time;
 use crate::value::{MONTH, Value, WEEKDAY};
 
@@ -161,11 +160,7 @@ const DURATION: &[Method] = &[
         Some(Value::Duration(duration::round(nanos(value), arg_nanos(args))))
     }),
     of("Seconds", &[], |value, _| Some(Value::Float(duration::in_units(nanos(value), SECOND)))),
-    of("String", &[], |value, _| {
-        let mut out = String::new();
-        number::format_duration(&mut out, nanos(value));
-        Some(Value::owned(out))
-    }),
+    of("String", &[], |value, _| Some(Value::owned(gofmt::duration(nanos(value))))),
     of("Truncate", &[Parameter::Duration], |value, args| {
         Some(Value::Duration(duration::truncate(nanos(value), arg_nanos(args))))
     }),

@@ -4,7 +4,6 @@
 
 use std::fmt::Write as _;
 
-pub use crate::duration::format_duration;
 pub use crate::time::{format_time_rfc3339nano, unix_seconds};
 
 pub trait Sink {
@@ -34,6 +33,11 @@ const SHORTEST_EXPONENT_MAX: i32 = 6;
 #[inline]
 pub fn format_int<S: Sink>(out: &mut S, value: i64) {
     out.put(itoa::Buffer::new().format(value));
+}
+
+/// Appends nanoseconds as [`gofmt::duration`] prints them.
+pub fn format_duration<S: Sink>(out: &mut S, nanos: i64) {
+    gofmt::write_duration(nanos, |text| out.put(text));
 }
 
 /// Appends `value` as Go's `%v` prints a float64: `1.5`, `100000`, `1e+06`, `+Inf`, `NaN`.

@@ -3,7 +3,7 @@
 use crate::ast::{Action, Arg, Arm, Branch, Call, Command, Node, Pipe, Pos, Text, Tree};
 use crate::function::{Function, Functions};
 use crate::lex::{self, Kind, Token};
-use crate::{literal, quote};
+use crate::literal;
 
 /// Deeper nesting of blocks and parentheses is refused, because the executor recurses as deep.
 const DEPTH_MAX: usize = 100;
@@ -175,7 +175,7 @@ impl<'s> Parser<'s> {
             Some(index) if is_blank(&self.trees[index].root) => self.trees[index] = tree,
             Some(_) if is_blank(&tree.root) => {}
             Some(_) => {
-                let name = quote::quote(&tree.name);
+                let name = gofmt::quote(&tree.name);
                 return self.fail(format_args!("template: multiple definition of template {name}"));
             }
         }
@@ -235,7 +235,7 @@ impl<'s> Parser<'s> {
     }
 
     fn unquote(&self, token: &Token<'_>) -> Parse<String> {
-        match quote::unquote(&token.text) {
+        match gofmt::unquote(&token.text) {
             Some(text) => Ok(text),
             None => self.fail("invalid syntax"),
         }
@@ -506,7 +506,7 @@ impl<'s> Parser<'s> {
                 Arg::Variable(pos, idents)
             }
             Arg::Bool(..) | Arg::Str { .. } | Arg::Number(..) | Arg::Nil(_) | Arg::Dot(_) => {
-                let term = quote::quote(&term.to_string());
+                let term = gofmt::quote(&term.to_string());
                 return self.fail(format_args!("unexpected . after term {term}"));
             }
             term => Arg::Chain(pos, Box::new(term), fields),
@@ -520,7 +520,7 @@ impl<'s> Parser<'s> {
             Kind::Identifier => match Function::find(&token.text, self.functions) {
                 Some(function) => Arg::Function(pos, function),
                 None => {
-                    let name = quote::quote(&token.text);
+                    let name = gofmt::quote(&token.text);
                     return self.fail(format_args!("function {name} not defined"));
                 }
             },
@@ -528,7 +528,7 @@ impl<'s> Parser<'s> {
             Kind::Nil => Arg::Nil(pos),
             Kind::Variable => {
                 if !self.scope.vars.iter().any(|name| *name == token.text) {
-                    let name = quote::quote(&token.text);
+                    let name = gofmt::quote(&token.text);
                     return self.fail(format_args!("undefined variable {name}"));
                 }
                 Arg::Variable(pos, vec![token.text.into_owned()])

@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 use crate::format;
-use crate::quote;
 use crate::value::Value;
 
 /// Joins the arguments of an escaping function as `print` does.
@@ -49,24 +48,9 @@ pub(crate) fn js(text: &str) -> String {
             '>' => out.push_str("\\u003E"),
             '&' => out.push_str("\\u0026"),
             '=' => out.push_str("\\u003D"),
-            c if c >= ' ' && (c.is_ascii() || quote::is_print(c)) => out.push(c),
+            c if c >= ' ' && (c.is_ascii() || gofmt::is_print(c)) => out.push(c),
             c => {
                 let _ = write!(out, "\\u{:04X}", c as u32);
-            }
-        }
-    }
-    out
-}
-
-pub(crate) fn url_query(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b' ' => out.push('+'),
-            b'-' | b'_' | b'.' | b'~' => out.push(char::from(byte)),
-            byte if byte.is_ascii_alphanumeric() => out.push(char::from(byte)),
-            byte => {
-                let _ = write!(out, "%{byte:02X}");
             }
         }
     }

@@ -6,8 +6,9 @@ mod rules;
 
 use std::cmp::Ordering;
 
+use gofmt::quote;
+
 use crate::ast::{BinaryOp, Call, Expr, ExprKind, UnaryOp};
-use crate::go::quote;
 use crate::host::Host;
 use crate::value::{Value, ValueType};
 use apply::apply;

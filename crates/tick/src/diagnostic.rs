@@ -2,9 +2,10 @@
 
 use std::fmt;
 
+use gofmt::quote;
+
 use crate::ast::Span;
 use crate::codes;
-use crate::go::quote;
 use crate::source::{context, position};
 use crate::value::Value;
 

@@ -10,7 +10,6 @@ use crate::ast::{Expr, ExprKind, Link, Program, Span, StatementKind, UnaryOp};
 use crate::codes;
 use crate::constant;
 use crate::diagnostic::Diagnostic;
-use crate::duration::format_go;
 use crate::host::Host;
 use crate::program::dbrps;
 use crate::resolve::{Measures, resolve};
@@ -180,7 +179,7 @@ impl Evaluator<'_> {
         match value {
             Value::Object(id) => self.host.describe(*id),
             // Kapacitor prints durations here as Go does, and elsewhere as a script writes them.
-            Value::Duration(ns) => format_go(*ns),
+            Value::Duration(ns) => gofmt::duration(*ns),
             other => other.to_string(),
         }
     }

@@ -6,7 +6,7 @@
 //! follow every operand. Scripts that Kapacitor accepts give the same tokens.
 
 use crate::ast::{BinaryOp, Span};
-use crate::go::{is_digit, is_letter, quote_char};
+use crate::go::{is_digit, is_letter};
 use crate::limits::MAX_TOKENS;
 use crate::token::{Token, TokenKind};
 
@@ -131,7 +131,7 @@ impl Lexer<'_> {
             '@' => (TokenKind::At, State::Operand),
             ',' => (TokenKind::Comma, State::Operand),
             '*' => (TokenKind::Star, State::Operator),
-            _ => return self.fail(format!("unknown state, last char: {}", quote_char(char))),
+            _ => return self.fail(format!("unknown state, last char: {}", gofmt::quote_char(char))),
         };
         self.emit(kind, then)
     }

@@ -1,10 +1,11 @@
 //! Parses the values of literal tokens.
 
+use gofmt::quote;
+
 use crate::ast::{ExprKind, Span};
 use crate::codes;
 use crate::diagnostic::Diagnostic;
 use crate::duration;
-use crate::go::quote;
 use crate::re2;
 
 /// `12`, `0755`, `1.5`.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use gofmt::quote;
+
 use crate::ast::{Ident, Span};
 use crate::codes;
 use crate::diagnostic::Diagnostic;
-use crate::go::quote;
 use crate::limits::MAX_VALUE_BYTES;
 use crate::suggest::did_you_mean;
 use crate::value::Value;

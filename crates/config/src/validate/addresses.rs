@@ -57,7 +57,8 @@ pub(super) fn url(text: &str) -> Result<(), String> {
     if text.chars().any(char::is_control) {
         return invalid("it holds control characters");
     }
-    if bad_escape(text) {
+    // Only the path counts. Go checks the escapes of a query when it parses the query.
+    if !gofmt::url::has_valid_escapes(text.split(['?', '#']).next().unwrap_or_default()) {
         return invalid("a % must be followed by two hexadecimal digits");
     }
     let Some((scheme, rest)) = text.split_once("://") else {
@@ -78,16 +79,6 @@ pub(super) fn url(text: &str) -> Result<(), String> {
         Some((_, port)) if !port.bytes().all(|b| b.is_ascii_digit()) => invalid("the port is not a number"),
         _ => Ok(()),
     }
-}
-
-fn bad_escape(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    // Only the path counts. Go checks the escapes of a query when it parses the query.
-    let path = text.split(['?', '#']).next().map_or(0, str::len);
-    (0..path).any(|at| {
-        bytes[at] == b'%'
-            && !bytes.get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit))
-    })
 }
 
 /// An e-mail address, alone or as `Name <address>`.

@@ -54,15 +54,9 @@ pub fn headers(
 
 /// The path without empty segments, percent-encoded a second time.
 fn canonical_path(url: &Url) -> String {
-    let mut path = String::new();
-    for byte in url.path().bytes() {
-        match byte {
-            b'/' if path.ends_with('/') => {}
-            _ if byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte) => path.push(char::from(byte)),
-            _ => path += &format!("%{byte:02X}"),
-        }
-    }
-    path
+    let mut path: Vec<char> = url.path().chars().collect();
+    path.dedup_by(|next, previous| (*previous, *next) == ('/', '/'));
+    gofmt::url::escape_except(&String::from_iter(path), "/-._~")
 }
 
 fn sign(key: &[u8], text: &str) -> Vec<u8> {

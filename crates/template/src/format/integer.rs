@@ -1,7 +1,6 @@
 //! The integer verbs `%d %b %o %O %x %X %c %q %U %v`.
 
 use super::printer::Printer;
-use crate::quote;
 
 /// Returns false if the verb does not accept integers.
 pub(super) fn put(printer: &mut Printer, value: i64, signed: bool, verb: char) -> bool {
@@ -19,7 +18,7 @@ pub(super) fn put(printer: &mut Printer, value: i64, signed: bool, verb: char) -
         'c' => printer.pad(character(value).encode_utf8(&mut [0; 4])),
         'q' => {
             let text = character(value).to_string();
-            let quoted = quote::quote_with(&text, '\'', printer.flags.plus);
+            let quoted = gofmt::quote_with(&text, '\'', printer.flags.plus);
             printer.pad(&quoted);
         }
         'U' => unicode(printer, value),
@@ -90,7 +89,7 @@ fn unicode(printer: &mut Printer, value: i64) {
     let zeros = "0".repeat(least.saturating_sub(number.len()));
     let mut text = format!("U+{zeros}{number}");
     let shown = u32::try_from(value).ok().and_then(char::from_u32);
-    if let Some(c) = shown.filter(|c| flags.sharp && quote::is_print(*c)) {
+    if let Some(c) = shown.filter(|c| flags.sharp && gofmt::is_print(*c)) {
         text.push_str(&format!(" '{c}'"));
     }
     printer.flags.zero = false;

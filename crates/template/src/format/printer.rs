@@ -2,8 +2,6 @@
 
 use super::{float, integer, named_text};
 use crate::method;
-use crate::number;
-use crate::quote;
 use crate::time::Time;
 use crate::value::{Object, Slot, Value};
 
@@ -107,11 +105,7 @@ impl Printer {
         }
         let text = match value {
             Value::Time(time) => method::time_string(*time),
-            Value::Duration(nanos) => {
-                let mut text = String::new();
-                number::format_duration(&mut text, *nanos);
-                text
-            }
+            Value::Duration(nanos) => gofmt::duration(*nanos),
             Value::Named(named, number) => named_text(named, *number),
             _ => return None,
         };
@@ -267,10 +261,10 @@ impl Printer {
 
     fn quoted(&mut self, text: &str) {
         let text = self.cut(text);
-        let quoted = if self.flags.sharp && quote::can_backquote(text) {
+        let quoted = if self.flags.sharp && gofmt::can_backquote(text) {
             format!("`{text}`")
         } else {
-            quote::quote_with(text, '"', self.flags.plus)
+            gofmt::quote_with(text, '"', self.flags.plus)
         };
         self.pad(&quoted);
     }

@@ -15,7 +15,6 @@ use super::{pipeline, text};
 use crate::ast::{Action, Arm, Branch, Call, Node, Pos, Text, Tree};
 use crate::error::Error;
 use crate::exec;
-use crate::quote;
 
 /// Bounds the nodes that are visited, because each level of nested loops doubles the work.
 const STEPS_MAX: usize = 200_000;
@@ -122,7 +121,7 @@ impl Work<'_> {
         }
         let trees = self.trees;
         let Some(tree) = trees.iter().find(|tree| tree.name == name) else {
-            let name = quote::quote(name);
+            let name = gofmt::quote(name);
             return Ok((self.trouble(Some(pos), format!("no such template {name}")), mangled));
         };
         let (end, sure) = self.body(c, tree, &key)?;

@@ -4,7 +4,6 @@ use super::context::{Context, Delim, JsSlash, State, UrlPart};
 use super::escaper::Escaper;
 use crate::ast::{Action, Arg, Command, Pipe};
 use crate::function::Function;
-use crate::quote;
 
 type Outcome<T> = Result<T, String>;
 
@@ -42,7 +41,7 @@ fn check_predefined(c: Context, action: &Action) -> Outcome<()> {
         };
         let unquoted = c.state == State::Attr && c.delim == Delim::SpaceOrTagEnd;
         if index < last || (unquoted && function == Function::Html) {
-            let name = quote::quote(function.name());
+            let name = gofmt::quote(function.name());
             return Err(format!("predefined escaper {name} disallowed in template"));
         }
     }

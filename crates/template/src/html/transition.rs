@@ -3,7 +3,6 @@
 use super::attribute::{self, Kind};
 use super::context::{Attr, Context, Delim, Element, JsSlash, State, UrlPart};
 use super::{css, js};
-use crate::quote;
 
 /// The context after a prefix of the text, and the length of that prefix.
 pub(super) type Step = Result<(Context, usize), String>;
@@ -25,7 +24,7 @@ fn skip_spaces(text: &[u8]) -> usize {
 /// Formats bytes like Go's `%q`, cut to `limit` characters.
 pub(super) fn shown(text: &[u8], limit: usize) -> String {
     let text: String = String::from_utf8_lossy(text).chars().take(limit).collect();
-    quote::quote(&text)
+    gofmt::quote(&text)
 }
 
 /// Reads some of `text`, which must not be empty, in context `c`.

@@ -31,23 +31,20 @@ pub(super) fn escape(args: &[Value<'_>], keep_reserved: bool) -> String {
     encode(&text, keep_reserved || content == Plain::Safe(Content::Url))
 }
 
+/// Unlike [`gofmt::url`], Go's `html/template` writes escapes with lower-case digits.
 fn encode(text: &str, keep_reserved: bool) -> String {
-    let bytes = text.as_bytes();
     let mut out = String::with_capacity(text.len() + 16);
-    for (at, byte) in bytes.iter().enumerate() {
+    for (at, byte) in text.bytes().enumerate() {
         let keep = match byte {
             b'!' | b'#' | b'$' | b'&' | b'*' | b'+' | b',' | b'/' | b':' | b';' | b'=' | b'?' | b'@'
             | b'[' | b']' => keep_reserved,
             b'-' | b'.' | b'_' | b'~' => true,
             // Valid escapes stay unchanged.
-            b'%' => {
-                keep_reserved
-                    && bytes.get(at + 1..at + 3).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit))
-            }
+            b'%' => keep_reserved && gofmt::url::is_escape_at(text, at),
             byte => byte.is_ascii_alphanumeric(),
         };
         if keep {
-            out.push(char::from(*byte));
+            out.push(char::from(byte));
         } else {
             let _ = write!(out, "%{byte:02x}");
         }

@@ -1,10 +1,11 @@
 //! Evaluates the links of a chain and the functions that a script can call by name.
 
+use gofmt::quote;
+
 use super::Evaluator;
 use crate::ast::{Call, Expr, ExprKind, Ident, Link, Span};
 use crate::codes;
 use crate::diagnostic::Diagnostic;
-use crate::go::quote;
 use crate::host::Arg;
 use crate::scope::TIME;
 use crate::suggest::did_you_mean;

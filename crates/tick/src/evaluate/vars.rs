@@ -1,11 +1,12 @@
 //! The declarations of variables.
 
+use gofmt::quote;
+
 use super::{Evaluator, Mode, VarInfo};
 use crate::ast::{Comment, Expr, ExprKind, Ident, Span};
 use crate::codes;
 use crate::comment;
 use crate::diagnostic::Diagnostic;
-use crate::go::quote;
 use crate::suggest::did_you_mean;
 use crate::value::{Value, ValueType};
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 /// `strconv.IsPrint`: letters, marks, numbers, punctuation, symbols and the ASCII space.
-pub(crate) fn is_print(c: char) -> bool {
+pub fn is_print(c: char) -> bool {
     if c.is_ascii() {
         return (' '..='~').contains(&c);
     }
@@ -16,12 +16,18 @@ pub(crate) fn is_print(c: char) -> bool {
     text.escape_debug().nth(1) == Some(c)
 }
 
-pub(crate) fn quote(text: &str) -> String {
+/// Puts a string in double quotes like Go's `%q`.
+pub fn quote(text: &str) -> String {
     quote_with(text, '"', false)
 }
 
+/// Puts a character in single quotes like Go's `%q`.
+pub fn quote_char(c: char) -> String {
+    quote_with(c.encode_utf8(&mut [0; 4]), '\'', false)
+}
+
 /// Makes a Go string or character literal. `ascii` escapes everything beyond ASCII.
-pub(crate) fn quote_with(text: &str, mark: char, ascii: bool) -> String {
+pub fn quote_with(text: &str, mark: char, ascii: bool) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push(mark);
     for c in text.chars() {
@@ -58,13 +64,13 @@ fn put_escaped(out: &mut String, c: char, mark: char, ascii: bool) {
 }
 
 /// Returns true if the text can stand between back quotes unchanged.
-pub(crate) fn can_backquote(text: &str) -> bool {
+pub fn can_backquote(text: &str) -> bool {
     text.chars().all(|c| (c >= ' ' || c == '\t') && !matches!(c, '`' | '\x7f' | '\u{feff}'))
 }
 
 /// Parses a quoted or raw Go string literal, including its quotes. Returns `None` if an escape is
 /// invalid. Bytes that are not UTF-8, such as `"\xff"`, become U+FFFD.
-pub(crate) fn unquote(literal: &str) -> Option<String> {
+pub fn unquote(literal: &str) -> Option<String> {
     if let Some(raw) = literal.strip_prefix('`') {
         return Some(raw.strip_suffix('`')?.replace('\r', ""));
     }
@@ -86,7 +92,7 @@ pub(crate) fn unquote(literal: &str) -> Option<String> {
 }
 
 /// Parses a character literal, including its quotes. `Err` carries Go's message.
-pub(crate) fn unquote_char(literal: &str) -> Result<u32, String> {
+pub fn unquote_char(literal: &str) -> Result<u32, String> {
     let body = literal.get(1..).unwrap_or_default();
     let (unit, tail) = unescape(body, '\'').ok_or("invalid syntax")?;
     if tail != "'" {
@@ -148,4 +154,22 @@ fn byte((value, tail): (u32, &str)) -> Option<(Unit, &str)> {
 
 fn character((value, tail): (u32, &str)) -> Option<(Unit, &str)> {
     Some((Unit::Char(char::from_u32(value)?), tail))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quoting() {
+        for (text, expected) in [
+            ("a", r#""a""#),
+            ("it's \"x\"", r#""it's \"x\"""#),
+            ("é\n\u{1}\u{a0}\u{10ffff}", r#""é\n\x01\u00a0\U0010ffff""#),
+        ] {
+            assert_eq!(quote(text), expected);
+        }
+        assert_eq!(quote_char('+'), "'+'");
+        assert_eq!(quote_char('\''), r"'\''");
+    }
 }
