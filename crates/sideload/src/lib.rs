@@ -1,6 +1,8 @@
 //! Reads what `sideload` nodes find in a folder: a place for each file, with the values of YAML and JSON. All errors are
 //! sentences for whoever enables the task, asks for a reload or runs a rule test.
 
+mod yaml;
+
 use files::Document;
 use pipeline::nodes::sideload::{Content, Sideload, of_object};
 use serde_json::Value;
@@ -110,7 +112,7 @@ impl Walk<'_> {
         let failed = |what: &str, why: String| format!("failed to {what} {shown:?}: {why}");
         let (parse, parsing): (fn(&str) -> _, _) = match files::extension(path).as_str() {
             "json" => (Document::from_json, "unmarshal json values"),
-            "yaml" | "yml" => (Document::from_yaml, "unmarshal yaml values"),
+            "yaml" | "yml" => (yaml::parse, "unmarshal yaml values"),
             // It is a place without values, as in Kapacitor.
             _ => return Ok(Document::default()),
         };
