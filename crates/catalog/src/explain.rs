@@ -19,7 +19,8 @@ pub struct Receiver<'c> {
     pub handler: &'c Handler,
     /// The last notification that it delivered.
     pub sent: Option<&'c Sent>,
-    /// The oldest pending delivery, and the failure of its last attempt.
+    /// The oldest pending delivery, and the failure of its last attempt. Before its first attempt, that is the failure of
+    /// the first delivery in the handler's queue.
     pub next: Option<(Delivery, &'c str)>,
     /// The number of pending deliveries.
     pub pending: usize,
@@ -61,8 +62,7 @@ impl Catalog {
                     _ => Withheld::Due,
                 });
                 let mut pending = self.outbox.pending(name, receiver, &id);
-                let next =
-                    pending.next().map(|next| (self.outbox.deliveries[&next.id.0].error.as_str(), next));
+                let next = pending.next().map(|next| (self.outbox.last_error(&next), next));
                 let pending = usize::from(next.is_some()) + pending.count();
                 let next = next.map(|(error, next)| (next, error));
                 Receiver { handler, sent: topic.log.get(&id, receiver), next, pending, withheld }

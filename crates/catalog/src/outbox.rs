@@ -219,6 +219,14 @@ impl Outbox {
         found.filter(move |one| (&*one.topic, &*one.handler.id, &*one.event.state.id) == (topic, handler, id))
     }
 
+    /// Why a delivery last failed, or else why the first one in its queue did. Empty if neither has failed.
+    pub fn last_error(&self, delivery: &Delivery) -> &str {
+        let lane = self.lanes.get(&(delivery.topic.clone(), delivery.handler.id.clone()));
+        let ids = [Some(&delivery.id.0), lane.and_then(|lane| lane.pending.first())];
+        let errors = ids.into_iter().flatten().filter_map(|id| self.deliveries.get(id));
+        errors.map(|stored| stored.error.as_str()).find(|error| !error.is_empty()).unwrap_or_default()
+    }
+
     pub fn has_pending(&self, topic: &Name, handler: &Name) -> bool {
         self.lanes.get(&(topic.clone(), handler.clone())).is_some_and(|lane| !lane.pending.is_empty())
     }

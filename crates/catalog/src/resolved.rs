@@ -81,12 +81,16 @@ impl Catalog {
 
     /// Releases the alerts that a resolved one inhibits. Its node would only do that with its next point.
     fn end_inhibition(&mut self, event: &Event) {
+        // An anonymous topic names its task and node. For a named one, only the history knows the task.
+        let anonymous = event.topics.iter().find_map(|topic| Some((Task::of_topic(topic)?, topic)));
         let last = |topic: &Name| self.history.get(self.history.last(&event.state.id, topic, Time::MAX)?);
-        let Some(change) = event.topics.iter().find_map(last).cloned() else { return };
-        let anonymous = change.topics.first().filter(|topic| Task::of_topic(topic).is_some());
-        self.release_inhibitors(&change.task, |source| {
-            source.has_group_of(&change.tags)
-                && anonymous.is_none_or(|topic| topic.rsplit(':').next() == Some(&*source.node))
+        let task = anonymous.map(|(task, _)| task.into());
+        let Some(task) = task.or_else(|| Some(event.topics.iter().find_map(last)?.task.clone())) else {
+            return;
+        };
+        self.release_inhibitors(&task, |source| {
+            source.has_group_of(&event.tags)
+                && anonymous.is_none_or(|(_, topic)| topic.rsplit(':').next() == Some(&*source.node))
         });
     }
 
