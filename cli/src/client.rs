@@ -247,5 +247,5 @@ fn causes(error: &reqwest::Error) -> String {
 
 /// Escapes what has a meaning of its own in a path; the URL type does the rest.
 pub fn escape(id: &str) -> String {
-    id.replace('%', "%25").replace('/', "%2F").replace('?', "%3F").replace('#', "%23")
+    gofmt::url::escape_only(id, "%/?#")
 }

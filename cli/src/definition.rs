@@ -5,8 +5,9 @@ pub mod files;
 pub mod flux;
 pub mod server;
 
-use crate::dbrp::Dbrp;
+use crate::dbrp;
 use crate::vars::{self, Format};
+use api_types::Dbrp;
 use config::load_dir::{self, File, Kind};
 use config::task_file::KEYS as TASK_KEYS;
 use handler::definition::KEYS as HANDLER_KEYS;
@@ -146,7 +147,8 @@ fn text(kind: Kind, request: &Map<String, Value>) -> String {
     match kind {
         Kind::Template => formatted(script),
         Kind::Task if !request.contains_key("template-id") && !request.contains_key("vars") => {
-            let named: String = dbrps(request).iter().map(|pair| format!("dbrp {}\n", pair.show())).collect();
+            let named: String =
+                dbrps(request).iter().map(|pair| format!("dbrp {}\n", dbrp::show(pair))).collect();
             formatted(&format!("{named}{script}"))
         }
         Kind::Task => {

@@ -49,7 +49,7 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
             ("", _) => continue,
             (Initialize::METHOD, Phase::New) => {
                 phase = Phase::Running;
-                let server = json!({"name": "kapacitor", "version": crate::commands::version::version()});
+                let server = json!({"name": "kapacitor", "version": crate::version()});
                 Ok(json!({"capabilities": capabilities(), "serverInfo": server}))
             }
             (_, Phase::New) => Err((codes::NOT_INITIALIZED, "the server is not initialized".to_owned())),

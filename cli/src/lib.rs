@@ -26,3 +26,8 @@ pub use commands::kapacitor;
 pub use ctl::kapacitorctl;
 pub use surroundings::Surroundings;
 pub use tickfmt::{Input, tickfmt};
+
+/// The version of these programs.
+fn version() -> &'static str {
+    option_env!("FARAD_VERSION").unwrap_or(env!("CARGO_PKG_VERSION"))
+}

@@ -1,12 +1,10 @@
 //! Variables of tasks: the files that hold them, and how a value is shown.
 
-use std::time::Duration;
-
+use api_types::Var;
 use files::Document;
 use serde_json::{Map, Value};
 
 use crate::go;
-use crate::shapes::Var;
 
 const TYPES: [&str; 9] = ["bool", "int", "float", "string", "regex", "duration", "lambda", "list", "star"];
 
@@ -172,13 +170,7 @@ fn show_duration(value: &Value) -> String {
         Value::String(text) => tick::duration::parse_influx(text).ok(),
         value => value.as_i64(),
     };
-    match nanos {
-        Some(nanos) => {
-            let sign = if nanos < 0 { "-" } else { "" };
-            format!("{sign}{}", config::format_duration(Duration::from_nanos(nanos.unsigned_abs())))
-        }
-        None => value.to_string(),
-    }
+    nanos.map_or_else(|| value.to_string(), gofmt::duration)
 }
 
 #[cfg(test)]

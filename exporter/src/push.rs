@@ -133,7 +133,7 @@ impl Queue {
 
 /// Writes one batch after the other, to the next member after each failure.
 async fn send(queue: &Queue, urls: &[Url], client: &Client) {
-    let (mut members, mut wait) = (urls.iter().cycle(), RETRY_MIN);
+    let (mut members, mut backoff) = (urls.iter().cycle(), limits::Backoff::new(RETRY_MIN, RETRY_MAX));
     let Some(mut url) = members.next() else { return };
     let mut failing = false;
     loop {
@@ -144,7 +144,7 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
                 if std::mem::take(&mut failing) {
                     tracing::info!("Farad accepts lines again");
                 }
-                wait = RETRY_MIN;
+                backoff.reset();
             }
             Err(Failure::Refused(why)) => {
                 queue.done(&batch, &queue.counters.dropped);
@@ -155,8 +155,7 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
                 if !std::mem::replace(&mut failing, true) {
                     tracing::warn!("cannot write to Farad, retrying: {why}");
                 }
-                sleep(asked.unwrap_or(wait).min(RETRY_MAX)).await;
-                wait = (wait * 2).min(RETRY_MAX);
+                sleep(asked.unwrap_or(backoff.fail()).min(RETRY_MAX)).await;
                 url = members.next().unwrap_or(url);
             }
         }

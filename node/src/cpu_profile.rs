@@ -1,7 +1,7 @@
 //! `-cpuprofile FILE`: where the server spends its processor time, from its start on.
 
 use api::CpuProfile;
-use engine::process::Process;
+use limits::process::Process;
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;

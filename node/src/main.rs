@@ -3,12 +3,12 @@
 
 mod commands;
 mod cpu_profile;
-mod listeners;
 mod logging;
 mod memory;
 mod open_files;
 mod options;
 mod pidfile;
+mod ports;
 mod repeat_filter;
 mod run;
 mod scalers;

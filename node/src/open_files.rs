@@ -15,7 +15,7 @@ pub fn raise_limit() {
 mod tests {
     #[test]
     fn the_limit_is_raised() {
-        let limit = || engine::process::open_files_max().expect("a limit");
+        let limit = || limits::process::open_files_max().expect("a limit");
         super::raise_limit();
         let all = limit();
         let low = libc::rlimit { rlim_cur: all - 1, rlim_max: all };

@@ -3,11 +3,10 @@
 use cluster::rpc::{Security, TlsFiles};
 use config::Config;
 use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, WithoutMajority};
-use engine::incoming::MemoryBudget;
-use engine::options::incoming_bytes_max;
 use engine::{Alone, ClusterOptions, Configure, Configured, Scalers};
 use handler::{Endpoint, Services};
 use influx::{Credentials, MetaNode};
+use limits::{MemoryBudget, MemoryPlan, Share};
 use pipeline::nodes::http_post::Endpoint as NodeEndpoint;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -37,10 +36,12 @@ pub fn engine(
     options.group_ttl = farad.group_ttl;
     options.group_memory_max = farad.group_memory_max.0;
     options.task_memory_max = farad.task_memory_max.0;
-    options.series_memory_max = farad.series_memory_max.0;
+    if farad.series_memory_max.0 > 0 {
+        options.memory.set(Share::Series, farad.series_memory_max.0);
+    }
     options.memory_meter = Some(crate::memory::taken);
     options.memory_budget = engine::options::memory_budget(crate::memory::release);
-    options.incoming_memory = MemoryBudget::new(incoming_bytes_max() - scraped_bytes_max(config));
+    options.incoming_memory = MemoryBudget::of(&options.memory, Share::Input, scraped_bytes_max(config));
     options.default_retention_policy.clone_from(&config.default_retention_policy);
     options.deadman = deadman(config);
     options.cluster = cluster(config)?;
@@ -107,7 +108,8 @@ fn configured(
 
 /// Memory for the answers of scraped targets: a part of that for what comes in. Scrapers may be added while the server runs.
 pub fn scraped_bytes_max(config: &Config) -> u64 {
-    incoming_bytes_max() / if config.scraper.iter().any(|table| table.enabled) { 4 } else { 16 }
+    MemoryPlan::of_process().max(Share::Input)
+        / if config.scraper.iter().any(|table| table.enabled) { 4 } else { 16 }
 }
 
 /// How a member of a cluster goes on without a majority; `None` if it cannot.

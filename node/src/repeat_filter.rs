@@ -1,6 +1,6 @@
 //! Thins out warnings and errors that repeat word for word, because something is tried again and again.
 
-use cluster::LogBackoff;
+use limits::LogThrottle;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
@@ -9,18 +9,18 @@ use std::time::Instant;
 const LINES_MAX: usize = 1000;
 
 #[derive(Default)]
-pub struct RepeatFilter(Mutex<HashMap<String, LogBackoff>>);
+pub struct RepeatFilter(Mutex<HashMap<String, LogThrottle>>);
 
 impl RepeatFilter {
     /// Returns how many lines like this one were left out before it, or `None` when this one is to be left
     /// out too.
     pub fn due(&self, line: &str, now: Instant) -> Option<u64> {
         let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(backoff) = lines.get_mut(line) {
-            return backoff.due(now);
+        if let Some(throttle) = lines.get_mut(line) {
+            return throttle.due(now);
         }
         if lines.len() >= LINES_MAX {
-            lines.retain(|_, backoff| !backoff.is_over(now));
+            lines.retain(|_, throttle| !throttle.is_over(now));
         }
         if lines.len() >= LINES_MAX {
             return Some(0);

@@ -3,10 +3,12 @@
 use crate::cpu_profile::ProfileFile;
 use crate::pidfile::Pidfile;
 use crate::signals::Stops;
-use crate::{listeners, logging, options};
+use crate::{logging, options, ports};
 use api::load_dir::LoadDir;
 use config::{Config, Loaded};
 use engine::Engine;
+use jobs::Jobs;
+use limits::Share;
 use std::fmt::Display;
 use std::fs::File;
 use std::io::BufReader;
@@ -81,7 +83,7 @@ pub fn check(config: &Config) -> Result<(), String> {
         }
     }
     options::check(config)?;
-    listeners::check(config)
+    ports::check(config)
 }
 
 /// What comes after the server has ended in order.
@@ -107,7 +109,7 @@ async fn serve(
     log: logging::Handle,
     pidfile: Option<PathBuf>,
 ) -> Result<End, String> {
-    let running: Arc<OnceLock<Weak<Engine>>> = Arc::default();
+    let running: Arc<OnceLock<Weak<Jobs>>> = Arc::default();
     let reloaded = running.clone();
     let load_dir = config.load.enabled.then(|| Arc::new(LoadDir::new(config.load.dir.clone().into())));
     let loaded = load_dir.clone();
@@ -115,11 +117,11 @@ async fn serve(
     let (tls, auth) = (options::tls(config)?, options::auth(config)?);
     let of_api = tls.clone();
     let reload = move || match reloaded.get().and_then(Weak::upgrade) {
-        Some(engine) => {
+        Some(jobs) => {
             if let Some(tls) = &of_api {
                 reloaded_certificates("the API", tls.reload());
             }
-            reload(&engine, loaded.clone(), has_certificates);
+            reload(jobs, loaded.clone(), has_certificates);
         }
         None => tracing::info!("received SIGHUP: there is nothing to reload yet"),
     };
@@ -147,10 +149,11 @@ async fn serve(
         );
     }
     // Cannot fail: nothing else sets it.
-    let _ = running.set(Arc::downgrade(&engine));
+    let backend = api::Backend::start(&engine).await;
+    let _ = running.set(Arc::downgrade(&backend.jobs));
     engine.reconcile().await;
     if let Some(load_dir) = load_dir.clone() {
-        let loading = engine.clone();
+        let loading = backend.jobs.clone();
         let loaded = tokio::spawn(async move { load_dir.load(&loading, false).await });
         // A member of a cluster may have to wait for others, which may want to see it answer.
         let _ = tokio::time::timeout(LOAD_WAIT, loaded).await;
@@ -162,7 +165,7 @@ async fn serve(
         write_tracing: config.http.write_tracing,
         max_body_bytes: config.farad.max_body_bytes.0,
         partial_writes: config.farad.partial_writes,
-        answer_bytes_max: engine::process::memory_bytes().map_or(u64::MAX, |all| all / 8),
+        answer_bytes_max: engine.options().memory.max(Share::Responses),
         client_limits: api::ClientLimits {
             connections: usize::try_from(config.http.max_connections_per_client).unwrap_or_default(),
             requests: u64::try_from(config.http.max_requests_per_client).unwrap_or_default(),
@@ -183,10 +186,10 @@ async fn serve(
         }),
         server,
     };
-    let listener = listener.with_opentsdb(listeners::open(config, &engine)?);
+    let listener = listener.with_opentsdb(ports::open(config, &backend.listeners)?);
     scraper::start(&engine, options::scraped_bytes_max(config));
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    let serving = tokio::spawn(api::serve(listener, engine.clone(), settings, Arc::new(log), stopped));
+    let serving = tokio::spawn(api::serve(listener, backend.clone(), settings, Arc::new(log), stopped));
     tracing::info!(address = config.http.bind_address, version = VERSION, "listening");
     let exposed_handlers = &engine.options().exposed_handlers;
     if !exposed_handlers.is_empty() {
@@ -232,16 +235,15 @@ fn reloaded_certificates(port: &str, result: Result<(), impl Display>) {
     }
 }
 
-fn reload(engine: &Arc<Engine>, load_dir: Option<Arc<LoadDir>>, has_certificates: bool) {
+fn reload(jobs: Arc<Jobs>, load_dir: Option<Arc<LoadDir>>, has_certificates: bool) {
     if has_certificates {
-        reloaded_certificates("the peer port", engine.reload());
+        reloaded_certificates("the peer port", jobs.engine.reload());
     }
-    let engine = engine.clone();
     tokio::spawn(async move {
         if let Some(load_dir) = load_dir {
-            load_dir.load(&engine, true).await;
+            load_dir.load(&jobs, true).await;
         }
-        match engine.reload_sources().await {
+        match jobs.engine.reload_sources().await {
             Ok(()) => tracing::info!("received SIGHUP: reloaded the sources of sideload nodes"),
             Err(error) => tracing::error!(error, "failed to reload sideload sources"),
         }

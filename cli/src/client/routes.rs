@@ -3,6 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api_types::{
+    Alerts, Event, Events, Explanation, Handler, Handlers, History, Reloaded, ServiceTest, ServiceTests,
+    Silence, Silences, Task, Template, TestResult, Topic, Topics,
+};
 use reqwest::blocking::Response;
 use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
@@ -10,11 +14,7 @@ use serde_json::{Value, json};
 
 use super::{BASE, Client, ClientError, escape};
 use crate::printable::{self, Lines};
-use crate::shapes::{
-    AlertHistory, Alerts, Checked, DebugVars, Explanation, Job, Reloaded, ServiceTest, ServiceTestResult,
-    ServiceTests, Silence, Silences, Task, Template, TemplateChange, Topic, TopicEvent, TopicEvents,
-    TopicHandler, TopicHandlers, Topics,
-};
+use crate::shapes::{Checked, DebugVars, Job, TemplateChange};
 
 /// Below the base.
 pub const FLUX_TASKS: &str = "/api/v2/tasks";
@@ -146,7 +146,7 @@ impl Client {
     }
 
     /// Runs a test with its own options. `path` is its link.
-    pub fn test_service(&self, path: &str) -> Result<ServiceTestResult, ClientError> {
+    pub fn test_service(&self, path: &str) -> Result<TestResult, ClientError> {
         serde_json::from_value(self.order(path, &json!({}))?).map_err(ClientError::Decode)
     }
 
@@ -155,18 +155,18 @@ impl Client {
     }
 
     /// `path` is the topic's link to its events.
-    pub fn topic_events(&self, path: &str) -> Result<Vec<TopicEvent>, ClientError> {
-        let events: TopicEvents = self.get_lines(path, &[("min-level", "OK")])?;
+    pub fn topic_events(&self, path: &str) -> Result<Vec<Event>, ClientError> {
+        let events: Events = self.get_lines(path, &[("min-level", "OK")])?;
         Ok(events.events.unwrap_or_default())
     }
 
     /// The handlers whose id matches the pattern. `path` is the topic's link to its handlers.
-    pub fn topic_handlers(&self, path: &str, pattern: &str) -> Result<Vec<TopicHandler>, ClientError> {
-        let handlers: TopicHandlers = self.get(path, &[("pattern", pattern)])?;
+    pub fn topic_handlers(&self, path: &str, pattern: &str) -> Result<Vec<Handler>, ClientError> {
+        let handlers: Handlers = self.get(path, &[("pattern", pattern)])?;
         Ok(handlers.handlers.unwrap_or_default())
     }
 
-    pub fn topic_handler(&self, topic: &str, id: &str) -> Result<TopicHandler, ClientError> {
+    pub fn topic_handler(&self, topic: &str, id: &str) -> Result<Handler, ClientError> {
         self.get(&topic_handler_path(topic, id), &[])
     }
 
@@ -239,7 +239,7 @@ impl Client {
         self.get_lines(&format!("{BASE}/alerts"), query)
     }
 
-    pub fn alert_history(&self, query: &[(&str, &str)]) -> Result<AlertHistory, ClientError> {
+    pub fn alert_history(&self, query: &[(&str, &str)]) -> Result<History, ClientError> {
         self.get_lines(&format!("{BASE}/alerts/history"), query)
     }
 

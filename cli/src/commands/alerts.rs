@@ -2,13 +2,14 @@
 
 mod explain;
 
+use api_types::{Alert, Suppressed};
+
 use super::list::widest;
 use super::{Command, JSON};
 use crate::client::BASE;
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::go;
 use crate::session::{Failure, Session};
-use crate::shapes::{Alert, Suppressed};
 
 pub(super) const ALERTS: Command = Command {
     name: "alerts",

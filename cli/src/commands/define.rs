@@ -1,12 +1,13 @@
 //! `kapacitor define`: makes or changes a task.
 
+use api_types::Dbrp;
 use reqwest::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::Command;
 use super::switch::{DISABLED, ENABLED, RESET, reload, tell_warnings};
 use crate::client::{ClientError, task_path};
-use crate::dbrp::Dbrp;
+use crate::dbrp;
 use crate::excerpt::Mistake;
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
@@ -152,7 +153,7 @@ fn settings(
     let pairs: Vec<Dbrp> = parsed
         .all("dbrp")
         .map(|text| {
-            Dbrp::parse(text).map_err(|why| {
+            dbrp::parse(text).map_err(|why| {
                 Failure::Arguments(format!("invalid value {} for flag -dbrp: {why}", tick::quote(text)))
             })
         })

@@ -1,9 +1,10 @@
 //! `kapacitor delete`.
 
+use api_types::Link;
+
 use super::{Command, switch};
 use crate::client::topic_handlers_path;
 use crate::session::{Failure, Session};
-use crate::shapes::Link;
 
 pub(super) const DELETE: Command = Command {
     name: "delete",

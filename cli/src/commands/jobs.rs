@@ -1,5 +1,6 @@
 //! Times of recordings and replays, and waiting for their end.
 
+use limits::Backoff;
 use std::io;
 use std::thread;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use crate::session::{Failure, Session};
 use crate::shapes::Job;
 
 /// First and longest wait between two looks at a job.
-const POLL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
+const POLL: Backoff = Backoff::millis(50, 500);
 
 /// Characters of the progress bar.
 const BAR: usize = 40;
@@ -35,7 +36,7 @@ pub(super) fn wait(session: &mut Session<'_>, job: Job) -> Result<Job, Failure> 
 }
 
 fn poll(session: &mut Session<'_>, mut job: Job) -> Result<Job, Failure> {
-    let (mut pause, mut warned) = (POLL.0, false);
+    let (mut backoff, mut warned) = (POLL, false);
     while job.status == "running" {
         if !job.error.is_empty() && !warned {
             warned = true;
@@ -46,8 +47,7 @@ fn poll(session: &mut Session<'_>, mut job: Job) -> Result<Job, Failure> {
             write!(session.err, "{}", bar(&job))?;
             session.err.flush()?;
         }
-        thread::sleep(pause);
-        pause = (pause * 2).min(POLL.1);
+        thread::sleep(backoff.fail());
         job = session.client.get(&job.link.href, &[])?;
     }
     Ok(job)

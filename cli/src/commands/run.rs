@@ -21,7 +21,7 @@ use super::define::read;
 use super::jobs::CLEAR;
 use super::switch::tell_warnings;
 use super::{Command, JSON};
-use crate::dbrp::Dbrp;
+use crate::dbrp;
 use crate::excerpt::Mistake;
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::interrupt::interrupted;
@@ -205,7 +205,7 @@ fn standard_input(input: Option<&std::fs::File>) -> Result<Source, String> {
 pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> Result<Script, Failure> {
     let mut script = Script::read(path, |file| files::read_given(file)).map_err(Failure::Failed)?;
     let pairs = given.all("dbrp").map(|text| {
-        let pair = Dbrp::parse(text).map_err(|why| {
+        let pair = dbrp::parse(text).map_err(|why| {
             Failure::Arguments(format!("invalid value {} for flag -dbrp: {why}", tick::quote(text)))
         })?;
         Ok((pair.database, pair.retention_policy))

@@ -1,10 +1,11 @@
 //! `kapacitor show`: everything about one task.
 
+use api_types::NodeError;
+
 use super::{Command, JSON};
 use crate::client::task_path;
 use crate::flags::{self, Flag, Kind};
 use crate::session::{Failure, Session};
-use crate::shapes::NodeError;
 use crate::{dbrp, go, vars};
 
 const FLAGS: &[Flag] =

@@ -1,12 +1,12 @@
 //! `kapacitor enable`, `disable` and `reload`: the status of tasks.
 
+use api_types::Task;
 use serde_json::json;
 
 use super::Command;
 use crate::flags::{self, Flag, Kind};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
-use crate::shapes::Task;
 
 pub(super) const ENABLE: Command = Command {
     name: "enable",

@@ -2,6 +2,7 @@
 
 use super::Command;
 use crate::session::{Failure, Session};
+use crate::version;
 
 pub(super) const VERSION: Command = Command {
     name: "version",
@@ -19,10 +20,6 @@ fn run(session: &mut Session<'_>, _args: &[String]) -> Result<(), Failure> {
 /// The version as the programs print it.
 pub(crate) fn line() -> String {
     format!("Kapacitor OSS {} (git: {BRANCH} {COMMIT})", version())
-}
-
-pub(crate) fn version() -> &'static str {
-    option_env!("FARAD_VERSION").unwrap_or(env!("CARGO_PKG_VERSION"))
 }
 
 // A release sets these when it is built.

@@ -128,11 +128,10 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 
 /// Waits until a member is alive, and reports its status meanwhile.
 fn wait(session: &mut Session<'_>, mut member: Member, begun: Instant) -> Result<(Value, Member), Failure> {
-    let mut pause = POLL_INTERVAL_MIN;
+    let mut backoff = limits::Backoff::new(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
     session.progress(&format!("{} is {}; waiting...", shown(&member), member.status));
     loop {
-        sleep(pause);
-        pause = (pause * 2).min(POLL_INTERVAL_MAX);
+        sleep(backoff.fail());
         let (value, cluster) = session.cluster()?;
         let found = cluster.members.iter().position(|found| found.id == member.id);
         if let Some(at) = found {

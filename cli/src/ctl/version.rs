@@ -2,7 +2,8 @@
 
 use super::session::{Failure, Session};
 use super::{Command, Given};
-use crate::commands::version::{line, version};
+use crate::commands::version::line;
+use crate::version;
 use serde_json::json;
 
 pub(super) const VERSION: Command = Command {

@@ -106,14 +106,7 @@ impl Delivery {
 }
 
 fn encode(out: &mut String, text: &str) {
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._:".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            // Writing to a String cannot fail.
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
+    out.push_str(&gofmt::url::escape_except(text, "-._:"));
 }
 
 /// The beginning of a text, at most `bytes_max` bytes. Used for error texts, which come from outside.

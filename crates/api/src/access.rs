@@ -5,7 +5,7 @@ use http::header::{REFERER, USER_AGENT};
 use http::{HeaderName, Request, StatusCode, Uri};
 use std::net::SocketAddr;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
-use template::number::{format_duration, format_time_rfc3339nano};
+use template::number::format_time_rfc3339nano;
 
 /// The user agent of the container's health check (`deploy/docker/healthcheck.sh`).
 const HEALTH_CHECK: &str = "farad-healthcheck";
@@ -49,8 +49,7 @@ impl Access {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let mut start = String::new();
         format_time_rfc3339nano(&mut start, nanos(now.saturating_sub(took)));
-        let mut duration = String::new();
-        format_duration(&mut duration, nanos(took));
+        let duration = gofmt::duration(nanos(took));
         tracing::info!(
             service = "http",
             host = self.host,

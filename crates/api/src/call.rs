@@ -1,12 +1,14 @@
 //! One request on its way to its route.
 
+mod body;
+
 use crate::auth::Client;
 use crate::query;
 use crate::reply::Reply;
-use crate::server::Server;
+use crate::state::Server;
 use axum::body::Body;
-use engine::incoming::Reservation;
 use http::request::Parts;
+use limits::budget::Reservation;
 use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -39,7 +39,7 @@ pub struct CpuProfile(ProfilerGuard<'static>);
 impl CpuProfile {
     pub fn start() -> Result<CpuProfile, CpuProfileError> {
         let program = std::fs::metadata("/proc/self/exe").map_or(0, |program| program.len());
-        if engine::process::memory_bytes().is_some_and(|all| program * NAMES_FACTOR > all) {
+        if limits::process::memory_bytes().is_some_and(|all| program * NAMES_FACTOR > all) {
             return Err(CpuProfileError::Memory);
         }
         let profiler = ProfilerGuardBuilder::default().frequency(FREQUENCY).blocklist(&LOCKING);

@@ -1,15 +1,14 @@
 //! The statistics of a member in Kapacitor's form: objects with a name, tags and values.
 
-use engine::figures::Ingress;
 use engine::inputs::InputView;
 use engine::status::{ClusterStatus, MemberStatus, Role, State};
+use engine::task_stats::Ingress;
 use engine::{Engine, TaskView};
 use inputs::{Lines, Series};
 use pipeline::Task;
 use serde_json::{Map, Value, json};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::Ordering::Relaxed;
-use template::number::format_duration;
 use uuid::Uuid;
 
 /// The mean time that a node takes for a message, in nanoseconds.
@@ -54,9 +53,7 @@ impl Stat {
     /// As `/debug/vars` shows it: with the mean time of a node as a text.
     pub fn json(mut self, server: &pipeline::Server) -> Value {
         if let Some(time) = self.values.get_mut(EXEC_TIME) {
-            let mut text = String::new();
-            format_duration(&mut text, time.as_i64().unwrap_or(i64::MAX));
-            *time = text.into();
+            *time = gofmt::duration(time.as_i64().unwrap_or(i64::MAX)).into();
         }
         let tags: Map<String, Value> =
             self.all_tags(server).map(|(key, value)| (key.to_owned(), json!(value))).collect();
@@ -83,7 +80,7 @@ impl Stat {
     }
 }
 
-pub fn all(engine: &Engine, tasks: &[TaskView], taken: Vec<Ingress>) -> Vec<Stat> {
+pub fn all(engine: &Engine, inputs: &[InputView], tasks: &[TaskView], taken: Vec<Ingress>) -> Vec<Stat> {
     let mut stats = ingress(taken);
     for (name, topic) in engine.catalog().topics() {
         stats.push(Stat::new("topics", [("id", name.to_string())]).with("collected", topic.collected()));
@@ -93,7 +90,7 @@ pub fn all(engine: &Engine, tasks: &[TaskView], taken: Vec<Ingress>) -> Vec<Stat
         edges(&mut stats, view, task);
         nodes(&mut stats, view, task);
     }
-    stats.extend(engine.inputs().iter().map(input));
+    stats.extend(inputs.iter().map(input));
     stats.extend(cluster(&engine.local_status()));
     stats
 }

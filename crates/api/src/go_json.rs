@@ -9,6 +9,12 @@ pub fn read(bytes: &[u8]) -> Result<Value, String> {
         .map_err(|error| describe(bytes, &error))
 }
 
+/// Finds a member of a JSON object as Go does: case does not matter, and the last of several counts.
+pub fn member<'v>(object: &'v Value, name: &str) -> Option<&'v Value> {
+    let members = object.as_object()?;
+    members.iter().rev().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+}
+
 fn describe(bytes: &[u8], error: &serde_json::Error) -> String {
     if bytes.iter().all(u8::is_ascii_whitespace) {
         return "EOF".to_owned();

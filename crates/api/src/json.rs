@@ -1,7 +1,9 @@
 //! JSON as Go's encoder writes it: HTML characters escaped, four spaces of indentation.
 
-use crate::reply::pieces::{Frame, pieces};
+pub mod pieces;
+
 use bytes::Bytes;
+use pieces::{Frame, pieces};
 use serde_json::{Number, Value};
 use template::number::{format_int, format_time_rfc3339nano, json_float};
 

@@ -1,7 +1,7 @@
 //! Binds the address of the API.
 
-use crate::Tls;
-use engine::inputs::HttpConnection;
+use crate::tls::Tls;
+use listeners::HttpConnection;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -7,13 +7,15 @@
 mod define;
 mod flux;
 
+pub use api_types::{FileWarning as Warning, Loaded as Report, NotLoaded as Failure};
+
 use catalog::load_dir::MISSING;
 use catalog::{Definition, Freshness, LoadedFile};
 use config::load_dir::{self, Contents, File, Format, Kind};
 use define::{Content, TemplateVars};
 use engine::Engine;
+use jobs::Jobs;
 use model::Name;
-use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -29,32 +31,10 @@ pub struct LoadDir {
     loading: Mutex<()>,
 }
 
-/// The outcome of a load.
-#[derive(Debug, Default, Serialize)]
-pub struct Report {
-    /// Files that were read.
-    pub files: usize,
-    /// Definitions that were deleted because no file has them any more.
-    pub deleted: usize,
-    pub failed: Vec<Failure>,
-    pub warnings: Vec<Warning>,
-}
-
-#[derive(Debug, Serialize)]
-pub struct Failure {
-    pub file: String,
-    pub error: String,
-}
-
-#[derive(Debug, Serialize)]
-pub struct Warning {
-    pub file: String,
-    pub warning: String,
-}
-
 /// One load of the directory.
 struct Load<'e> {
     engine: &'e Engine,
+    jobs: &'e Jobs,
     /// Restores also what was changed since its file was loaded.
     restores: bool,
     turn: Instant,
@@ -75,7 +55,8 @@ impl LoadDir {
 
     /// Loads all files. Those that cannot be loaded are logged with the reason, and stop nothing else. `asked` is false at
     /// the start: in a cluster, a member that starts leaves alone what was changed or deleted since its file was loaded.
-    pub async fn load(&self, engine: &Engine, asked: bool) -> Report {
+    pub async fn load(&self, jobs: &Jobs, asked: bool) -> Report {
+        let engine = &jobs.engine;
         let _one = self.loading.lock().await;
         let nothing = |error: String| {
             let file = self.path.display().to_string();
@@ -89,7 +70,7 @@ impl LoadDir {
         let (report, done) = match read.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(contents) => {
                 let restores = asked || engine.catalog().members().next().is_none();
-                Load::new(engine, restores).run(contents).await
+                Load::new(jobs, restores).run(contents).await
             }
             Err(error) => {
                 tracing::error!(dir = %self.path.display(), error, "cannot read the load directory; nothing is changed");
@@ -104,10 +85,21 @@ impl LoadDir {
 }
 
 impl Load<'_> {
-    fn new(engine: &Engine, restores: bool) -> Load<'_> {
+    fn new(jobs: &Jobs, restores: bool) -> Load<'_> {
         let (defined, left, done) = (BTreeMap::new(), Vec::new(), Vec::new());
         let (turn, failed, warnings) = (Instant::now(), Vec::new(), Vec::new());
-        Load { engine, restores, turn, defined, left, vars: TemplateVars::new(), done, failed, warnings }
+        Load {
+            engine: &jobs.engine,
+            jobs,
+            restores,
+            turn,
+            defined,
+            left,
+            vars: TemplateVars::new(),
+            done,
+            failed,
+            warnings,
+        }
     }
 
     async fn run(mut self, contents: Contents) -> (Report, Vec<LoadedFile>) {
@@ -202,11 +194,11 @@ impl Load<'_> {
         };
         match freshness {
             Freshness::New => {
-                content.define(self.engine, true, &self.vars).await.map_err(|error| error.to_string())?;
+                content.define(self.jobs, true, &self.vars).await.map_err(|error| error.to_string())?;
                 self.left.extend(before.map(|before| (before, None)));
             }
             Freshness::Current if self.restores => {
-                content.define(self.engine, false, &self.vars).await.map_err(|error| error.to_string())?;
+                content.define(self.jobs, false, &self.vars).await.map_err(|error| error.to_string())?;
             }
             Freshness::Current => {}
             Freshness::Outdated => {
@@ -242,7 +234,7 @@ impl Load<'_> {
         let mut deleted = 0;
         for (definition, path) in std::mem::take(&mut self.left) {
             if !self.defined.contains_key(&definition) {
-                if let Err(error) = define::delete(self.engine, &definition).await {
+                if let Err(error) = define::delete(self.jobs, &definition).await {
                     let file = path.as_deref().unwrap_or_default();
                     tracing::error!(file, %error, "cannot delete what a file of the load directory had defined");
                     self.failed.push(Failure { file: file.to_owned(), error: error.to_string() });

@@ -3,7 +3,7 @@
 mod filter;
 mod line;
 
-use crate::server::clients::network;
+use crate::clients::network;
 use bytes::Bytes;
 use engine::Engine;
 use engine::cluster_log::{LogQuery, MemberLog};
@@ -90,7 +90,7 @@ impl LogStreams {
     /// Lets clients of other members follow this one, whose name its lines have from now on.
     pub fn share(self: &Arc<Self>, engine: &Engine, member: &str) {
         self.member.get_or_init(|| member.to_owned());
-        engine.share_log(self.clone());
+        engine.share_log(self);
     }
 
     pub fn publish(&self, mut line: LogLine) {

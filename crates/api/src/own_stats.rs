@@ -1,25 +1,17 @@
 //! Writes the statistics of this member as points, so that tasks can watch the server itself.
 
 use crate::gather::{self, Stat};
-use crate::server::Server;
-use engine::process::Process;
+use crate::settings::OwnStats;
+use crate::state::Server;
 use inputs::Lines;
 use jiff::Timestamp;
+use limits::process::Process;
 use line::Precision;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// Longest text of all points. Each is a few hundred bytes long.
 const LINES_BYTES_MAX: usize = 256 << 20;
-
-/// The table `[stats]`.
-#[derive(Clone, Debug)]
-pub struct OwnStats {
-    pub interval: Duration,
-    pub database: String,
-    pub retention_policy: String,
-}
 
 /// Writes all statistics at intervals, as long as a task reads the database.
 pub async fn write_regularly(server: Arc<Server>, settings: OwnStats) {
@@ -49,7 +41,7 @@ async fn write(
         let now = i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
         let mut sink = |chunk: &[u8]| write.feed(chunk);
         let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink);
-        let stats = gather::all(engine, &views, engine.local_ingress());
+        let stats = gather::all(engine, &server.listeners.inputs(), &views, engine.local_ingress());
         for stat in stats.into_iter().chain(global(server)) {
             stat.write(&server.settings.server, now, &mut lines).map_err(|error| error.to_string())?;
         }

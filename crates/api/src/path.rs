@@ -1,5 +1,8 @@
 //! Cleans paths as Go's request multiplexer does before it looks for a route.
 
+/// The prefix of Kapacitor's routes.
+pub const BASE: &str = "/kapacitor/v1";
+
 /// The clean form of a path; `None` when it is clean already.
 pub fn cleaned(path: &str) -> Option<String> {
     let suspect = !path.starts_with('/') || path.contains("//") || path.contains("/.");

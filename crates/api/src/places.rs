@@ -1,6 +1,6 @@
 //! Places for answers that stay open for long, such as live pages. One address gets at most as many as it leaves for others.
 
-use crate::server::clients::network;
+use crate::clients::network;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -1,5 +1,6 @@
 //! The query of a request, read as Go's `net/url` does.
 
+pub use gofmt::url::unescape;
 use std::borrow::Cow;
 
 /// The first value of a key; `None` when it is not there.
@@ -17,28 +18,6 @@ pub fn pairs(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> 
     let parts = query.split('&').filter(|part| !part.is_empty() && !part.contains(';'));
     let pairs = parts.map(|part| part.split_once('=').unwrap_or((part, "")));
     pairs.filter_map(|(key, value)| Some((unescape(key, true)?, unescape(value, true)?)))
-}
-
-/// Undoes percent-encoding and, with `plus`, `+` for a space. Returns `None` when an escape is invalid. Bytes
-/// that are not UTF-8 are replaced.
-pub fn unescape(text: &str, plus: bool) -> Option<Cow<'_, str>> {
-    if !text.bytes().any(|byte| byte == b'%' || (plus && byte == b'+')) {
-        return Some(Cow::Borrowed(text));
-    }
-    let mut out = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    while let Some(byte) = bytes.next() {
-        out.push(match byte {
-            b'%' => hex(bytes.next()?)? << 4 | hex(bytes.next()?)?,
-            b'+' if plus => b' ',
-            other => other,
-        });
-    }
-    Some(Cow::Owned(String::from_utf8_lossy(&out).into_owned()))
-}
-
-fn hex(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).map(|value| value as u8)
 }
 
 #[cfg(test)]

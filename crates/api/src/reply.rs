@@ -2,7 +2,6 @@
 
 pub mod gzip;
 pub mod memory;
-pub mod pieces;
 
 use crate::json;
 use axum::body::Body;

@@ -2,12 +2,13 @@
 //! in a slash takes everything below it.
 
 mod admin;
-pub mod alertmanager;
+mod alertmanager;
 mod alerts;
 mod backup;
 mod check;
 mod cluster;
 mod config;
+mod consistency;
 mod console;
 mod explain;
 mod flux;
@@ -27,19 +28,19 @@ mod sideload;
 mod silences;
 mod storage;
 mod subscriptions;
-pub mod tasks;
+mod tasks;
 mod templates;
-pub mod topics;
+mod topics;
 mod users;
 mod vars;
 mod write;
 
-use crate::auth::guard;
 use crate::call::Call;
-use crate::consistency;
+use crate::guard::guard;
+use crate::path::BASE;
 use crate::query::unescape;
 use crate::reply::Reply;
-use crate::server::Server;
+use crate::state::Server;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware;
@@ -53,9 +54,6 @@ use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 
-pub use cluster::refusal;
-pub use console::{is_open_page, is_page, is_typing, log_in_first, readable};
-
 pub type Answer = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
 pub type Handler = fn(Call) -> Answer;
@@ -65,8 +63,6 @@ struct Route {
     pattern: &'static str,
     handler: Handler,
 }
-
-pub const BASE: &str = "/kapacitor/v1";
 
 /// Requests below this base go to the routes of [`BASE`].
 const PREVIEW: &str = "/kapacitor/v1preview";
@@ -270,12 +266,6 @@ async fn run(route: &'static Route, server: Arc<Server>, request: Request) -> Re
             Reply::error(StatusCode::INTERNAL_SERVER_ERROR, text).closing()
         }
     }
-}
-
-/// Finds a member of a JSON object as Go does: case does not matter, and the last of several counts.
-pub fn member<'v>(object: &'v Value, name: &str) -> Option<&'v Value> {
-    let members = object.as_object()?;
-    members.iter().rev().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
 }
 
 /// All patterns with their methods, as `/:routes` shows them.

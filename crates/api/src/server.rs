@@ -1,29 +1,19 @@
 //! Accepts connections up to a limit. When the server stops, running requests are finished first.
 
 mod answer;
-pub mod clients;
 mod connection;
 mod grpc;
-mod heads;
 mod pulse;
 mod repoll;
 
-use crate::auth::{self, Passwords};
-use crate::body::cpu::CpuLimiter;
-use crate::health::Health;
+use crate::guard;
 use crate::listen::Listener;
-use crate::live::LivePages;
 use crate::own_stats;
-use crate::reply::memory::AnswerMemory;
 use crate::settings::{Log, Settings};
+use crate::state::{Backend, Server};
 use axum::Router;
-use clients::Clients;
 use connection::Incoming;
-use engine::Engine;
-use engine::incoming::MemoryBudget;
-use http::HeaderValue;
 use std::net::SocketAddr;
-use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -35,9 +25,6 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The heads of requests may take one part in so many of the memory that bodies may take.
-const HEADS_PART: u64 = 8;
-
 /// Answer to a connection above the limit.
 const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 28\r\n\r\ntoo many connections at once";
 
@@ -47,83 +34,15 @@ const CLIENT_FULL: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nConnection: close
 /// Answer to a connection whose next request has a head for which there is no memory.
 const HEADS_FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 79\r\n\r\ntoo many requests with long headers at once: try again, or send shorter headers";
 
-/// The engine that answers a request, and what all requests share.
-pub struct Server {
-    pub engine: Arc<Engine>,
-    pub shared: Arc<Shared>,
-}
-
-pub struct Shared {
-    pub settings: Settings,
-    pub log: Arc<dyn Log>,
-    pub health: Health,
-    pub body_memory: Arc<MemoryBudget>,
-    pub answer_memory: AnswerMemory,
-    pub cpu: CpuLimiter,
-    pub passwords: Passwords,
-    /// For work that takes a few milliseconds and cannot be cut into steps.
-    pub short_cpu: CpuLimiter,
-    pub clients: Clients,
-    /// Pages of the console that are open.
-    pub live_pages: LivePages,
-    /// Clients speak TLS with this server.
-    pub has_tls: bool,
-    version: HeaderValue,
-    /// The part of request ids that identifies this process.
-    node: [u8; 6],
-}
-
-impl Deref for Server {
-    type Target = Shared;
-
-    fn deref(&self) -> &Shared {
-        &self.shared
-    }
-}
-
-impl Server {
-    /// While this member is alone, what it knows of tasks and alerts is in an engine of its own.
-    pub fn for_reading(self: Arc<Server>) -> Arc<Server> {
-        match self.engine.alone() {
-            Some(engine) => Arc::new(Server { engine, shared: self.shared.clone() }),
-            None => self,
-        }
-    }
-}
-
 /// Answers requests until `stopped` is true and the running ones have finished.
 pub async fn serve(
     Listener { api, tls, mut opentsdb, opentelemetry }: Listener,
-    engine: Arc<Engine>,
+    backend: Backend,
     settings: Settings,
     log: Arc<dyn Log>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let version = HeaderValue::from_str(&settings.version).unwrap_or(HeaderValue::from_static("unknown"));
-    let random = uuid::Uuid::new_v4().into_bytes();
-    let node = [random[0] | 1, random[1], random[2], random[3], random[4], random[5]];
-    let body_memory = engine.options().incoming_memory.clone();
-    let answer_memory = AnswerMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
-    let live_pages = LivePages::new(settings.timeouts.page_refresh);
-    let passwords = Passwords::new(settings.auth.bcrypt_cost, settings.auth.cache_expiration);
-    let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADS_PART);
-    let cpu = CpuLimiter::for_scripts(engine.options().memory);
-    let shared = Arc::new(Shared {
-        settings,
-        log,
-        health: Health::default(),
-        body_memory,
-        answer_memory,
-        cpu,
-        passwords,
-        short_cpu: CpuLimiter::default(),
-        clients,
-        live_pages,
-        has_tls: tls.is_some(),
-        version,
-        node,
-    });
-    let server = Arc::new(Server { engine, shared });
+    let server = Arc::new(Server::new(backend, settings, log, tls.is_some()));
     if server.engine.is_clustered() {
         server.log.streams().share(&server.engine, &server.settings.server.hostname);
     }
@@ -134,7 +53,7 @@ pub async fn serve(
     let writing =
         own_stats.map(|settings| tokio::spawn(own_stats::write_regularly(server.clone(), settings)));
     let first_admin =
-        server.settings.auth.required.then(|| tokio::spawn(auth::make_first_admin(server.clone())));
+        server.settings.auth.required.then(|| tokio::spawn(guard::make_first_admin(server.clone())));
     let serving_grpc =
         opentelemetry.map(|listener| tokio::spawn(grpc::serve(listener, server.clone(), stopped.clone())));
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));

@@ -1,7 +1,10 @@
 //! The settings of the API, from the configuration.
 
+use crate::auth::AuthSettings;
+use crate::clients::ClientLimits;
 use crate::load_dir::LoadDir;
-use crate::{AuthSettings, ClientLimits, LogStreams, Origins, OwnStats};
+use crate::logs::LogStreams;
+use crate::origin::Origins;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +39,14 @@ pub struct Settings {
     pub own_stats: Option<OwnStats>,
     /// Names of this member, for the statistics.
     pub server: pipeline::Server,
+}
+
+/// The table `[stats]`.
+#[derive(Clone, Debug)]
+pub struct OwnStats {
+    pub interval: Duration,
+    pub database: String,
+    pub retention_policy: String,
 }
 
 /// How long the server waits for clients, and how often it checks on them.

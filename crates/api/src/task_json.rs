@@ -1,7 +1,7 @@
 //! Tasks as the API shows them.
 
 use crate::json::{link, time};
-use crate::routes::BASE;
+use crate::path::BASE;
 use crate::var_json;
 use engine::{Engine, TaskView};
 use pipeline::graph::DotView;

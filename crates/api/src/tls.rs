@@ -1,7 +1,7 @@
 //! TLS for the API.
 
 use certificates::{Reloading, chain};
-use engine::inputs::Stream;
+use listeners::Stream;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;

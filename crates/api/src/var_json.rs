@@ -1,6 +1,6 @@
 //! Converts the variables of tasks from and to Kapacitor's JSON.
 
-use crate::routes::member;
+use crate::go_json::member;
 use catalog::{Var, VarKind};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;

@@ -61,6 +61,7 @@ async fn many_large_answers_take_little_memory() {
     let data_dir = DataDir::open(&dir).expect("a data directory");
     let options = Options { shards: 4, workers: 2, ..Options::new(&dir) };
     let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
+    let backend = api::Backend::start(&engine).await;
     let listener = bind("127.0.0.1:0", "http").await.expect("a port");
     let address = listener.address().expect("an address");
     let settings = Settings {
@@ -81,8 +82,7 @@ async fn many_large_answers_take_little_memory() {
         server: pipeline::Server::default(),
     };
     let (stop, stopped) = watch::channel(false);
-    let serving =
-        tokio::spawn(serve(listener, engine.clone(), settings, Arc::new(Log(Arc::default())), stopped));
+    let serving = tokio::spawn(serve(listener, backend, settings, Arc::new(Log(Arc::default())), stopped));
 
     let task = r#"{"id": "t", "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}],
         "script": "stream|from().groupBy('h')|httpOut('o')|alert().id('{{ index .Tags \"h\" }}').message('{{ index .Fields \"s\" }}').details('').crit(lambda: TRUE).topic('tp')"}"#;

@@ -6,7 +6,8 @@ mod cluster_options;
 use api::load_dir::LoadDir;
 use catalog::{Status, load_dir};
 use cluster_options::{Address, clustered, three};
-use engine::{Engine, FluxChange, NewFluxTask, Options, TaskChange};
+use engine::{Engine, Options, TaskChange};
+use jobs::{FluxChange, NewFluxTask};
 use std::fs;
 use std::sync::Arc;
 use store::DataDir;
@@ -25,6 +26,7 @@ fn script(endpoint: &str) -> String {
 /// A member with its load directory.
 struct Member {
     engine: Arc<Engine>,
+    jobs: Arc<jobs::Jobs>,
     files: TempDir,
     load_dir: LoadDir,
 }
@@ -38,7 +40,7 @@ impl Member {
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
         engine.reconcile().await;
         let load_dir = LoadDir::new(files.path().to_owned());
-        Member { engine, files, load_dir }
+        Member { jobs: jobs::Jobs::start(&engine).await, engine, files, load_dir }
     }
 
     fn put(&self, path: &str, text: &str) {
@@ -53,12 +55,12 @@ impl Member {
 
     /// As at the start of a server.
     async fn start(&self) {
-        self.load_dir.load(&self.engine, false).await;
+        self.load_dir.load(&self.jobs, false).await;
     }
 
     /// As on SIGHUP.
     async fn hang_up(&self) {
-        self.load_dir.load(&self.engine, true).await;
+        self.load_dir.load(&self.jobs, true).await;
     }
 
     /// All templates, tasks and handlers. Of a task, its template or its endpoint.
@@ -162,7 +164,7 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
         tasks.map(|task| format!("{} {} {}", task.name, task.every, task.active)).collect()
     };
     let load = async || {
-        let failed = server.load_dir.load(&server.engine, true).await.failed;
+        let failed = server.load_dir.load(&server.jobs, true).await.failed;
         failed.into_iter().map(|failure| format!("{}: {}", failure.file, failure.error)).collect::<Vec<_>>()
     };
     server.put("tasks/hourly.flux", &script("cpu / hour", "1h"));
@@ -180,7 +182,7 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
     let id = || server.engine.catalog().flux_tasks().next().map(|(task, _)| task.id);
     let before = id().expect("a task");
     let off = FluxChange { active: Some(false), ..FluxChange::default() };
-    server.engine.update_flux_task(before, off).await.expect("the task is there");
+    server.jobs.update_flux_task(before, off).await.expect("the task is there");
     server.put("tasks/hourly.flux", &script("cpu / hour", "2h"));
     server.put("tasks/bad.flux", &script("mem", "1h"));
     assert_eq!(load().await, [""; 0]);
@@ -195,7 +197,7 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
     assert_eq!(load().await, [""; 0]);
     assert_eq!(defined(), ["cpu 2h true"]);
     let twin = NewFluxTask { flux: script("cpu", "1m"), ..NewFluxTask::default() };
-    server.engine.create_flux_task(twin).await.expect("a task");
+    server.jobs.create_flux_task(twin).await.expect("a task");
     let failed = load().await;
     assert!(failed.len() == 1 && failed[0].contains("are both called cpu: delete one of them"), "{failed:?}");
     assert_eq!(defined().len(), 2);
@@ -206,7 +208,7 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
 async fn a_server_without_flux_tasks_refuses_their_files() {
     let server = Member::open(|_| {}).await;
     server.put("tasks/a.flux", "option task = {name: \"a\", every: 1h}\nx()\n");
-    let failed = server.load_dir.load(&server.engine, true).await.failed;
+    let failed = server.load_dir.load(&server.jobs, true).await.failed;
     assert!(failed[0].error.contains("set enabled = true in the [fluxtask] section"), "{failed:?}");
     server.engine.stop(LIMIT).await;
 }

@@ -112,18 +112,6 @@ impl Catalog {
         self.removed.values()
     }
 
-    /// The member that carries out the deliveries of a topic: the living one that ranks highest for
-    /// it, so that a member that joins or leaves moves only its own topics (rendezvous hashing).
-    /// When no member is alive, all count. Witnesses do not. `None` without other members.
-    pub fn topic_owner(&self, topic: &str) -> Option<MemberId> {
-        let rank =
-            |member: &&Member| (xxhash_rust::xxh3::xxh3_64_with_seed(topic.as_bytes(), member.id), member.id);
-        let workers = || self.members.values().filter(|member| !member.is_witness());
-        let living = workers().filter(|member| member.status == MemberStatus::Alive);
-        let owner = living.max_by_key(rank).or_else(|| workers().max_by_key(rank));
-        owner.map(|member| member.id)
-    }
-
     pub(crate) fn found(
         &mut self,
         id: &str,

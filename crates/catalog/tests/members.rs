@@ -147,7 +147,10 @@ fn topics_have_owners_that_live_and_move_little() {
     let mut cluster = three();
     let topics: Vec<String> = (0..300).map(|number| format!("main:task{number}:alert2")).collect();
     let owners = |cluster: &Member| -> Vec<u64> {
-        topics.iter().map(|topic| cluster.catalog.topic_owner(topic).expect("there are members")).collect()
+        topics
+            .iter()
+            .map(|topic| cluster.catalog.owner(catalog::Duty::Topic(topic)).expect("there are members"))
+            .collect()
     };
     let before = owners(&cluster);
     for id in 1..=3 {
@@ -162,7 +165,7 @@ fn topics_have_owners_that_live_and_move_little() {
         cluster.apply(&Command::SetMemberStatus { id, status: MemberStatus::Down, now: 0 }).expect("known");
     }
     assert_eq!(owners(&cluster), before, "when nobody is known to live, it is as if all did");
-    assert_eq!(Catalog::new().topic_owner("t"), None);
+    assert_eq!(Catalog::new().owner(catalog::Duty::Topic("t")), None);
 }
 
 #[test]
@@ -274,7 +277,7 @@ fn check(catalog: &Catalog, removed: &mut BTreeSet<u64>) {
         assert!(place.replicas.contains(&place.leader) && !place.founders.is_empty());
         assert!(place.replicas.is_sorted() && place.voters.is_sorted() && place.founders.is_sorted());
     }
-    let owner = catalog.topic_owner("t");
+    let owner = catalog.owner(catalog::Duty::Topic("t"));
     assert_eq!(owner.is_some(), !known.is_empty());
     assert!(owner.is_none_or(|id| known.contains(&id)));
 }

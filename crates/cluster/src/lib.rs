@@ -5,7 +5,6 @@
 pub mod carrier;
 pub mod gossip;
 mod listen;
-mod log_backoff;
 pub mod network;
 pub mod placement;
 pub mod raft;
@@ -13,5 +12,4 @@ pub mod rpc;
 
 pub use carrier::{Carrier, CarryError, Frames, MemberId, Receiver, Topic};
 pub use listen::listen;
-pub use log_backoff::LogBackoff;
 pub use network::Network;

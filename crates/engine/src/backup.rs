@@ -6,10 +6,10 @@ mod golden;
 mod restore;
 
 use crate::engine::Engine;
-use crate::member::replica::write_pair;
-use crate::open::SHARDS;
 use bytes::Bytes;
 use catalog::key::Key;
+use member::clustered::replica::write_pair;
+use member::open::SHARDS;
 use std::io::{self, Write};
 use std::mem::take;
 use std::ops::ControlFlow;

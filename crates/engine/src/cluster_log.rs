@@ -1,12 +1,10 @@
 //! The log of the cluster: members ask each other for the lines that somebody follows.
 
 use crate::engine::Engine;
-use crate::host::Host;
-use crate::status::State;
-use crate::wire::Question;
 use serde::{Deserialize, Serialize};
+use status::State;
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// The filter of a client that follows the log at another member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,21 +21,14 @@ pub trait MemberLog: Send + Sync {
     fn lines(&self, query: &LogQuery) -> Vec<String>;
 }
 
-/// Set when the API serves.
-#[derive(Default)]
-pub struct SharedLog(OnceLock<Arc<dyn MemberLog>>);
-
-impl Host {
-    pub fn log_lines(&self, query: &LogQuery) -> Vec<String> {
-        self.log.0.get().map(|log| log.lines(query)).unwrap_or_default()
-    }
+member::gather_calls! {
+    LogQuery => Vec<String>, 13, 11;
 }
 
 impl Engine {
-    /// Lets clients of other members follow the log of this one.
-    pub fn share_log(&self, log: Arc<dyn MemberLog>) {
-        // A second API of the same engine has the same log.
-        let _ = self.host.log.0.set(log);
+    /// Lets clients of other members follow the log of this one, for as long as `log` exists.
+    pub fn share_log(&self, log: &Arc<impl MemberLog + 'static>) {
+        self.host.calls.serve(log, |log, query: LogQuery| async move { log.lines(&query) });
     }
 
     pub fn is_clustered(&self) -> bool {
@@ -46,7 +37,6 @@ impl Engine {
 
     /// The lines of all other members that the reader has not had yet.
     pub async fn other_log_lines(&self, query: &LogQuery) -> Vec<String> {
-        let answers = self.membership.ask_all(&Question::Log(query.clone())).await.0;
-        answers.into_iter().flat_map(|(_, answer)| answer.log).collect()
+        self.membership.call_all(query).await.values().flatten().collect()
     }
 }

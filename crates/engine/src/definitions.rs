@@ -3,40 +3,30 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use catalog::{Dbrp, FluxTask, Var};
+use catalog::{Dbrp, Var};
+use limits::Share;
 use pipeline::task::Task;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
-use tokio::sync::MutexGuard;
 
-/// One kind of definitions.
-pub struct Kind {
-    /// All of them, as errors say it.
-    all: &'static str,
-    /// Together they may take one in so many parts of the memory.
-    part: u64,
+fn description(share: Share) -> &'static str {
+    match share {
+        Share::Scripts => "the scripts of all tasks",
+        Share::CompiledTasks => "the running tasks",
+        Share::FluxScripts => "the scripts of all Flux tasks",
+        Share::Handlers => "the handlers of all topics",
+        Share::Overrides => "the overrides of the configuration",
+        _ => "the definitions",
+    }
 }
-
-/// A task takes some ten times the length of its script.
-pub const SCRIPTS: Kind = Kind { all: "the scripts of all tasks", part: 32 };
-
-/// Regular expressions can take thousands of times their length.
-const RUNNING: Kind = Kind { all: "the running tasks", part: 4 };
-
-const FLUX: Kind = Kind { all: "the scripts of all Flux tasks", part: 32 };
-
-pub const HANDLERS: Kind = Kind { all: "the handlers of all topics", part: 32 };
-
-/// Each change makes a few copies of the whole configuration.
-pub const OVERRIDES: Kind = Kind { all: "the overrides of the configuration", part: 256 };
 
 impl Engine {
     /// Refuses a definition of `now` bytes with which those of its kind would take too much memory. `there` are the names and
     /// bytes of those that are there. The new one replaces some of them, with `before` bytes.
-    pub(crate) fn check_memory<N: Display>(
+    pub fn check_memory<N: Display>(
         &self,
-        Kind { all, part }: Kind,
+        share: Share,
         there: impl Iterator<Item = (N, usize)>,
         before: usize,
         now: usize,
@@ -44,7 +34,7 @@ impl Engine {
         if now <= before {
             return Ok(());
         }
-        let max = usize::try_from(self.options().memory / part).unwrap_or(usize::MAX);
+        let (all, max) = (description(share), self.options().memory.limit(share));
         let (mut bytes, mut longest) = (now, None);
         for (name, length) in there {
             bytes += length;
@@ -53,7 +43,7 @@ impl Engine {
             }
         }
         bytes -= before;
-        if bytes <= max {
+        if bytes as u64 <= max {
             return Ok(());
         }
         let longest = longest.map(|(name, length)| format!("; the longest is {name} with {length}"));
@@ -75,18 +65,12 @@ impl Engine {
             now += task.bytes;
             before += running.iter().filter(|one| one.id == task.id).map(|one| one.bytes).sum::<usize>();
         }
-        self.check_memory(RUNNING, running.iter().map(|task| (&task.id, task.bytes)), before, now)
-    }
-
-    /// Refuses a Flux task that takes too much memory. Others wait until the returned lock is released.
-    pub(crate) async fn check_flux_task(&self, task: &FluxTask) -> Result<MutexGuard<'_, ()>, TaskError> {
-        let one = self.defining.lock().await;
-        let bytes = |task: &FluxTask| task.flux.len() + task.description.len();
-        let catalog = self.catalog();
-        let before = catalog.flux_task(task.id).map_or(0, |(before, _)| bytes(before));
-        let there = catalog.flux_tasks().map(|(there, _)| (&there.name, bytes(there)));
-        self.check_memory(FLUX, there, before, bytes(task))?;
-        Ok(one)
+        self.check_memory(
+            Share::CompiledTasks,
+            running.iter().map(|task| (&task.id, task.bytes)),
+            before,
+            now,
+        )
     }
 }
 

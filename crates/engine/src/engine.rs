@@ -2,17 +2,20 @@
 
 use crate::builders::Builders;
 use crate::ending::Ending;
-use crate::host::Host;
-use crate::membership::Membership;
-use crate::options::Options;
-use crate::scripts::ScriptQueue;
-use crate::status::{ClusterError, ClusterStatus, MemberView};
+use crate::inputs::Inputs;
+use crate::script_queue::ScriptQueue;
 use crate::unread::Unread;
 use catalog::Catalog;
+use catalog::Duty;
 use handler::Deliverer;
+use member::host::Host;
+use member::membership::Membership;
+use member::options::Options;
 use parking_lot::{Mutex, RwLockReadGuard};
 use shard::queue::Job;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use status::ClusterVersion;
+use status::{ClusterError, ClusterStatus, MemberView};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -28,19 +31,19 @@ const POSTS: Duration = Duration::from_secs(5);
 pub struct Engine {
     /// For what goes on in the background and must not keep the engine.
     pub(crate) weak: Weak<Engine>,
-    pub(crate) host: Arc<Host>,
-    pub(crate) membership: Arc<dyn Membership>,
-    pub(crate) deliverer: Deliverer,
+    pub host: Arc<Host>,
+    pub membership: Arc<dyn Membership>,
+    pub deliverer: Deliverer,
     pub(crate) builders: Builders,
     /// Locked while a task changes: one change at a time.
     pub(crate) changing: tokio::sync::Mutex<()>,
     /// Locked while a handler or a Flux task is defined: one at a time.
-    pub(crate) defining: tokio::sync::Mutex<()>,
+    pub defining: tokio::sync::Mutex<()>,
     pub(crate) scripts: ScriptQueue,
     /// Locked while a backup is written.
     pub(crate) backing_up: Arc<tokio::sync::Mutex<()>>,
     pub(crate) ending: Ending,
-    pub(crate) stopping: AtomicBool,
+    pub inputs: Inputs,
     /// Writes refused because the tasks did not keep up.
     pub(crate) refused: AtomicU64,
     /// Points that were taken but reach no task.
@@ -49,12 +52,12 @@ pub struct Engine {
     /// The engine that goes on while this member is without a majority.
     pub(crate) alone: watch::Sender<Option<Arc<Engine>>>,
     /// An operator wants this member to go on without the others.
-    pub(crate) insists: watch::Sender<bool>,
+    pub(crate) force_standalone: watch::Sender<bool>,
     /// Set when the server must be started again.
     pub(crate) restart: watch::Sender<bool>,
     /// Asks whether all reports of deliveries are agreed on.
     pub(crate) reported: mpsc::Sender<oneshot::Sender<()>>,
-    pub(crate) runtime: tokio::runtime::Handle,
+    pub runtime: tokio::runtime::Handle,
     pub(crate) threads: Mutex<Vec<JoinHandle<()>>>,
     /// Stays locked until nothing writes to it any more.
     pub(crate) data_dir: Arc<DataDir>,
@@ -75,17 +78,26 @@ impl Engine {
 
     /// The catalog as it is now.
     pub fn catalog(&self) -> RwLockReadGuard<'_, Catalog> {
-        self.host.agreed.catalog.read_recursive()
+        self.host.replicated.catalog.read_recursive()
     }
 
     /// The catalog for a search that takes long. Changes that wait go first, so that many searches cannot hold them up. The
     /// caller's thread must not hold the catalog already.
     pub fn catalog_in_turn(&self) -> RwLockReadGuard<'_, Catalog> {
-        self.host.agreed.catalog.read()
+        self.host.replicated.catalog.read()
     }
 
     pub fn options(&self) -> &Options {
         &self.host.options
+    }
+
+    /// True if a duty is this member's. An isolated member has all duties.
+    pub fn is_owner(&self, duty: Duty<'_>) -> bool {
+        self.is_isolated() || self.catalog().is_owner(self.host.replicated.me, duty)
+    }
+
+    pub fn cluster_version(&self) -> ClusterVersion {
+        member::version::current(&self.host, &*self.membership)
     }
 
     /// Hands over to others what this member does for all, before it stops.
@@ -139,7 +151,7 @@ impl Engine {
     }
 
     /// This member goes on without a majority.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_isolated(&self) -> bool {
         self.alone.borrow().is_some()
     }
 
@@ -157,8 +169,7 @@ impl Engine {
     /// that are due, all within `limit`. What is not done by then is continued by the next start.
     pub async fn stop(&self, limit: Duration) {
         let begun = Instant::now();
-        self.stopping.store(true, Relaxed);
-        self.host.recordings.stop();
+        self.host.stopping.send_replace(true);
         if let Some(alone) = self.alone() {
             // Its data stays for the next start.
             Box::pin(alone.stop(limit)).await;
@@ -170,14 +181,14 @@ impl Engine {
             );
         }
         let _ = tokio::time::timeout(left(limit), self.settle()).await;
-        let posts = self.host.outside.end_calls(left(limit).min(POSTS)).await;
+        let posts = self.host.effects.end_calls(left(limit).min(POSTS)).await;
         if posts > 0 {
             tracing::warn!(
                 posts,
                 "pending requests of httpPost nodes were dropped: their receivers are too slow"
             );
         }
-        let agents = self.host.outside.agents.end(left(limit)).await;
+        let agents = self.host.effects.agents.end(left(limit)).await;
         if agents > 0 {
             tracing::warn!(agents, "agents of user-defined functions did not end in time");
         }

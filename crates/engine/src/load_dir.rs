@@ -3,7 +3,6 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{Command, LoadedFile, MemberId};
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Wait before a member asks again for its turn.
@@ -12,13 +11,13 @@ const TURN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 impl Engine {
     /// The number of this member, which tells its files from those of others.
     pub fn member_id(&self) -> MemberId {
-        self.host.agreed.me
+        self.host.replicated.me
     }
 
     /// Waits until this member may load its load directory, however long that takes. It has a minute then, and gets
     /// another one by asking again. Returns false if the server stops.
     pub async fn begin_load(&self) -> bool {
-        while !self.stopping.load(Relaxed) {
+        while !self.host.is_stopping() {
             let command = Command::BeginLoad { member: self.member_id(), now: shard::clock::wall() };
             if self.propose(command).await.is_ok() {
                 return true;

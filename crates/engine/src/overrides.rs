@@ -1,13 +1,13 @@
 //! Changes of the configuration through the API.
 
-use crate::definitions;
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::status::ServiceView;
-use crate::wire::{Question, Settled};
 use catalog::Command;
 use config::{Change, Config};
+use member::host::queries::TryOverrides;
+use member::wire::Settled;
 use pipeline::Server;
+use status::ServiceView;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -42,28 +42,28 @@ impl Engine {
         let server = configuration.server.load_full();
         let unusable_before = self.host.unusable_services();
         let one = self.changing.lock().await;
-        let agreed = self.catalog().config_overrides().clone();
-        let mut overrides = configuration.overrides(&agreed).unwrap_or_default();
+        let replicated = self.catalog().config_overrides().clone();
+        let mut overrides = configuration.overrides(&replicated).unwrap_or_default();
         let there: Vec<(String, usize)> = overrides.sizes().collect();
         overrides.change(&configuration.base, section, element, change).map_err(TaskError::Invalid)?;
         let (before, now) =
             (there.iter().map(|(_, bytes)| bytes).sum(), overrides.sizes().map(|(_, bytes)| bytes).sum());
-        self.check_memory(definitions::OVERRIDES, there.into_iter(), before, now)?;
+        self.check_memory(limits::Share::Overrides, there.into_iter(), before, now)?;
         let element = element.unwrap_or_default();
         block_in_place(|| self.host.try_overrides(&overrides, section, element))
             .map_err(TaskError::Invalid)?;
         let json =
             serde_json::to_string(&overrides).map_err(|error| TaskError::Invalid(error.to_string()))?;
-        let question = Question::TryOverrides {
+        let call = TryOverrides {
             overrides: json.clone(),
             section: section.to_owned(),
             element: element.to_owned(),
         };
-        let mut refusals = self.membership.ask_all(&question).await.0.into_iter();
-        if let Some(why) = refusals.find_map(|(_, answer)| answer.problem) {
+        if let Some(why) = self.membership.call_all(&call).await.values().flatten().next() {
             return Err(TaskError::Invalid(why));
         }
-        let index = self.propose(Command::SetConfigOverrides { before: agreed.revision, json }).await?.index;
+        let index =
+            self.propose(Command::SetConfigOverrides { before: replicated.revision, json }).await?.index;
         self.membership.settle(index, Settled::InForce).await;
         drop(one);
         let nodes = nodes_that_read(&server, &configuration.server.load());

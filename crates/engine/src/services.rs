@@ -1,6 +1,6 @@
 //! Tests of the services that Farad talks to.
 
-use crate::Engine;
+use crate::engine::Engine;
 use handler::ServiceTest;
 use pipeline::nodes::autoscale::Platform;
 use serde_json::{Map, Value, json};
@@ -51,7 +51,7 @@ impl Engine {
         }
         if let Some(platform) = SCALED.into_iter().find(|platform| platform.table() == name) {
             let id = options.get("id").and_then(Value::as_str).unwrap_or_default();
-            let scalers = self.host.outside.scalers.load_full();
+            let scalers = self.host.effects.scalers.load_full();
             return Some(match scalers.find(platform, id) {
                 Ok(scaler) => scaler.ping().await,
                 Err(why) => Err(why),
@@ -67,7 +67,7 @@ impl Engine {
 
     /// An empty name means the default one.
     async fn ping_influxdb(&self, name: &str) -> Result<(), String> {
-        let clusters = self.host.outside.influx.load_full();
+        let clusters = self.host.effects.influx.load_full();
         let ping = clusters.find(name)?.cluster.ping().await;
         ping.map(drop).map_err(|error| format!("failed to ping the influxdb cluster {name:?}: {error}"))
     }

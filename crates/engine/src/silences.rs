@@ -2,16 +2,21 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::outlet::command_parts;
-use crate::process::outbox_bytes_max;
-use crate::wire::Settled;
 use alert::SilenceSpec;
+use catalog::Catalog;
 use catalog::Command;
+use member::batches::command_parts;
+use member::wire::Settled;
 use model::{Event, Level, Name, Time};
 use shard::clock::wall;
 use std::sync::Arc;
 
 impl Engine {
+    /// The annotations of a received alert as a JSON object, with `generatorURL` among them.
+    pub fn annotations(&self, catalog: &Catalog, id: &str, now: Time) -> Option<Arc<str>> {
+        self.host.replicated.annotations.get(catalog, id, now)
+    }
+
     /// Defines a silence, in place of an earlier one with its id.
     pub async fn put_silence(&self, silence: SilenceSpec) -> Result<(), TaskError> {
         self.propose(Command::PutSilence { silence, now: wall() }).await.map(|_| ())
@@ -39,7 +44,7 @@ impl Engine {
         author: String,
         comment: String,
     ) -> Result<(), TaskError> {
-        let limits = self.catalog().outbox_limits(outbox_bytes_max());
+        let limits = self.host.replicated.outbox_limits();
         let applied = self.propose(Command::Resolve { alerts, author, comment, now: wall(), limits }).await?;
         self.membership.settle(applied.index, Settled::InForce).await;
         Ok(())
@@ -51,7 +56,7 @@ impl Engine {
         let isolated = self.alone().filter(|_| self.membership.lost().is_some());
         let engine = isolated.as_deref().unwrap_or(self);
         let receive = async |alerts| {
-            let limits = engine.catalog().outbox_limits(outbox_bytes_max());
+            let limits = engine.host.replicated.outbox_limits();
             engine.propose(Command::ReceiveAlerts { alerts, now: wall(), limits }).await.map(drop)
         };
         let mut result = Ok(());

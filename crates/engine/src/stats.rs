@@ -1,11 +1,11 @@
 //! Figures of the engine for the API.
 
 use crate::engine::Engine;
-use crate::figures::Ingress;
-use crate::status::InfluxView;
-use crate::udp::PortView;
-use crate::wire::Question;
+use catalog::Duty;
+use member::host::queries::GetTaskStats;
+use member::task_stats::Ingress;
 use shard::entry::group;
+use status::InfluxView;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -65,9 +65,8 @@ impl Engine {
     pub async fn ingress(&self) -> Vec<Ingress> {
         let mut all = self.local_ingress();
         // No task has an empty id: only what came in is asked for.
-        let question = Question::Figures { tasks: vec![String::new()] };
-        for (_, answer) in self.membership.ask_all(&question).await.0 {
-            for other in answer.ingress {
+        for (_, ingress) in self.membership.call_all(&GetTaskStats(vec![String::new()])).await.values() {
+            for other in ingress {
                 let same = |one: &&mut Ingress| {
                     (&one.db, &one.rp, &one.measurement) == (&other.db, &other.rp, &other.measurement)
                 };
@@ -87,12 +86,12 @@ impl Engine {
 
     /// Each InfluxDB as this member sees it.
     pub fn influx_views(&self) -> Vec<InfluxView> {
-        self.host.outside.influx_views()
+        self.host.effects.influx_views()
     }
 
-    /// Counters of this member's UDP ports.
-    pub fn udp_ports(&self) -> Vec<PortView> {
-        self.host.udp.views()
+    /// The number of InfluxDB subscriptions that this member maintains.
+    pub fn subscriptions(&self) -> usize {
+        self.host.effects.influx.load().iter().map(|(_, named)| named.subscribed.load(Relaxed)).sum()
     }
 
     /// Bytes of what waits.
@@ -101,7 +100,7 @@ impl Engine {
             points: self.host.backlog.entry_bytes(),
             events: self.host.backlog.event_bytes(),
             deliveries: usize::try_from(self.catalog().outbox_bytes()).unwrap_or(usize::MAX),
-            loopback: self.host.outside.loopback_bytes(),
+            loopback: self.host.effects.loopback_bytes(),
         }
     }
 
@@ -122,7 +121,7 @@ impl Engine {
             writes_refused: self.refused.load(Relaxed),
             unread: self.unread.counts(),
             entries_skipped: host.recovery.crashes.skipped(),
-            control_failures: host.agreed.failures.load(Relaxed),
+            control_failures: host.replicated.failures.load(Relaxed),
             series: host.router.directories.iter().map(|directory| directory.lock().len()).collect(),
             next_index: (0..host.options.shards).map(next_index).collect(),
             log: host.recovery.log.stats(),
@@ -135,7 +134,7 @@ impl Engine {
         let catalog = self.catalog();
         let lanes = catalog.lanes().filter_map(|(topic, id, lane)| {
             let kind = &catalog.topic(topic)?.handler(id)?.spec.kind;
-            let is_ours = alert::waits(kind) && self.host.agreed.owns(&catalog, topic);
+            let is_ours = alert::waits(kind) && self.host.replicated.owns(&catalog, Duty::Topic(topic));
             is_ours.then(|| handler::LaneStats {
                 topic: topic.clone(),
                 handler: id.clone(),

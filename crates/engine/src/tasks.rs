@@ -5,6 +5,7 @@ mod before;
 mod change;
 pub(crate) mod end;
 mod functions;
+mod loops;
 mod reload;
 mod sources;
 mod templates;
@@ -12,23 +13,21 @@ mod view;
 
 pub use change::{NewTask, TaskChange};
 pub use reload::Reloaded;
-pub(crate) use replay::topics;
+use replay::topics;
 pub use view::TaskView;
-pub(crate) use view::node_figures_of;
+pub use view::node_figures_of;
 
 use crate::engine::Engine;
 use crate::error::TaskError;
 use crate::tasks::before::{Before, not_started};
-use crate::wire::{Applied, Settled};
-use catalog::{Catalog, Command, Status, TaskStart};
+use catalog::{Command, Status, TaskStart};
 use cluster::raft::PROPOSAL_BYTES_MAX;
 use handler::failed_to_create;
-use model::Level;
+use member::wire::{Applied, Settled};
 use pipeline::nodes::autoscale::Autoscale;
-use pipeline::task::{Restored, Task};
+use pipeline::task::Task;
 use replay::specs;
 use shard::definition::Definition;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,7 +55,6 @@ impl Engine {
     }
 
     async fn reconcile_now(&self) {
-        self.find_recordings().await;
         let _one = self.changing.lock().await;
         self.end_left_over();
         let (stops, starts) = {
@@ -85,11 +83,11 @@ impl Engine {
         }
         let index = self.catalog().applied();
         self.host.settle(index, Settled::InForce).await;
-        self.host.tell_unusable_since(&[]);
+        self.host.log_unusable_since(&[]);
     }
 
     /// Makes a change that must be agreed on, and waits until it is in force.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Applied, TaskError> {
+    pub async fn propose(&self, command: Command) -> Result<Applied, TaskError> {
         // A member alone refuses what a cluster could not take.
         let (bytes, limit) = (command.encode().len(), PROPOSAL_BYTES_MAX);
         if bytes > limit {
@@ -139,15 +137,15 @@ impl Engine {
 
     /// A name that no table of the configuration has would only be noticed when points wait for it.
     fn refuse_unknown_services(&self, task: &Task) -> Result<(), TaskError> {
-        let outside = &self.host.outside;
+        let effects = &self.host.effects;
         let mut definitions = task.graph.nodes.iter().map(|node| &node.definition);
         let known = definitions.try_for_each(|definition| {
             if let Some(name) = definition.influxdb().filter(|name| !name.is_empty()) {
-                outside.influx.load().find(name)?;
+                effects.influx.load().find(name)?;
             }
             let definition: &dyn std::any::Any = &**definition;
             if let Some(Autoscale { resource, .. }) = definition.downcast_ref() {
-                outside.scalers.load().find(resource.platform, &resource.cluster)?;
+                effects.scalers.load().find(resource.platform, &resource.cluster)?;
             }
             Ok(())
         });
@@ -178,7 +176,7 @@ impl Engine {
     }
 
     /// Builds a task for a recording or a replay, which runs it in one shard of its own. Also returns what it was built of.
-    pub(crate) async fn build_alone(
+    pub async fn build_alone(
         &self,
         task: &catalog::Task,
         task_master: &str,
@@ -212,7 +210,7 @@ impl Engine {
         self.check_handlers(&built)?;
         self.check_functions(&built).await?;
         // The leader of each shard reads its own copy; here it is only found out whether there is one.
-        self.host.outside.read_sources(&built).await.map_err(TaskError::Start)?;
+        self.host.effects.read_sources(&built).await.map_err(TaskError::Start)?;
         let topics = topics(&built).map(|(name, handlers)| (name.into(), handlers)).collect();
         let continues = match before {
             Before::Nothing => None,
@@ -257,24 +255,4 @@ impl Engine {
             .filter_map(|alert| alert.named.as_deref())
             .try_for_each(|name| self.check_topic(name))
     }
-}
-
-/// The events that the task's alerts find in their topics. Those of the anonymous topic replace those of the
-/// named one.
-pub(crate) fn restored(catalog: &Catalog, task: &Task) -> Restored {
-    let mut restored = Restored::default();
-    for alert in &task.alerts {
-        let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
-        let topics = topics.into_iter().flatten().filter_map(|name| catalog.topic(name));
-        let firing: BTreeMap<_, _> =
-            topics.flat_map(|topic| topic.events(Level::Info)).map(|state| (&state.id, state)).collect();
-        for (id, state) in firing {
-            restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
-            // An alert that began while flapping has no known start.
-            if catalog.has_reconciler() && (1..i64::MAX).contains(&state.duration) {
-                restored.set_begun(&alert.node, id, state.level, state.begun());
-            }
-        }
-    }
-    restored
 }

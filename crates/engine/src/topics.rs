@@ -1,6 +1,5 @@
 //! Topics: what the API may change of them and of their handlers.
 
-use crate::definitions;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alert::{HandlerSpec, Role};
@@ -90,7 +89,7 @@ impl Engine {
             let defined = topic.handlers().iter().filter(|handler| handler.defined);
             defined.map(move |handler| (format!("{} of topic {name}", handler.spec.id), handler.spec.bytes()))
         });
-        self.check_memory(definitions::HANDLERS, defined, before, spec.bytes())
+        self.check_memory(limits::Share::Handlers, defined, before, spec.bytes())
     }
 
     /// Checks a handler, also its match expression, without putting it on its topic.

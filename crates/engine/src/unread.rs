@@ -1,6 +1,7 @@
 //! Points that were taken but reach no task, although somebody may well expect that they do. They are
 //! counted by database and reason, and the log tells of them.
 
+use limits::LogThrottle;
 use model::Name;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -38,10 +39,9 @@ impl fmt::Display for Reason {
 #[derive(Default)]
 pub struct Unread(Mutex<BTreeMap<(Name, Reason), Count>>);
 
-#[derive(Default)]
 struct Count {
     points: u64,
-    told: Option<Instant>,
+    warnings: LogThrottle,
 }
 
 impl Unread {
@@ -52,13 +52,10 @@ impl Unread {
         if counts.len() >= DATABASES_MAX && !counts.contains_key(&key) {
             return false;
         }
-        let count = counts.entry(key).or_default();
+        let count =
+            counts.entry(key).or_insert(Count { points: 0, warnings: LogThrottle::new(1, WARNING_INTERVAL) });
         count.points += points;
-        let due = count.told.is_none_or(|told| told.elapsed() >= WARNING_INTERVAL);
-        if due {
-            count.told = Some(Instant::now());
-        }
-        due
+        count.warnings.due(Instant::now()).is_some()
     }
 
     /// Points since the process started, by database and reason.

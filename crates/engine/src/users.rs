@@ -19,7 +19,7 @@ impl Engine {
     /// Waits until this member knows which users and sessions the others have ended before its start.
     pub async fn know_users(&self) -> Result<(), TaskError> {
         let begun = Instant::now();
-        while !self.membership.has_caught_up() && !self.is_alone() {
+        while !self.membership.has_caught_up() && !self.is_isolated() {
             if begun.elapsed() >= KNOWN_MAX {
                 let text = "this server has just started, and does not know yet who may use it: try again in a few seconds, or ask another member";
                 return Err(TaskError::Unavailable(text.to_owned()));
@@ -52,7 +52,7 @@ impl Engine {
     }
 
     /// The token that allows writing to a database. `None` until there is a key.
-    pub(crate) fn subscription_token(&self, database: &str) -> Option<String> {
+    pub fn subscription_token(&self, database: &str) -> Option<String> {
         let tag = hmac::sign(&self.subscription_key()?, database.as_bytes());
         Some(tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
     }

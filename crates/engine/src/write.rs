@@ -1,11 +1,11 @@
 //! One write: line protocol in chunks, then the decision to accept all of it, its valid lines, or nothing.
 
 use crate::engine::Engine;
-use crate::error::WriteError;
-use crate::membership::Lanes;
-use crate::router::{Database, Resolver};
 use catalog::Catalog;
 use line::{Builder, Limits, Parser, Precision, Summary};
+use member::error::WriteError;
+use member::router::Lanes;
+use member::router::{Database, Resolver};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -76,11 +76,11 @@ impl Engine {
         let room = async {
             // What tasks write makes room where it comes from: to wait here would be to wait for itself.
             if !matches!(key, Some(Key::Loopback(_))) {
-                self.host.outside.wait_for_room().await;
+                self.host.effects.wait_for_room().await;
                 backlog.wait_for_room().await;
             }
         };
-        if self.stopping.load(Relaxed) {
+        if self.host.is_stopping() {
             return Err(WriteError::Stopping);
         }
         if tokio::time::timeout(limit, room).await.is_err() {
@@ -88,7 +88,7 @@ impl Engine {
             self.refused.fetch_add(1, Relaxed);
             return Err(WriteError::Busy(limit, backlog.bytes()));
         }
-        if self.stopping.load(Relaxed) {
+        if self.host.is_stopping() {
             return Err(WriteError::Stopping);
         }
         let mut lanes: Lanes = builder.take().collect();

@@ -18,9 +18,10 @@ async fn each_member_has_the_lines_of_the_others() {
     let members = support::three(&dirs, |_| {}).await;
     let query = LogQuery { reader: 7, tags: [("task".to_owned(), "cpu".to_owned())].into(), json: false };
     assert!(members[0].engine.other_log_lines(&query).await.is_empty(), "nobody serves an API yet");
-    for (member, name) in members.iter().zip(["one", "two", "three"]) {
+    let logs = ["one", "two", "three"].map(|name| Arc::new(Log(name)));
+    for (member, log) in members.iter().zip(&logs) {
         assert!(member.engine.is_clustered());
-        member.engine.share_log(Arc::new(Log(name)));
+        member.engine.share_log(log);
     }
     let mut lines = members[0].engine.other_log_lines(&query).await;
     lines.sort();

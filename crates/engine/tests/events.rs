@@ -131,7 +131,8 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
 async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("events");
-    let member = Member::open_with(dir.path(), |options| options.memory = 8 << 20).await;
+    let member =
+        Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(8 << 20)).await;
     member.define("t", &alert(&format!(".topic('named'){}", log_to(&file)))).await;
     let points: String = (0..5000).map(|at| format!("m,host=h{at} v=11 {at}\n")).collect();
     member.write(&points).await;

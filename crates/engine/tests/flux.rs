@@ -5,9 +5,10 @@ use crate::support::{Member, three, until};
 use catalog::{FluxRun, FluxStatus};
 use config::Config;
 use config::tables::Fluxtask;
-use engine::incoming::MemoryBudget;
-use engine::{FluxChange, FluxError, FluxFilter, InfluxClusters, NewFluxTask, Options};
+use engine::{InfluxClusters, Options};
 use influx::{Cluster, Credentials, Settings};
+use jobs::{FluxChange, FluxError, FluxFilter, NewFluxTask};
+use limits::MemoryBudget;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,7 +52,7 @@ fn task(options: &str, script: &str) -> NewFluxTask {
 /// Waits until a run has ended.
 async fn ended(member: &Member, task: u64, run: u64) -> FluxRun {
     until_async("the run to end", async || {
-        let run = member.engine.flux_run(task, run).await.expect("the run");
+        let run = member.jobs.flux_run(task, run).await.expect("the run");
         if run.status.has_ended() { Ok(run) } else { Err(run) }
     })
     .await
@@ -66,10 +67,10 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
     let influxdb = FakeInfluxdb::start();
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
-    let (task, _) = member.engine.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
+    let (task, _) = member.jobs.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
     until("three runs", || influxdb.times().len() >= 3).await;
     let inactive = FluxChange { active: Some(false), ..FluxChange::default() };
-    let (changed, _) = member.engine.update_flux_task(task.id, inactive).await.expect("a change");
+    let (changed, _) = member.jobs.update_flux_task(task.id, inactive).await.expect("a change");
     assert!(!changed.active);
     let times = influxdb.times();
     assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "{times:?}");
@@ -80,15 +81,15 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
     member.crash().await;
     tokio::time::sleep(Duration::from_millis(1100)).await;
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
-    let (_, runs) = member.engine.flux_task(task.id).await.expect("the task");
+    let (_, runs) = member.jobs.flux_task(task.id).await.expect("the task");
     assert_eq!(runs.last().map(|run| run.status), Some(FluxStatus::Success));
     let before = influxdb.times().len();
     let active = FluxChange { active: Some(true), ..FluxChange::default() };
-    let (_, runs) = member.engine.update_flux_task(task.id, active).await.expect("a change");
+    let (_, runs) = member.jobs.update_flux_task(task.id, active).await.expect("a change");
     until("another run", || influxdb.times().len() > before).await;
     assert_eq!(influxdb.times()[before], runs.scheduled / 1_000_000_000 + 1);
-    member.engine.delete_flux_task(task.id).await.expect("deleted");
-    assert!(matches!(member.engine.flux_task(task.id).await, Err(FluxError::NoTask)));
+    member.jobs.delete_flux_task(task.id).await.expect("deleted");
+    assert!(matches!(member.jobs.flux_task(task.id).await, Err(FluxError::NoTask)));
     member.stop().await;
 }
 
@@ -97,17 +98,17 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
     let (influxdb, named) = (FakeInfluxdb::start(), FakeInfluxdb::start());
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
-    let engine = &member.engine;
+    let jobs = &member.jobs;
     let script = format!(
         "k = secrets.get(key: \"KEY\")\nfrom(bucket: \"b\", host: \"{}\", token: k, org: \"o\")",
         named.url
     );
     let new = NewFluxTask { active: false, ..task("every: 1h, retry: 2", &script) };
-    let (task, _) = engine.create_flux_task(new).await.expect("a task");
+    let (task, _) = jobs.create_flux_task(new).await.expect("a task");
 
     // A refusal is final, and secrets are not told.
     named.state().answers = vec![(400, r#"{"code":"invalid","message":"hush: no bucket"}"#.into())];
-    let run = engine.run_flux_task(task.id, 1_800_000_000_000_000_000).await.expect("a run");
+    let run = jobs.run_flux_task(task.id, 1_800_000_000_000_000_000).await.expect("a run");
     let run = ended(&member, task.id, run.id).await;
     assert_eq!((run.status, run.log.len()), (FluxStatus::Failed, 3), "{run:?}");
     assert!(last_message(&run).contains("400: (hidden): no bucket"), "{run:?}");
@@ -121,23 +122,23 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
 
     // Another attempt may help when InfluxDB is overloaded.
     named.state().answers = vec![(503, String::new())];
-    let run = engine.retry_flux_run(task.id, run.id).await.expect("a run");
+    let run = jobs.retry_flux_run(task.id, run.id).await.expect("a run");
     let run = ended(&member, task.id, run.id).await;
     assert_eq!((run.status, run.scheduled_for), (FluxStatus::Success, 1_800_000_000_000_000_000));
     assert!(run.log[1].message.starts_with("Attempt 1 of 2 failed: "), "{run:?}");
 
     // A canceled run ends at once, and lets the next one begin.
     named.state().silent = true;
-    let stuck = engine.run_flux_task(task.id, 1).await.expect("a run");
+    let stuck = jobs.run_flux_task(task.id, 1).await.expect("a run");
     until("the query", || named.times().len() == 4).await;
-    let next = engine.run_flux_task(task.id, 2_000_000_000).await.expect("a run");
+    let next = jobs.run_flux_task(task.id, 2_000_000_000).await.expect("a run");
     named.state().silent = false;
-    engine.cancel_flux_run(task.id, stuck.id).await.expect("canceled");
+    jobs.cancel_flux_run(task.id, stuck.id).await.expect("canceled");
     assert_eq!(ended(&member, task.id, stuck.id).await.status, FluxStatus::Canceled);
     assert_eq!(ended(&member, task.id, next.id).await.status, FluxStatus::Success);
-    assert!(matches!(engine.cancel_flux_run(task.id, stuck.id).await, Err(FluxError::NoRun)));
+    assert!(matches!(jobs.cancel_flux_run(task.id, stuck.id).await, Err(FluxError::NoRun)));
     let filter = FluxFilter { limit: 10, after_time: Some(1_000_000_000), ..FluxFilter::default() };
-    let (runs, missing) = engine.flux_runs(task.id, &filter).await.expect("runs");
+    let (runs, missing) = jobs.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((runs.len(), missing), (3, None));
     member.stop().await;
 }
@@ -153,10 +154,10 @@ async fn an_answer_without_end_fails_its_run_and_no_other() {
         };
         let member = Member::open_with(dir.path(), with_memory).await;
         let new = NewFluxTask { active: false, ..task("every: 1h", "x()") };
-        let (task, _) = member.engine.create_flux_task(new).await.expect("a task");
+        let (task, _) = member.jobs.create_flux_task(new).await.expect("a task");
         for (endless, status) in [(true, FluxStatus::Failed), (false, FluxStatus::Success)] {
             influxdb.state().endless = endless;
-            let run = member.engine.run_flux_task(task.id, 0).await.expect("a run");
+            let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
             let run = ended(&member, task.id, run.id).await;
             assert_eq!(run.status, status, "{run:?}");
             assert_eq!(last_message(&run).contains(why), endless, "{run:?}");
@@ -173,10 +174,10 @@ async fn an_influxdb_that_hangs_stops_no_tasks_of_others() {
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let script = format!("from(bucket: \"b\", host: \"{}\", token: \"t\")", hanging.url);
     for _ in 0..60 {
-        member.engine.create_flux_task(task("every: 1s", &script)).await.expect("a task");
+        member.jobs.create_flux_task(task("every: 1s", &script)).await.expect("a task");
     }
     until("the places of one InfluxDB to be taken", || hanging.times().len() == 50).await;
-    member.engine.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
+    member.jobs.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
     until("runs of the other one", || influxdb.times().len() >= 3).await;
     assert_eq!(hanging.times().len(), 50);
     member.crash().await;
@@ -199,7 +200,7 @@ async fn results_are_written_for_an_influxdb_that_cannot() {
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let script = "from(bucket: \"a/b\") |> mean() |> to(bucket: \"hourly/autogen\")";
     let new = NewFluxTask { active: false, ..task("every: 1h", script) };
-    let (task, _) = member.engine.create_flux_task(new).await.expect("a task");
+    let (task, _) = member.jobs.create_flux_task(new).await.expect("a task");
     for (version, ending, writes) in [
         ("1.8.10", "|> mean() ", vec!["cpu,dc=eu,host=a\\ b idle=1.5 1000000000\n"]),
         ("1.11.8", "to(bucket: \"hourly/autogen\")", vec![]),
@@ -207,7 +208,7 @@ async fn results_are_written_for_an_influxdb_that_cannot() {
     ] {
         let answers = vec![(200, RESULT.to_owned())];
         *influxdb.state() = State { version: version.to_owned(), answers, ..State::default() };
-        let run = member.engine.run_flux_task(task.id, 0).await.expect("a run");
+        let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
         let run = ended(&member, task.id, run.id).await;
         assert_eq!(run.status, FluxStatus::Success, "{run:?}");
         let state = influxdb.state();
@@ -226,25 +227,25 @@ async fn older_runs_are_read_back_from_a_real_influxdb() {
     let influxdb = FakeInfluxdb::start();
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), with(&influxdb.url, Some(&history.url))).await;
-    let engine = &member.engine;
+    let jobs = &member.jobs;
     let new = NewFluxTask { active: false, ..task("every: 1h, concurrency: 5", "x(a: \"b\\\\\")") };
-    let (task, _) = engine.create_flux_task(new).await.expect("a task");
+    let (task, _) = jobs.create_flux_task(new).await.expect("a task");
     let mut runs = Vec::new();
     for at in 1..=25 {
-        let run = engine.run_flux_task(task.id, at * 1_000_000_000).await.expect("a run");
+        let run = jobs.run_flux_task(task.id, at * 1_000_000_000).await.expect("a run");
         runs.push(ended(&member, task.id, run.id).await);
     }
-    let (_, known) = engine.flux_task(task.id).await.expect("the task");
+    let (_, known) = jobs.flux_task(task.id).await.expect("the task");
     assert_eq!(known.runs.len(), 20, "the members remember the latest");
     let written = || history.rows("SELECT runID FROM logs..runs").len();
     until("all runs to be written", || written() >= 25).await;
     let filter = FluxFilter { limit: 100, ..FluxFilter::default() };
-    let (found, missing) = engine.flux_runs(task.id, &filter).await.expect("runs");
+    let (found, missing) = jobs.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((found.len(), missing), (25, None));
     let oldest = FluxRun { member: None, ..runs[0].clone() };
     assert_eq!(found.last(), Some(&oldest));
-    assert_eq!(engine.flux_run(task.id, oldest.id).await.expect("the run"), oldest);
-    assert!(matches!(engine.flux_run(task.id, 1).await, Err(FluxError::NoRun)));
+    assert_eq!(jobs.flux_run(task.id, oldest.id).await.expect("the run"), oldest);
+    assert!(matches!(jobs.flux_run(task.id, 1).await, Err(FluxError::NoRun)));
     member.stop().await;
 }
 
@@ -270,12 +271,12 @@ async fn the_history_can_be_a_bucket_of_an_organisation() {
     };
     let member = Member::open_with(dir.path(), in_org).await;
     let new = NewFluxTask { active: false, ..task("every: 1h", "x()") };
-    let (task, _) = member.engine.create_flux_task(new).await.expect("a task");
+    let (task, _) = member.jobs.create_flux_task(new).await.expect("a task");
     // The bucket is missing, and is made.
     let missing = r#"{"code":"not found","message":"bucket \"logs\" not found"}"#;
     let answers = [(404, missing), (200, r#"{"orgs":[{"id":"07"}]}"#), (201, "{}")];
     history.state().others = answers.map(|(status, body)| (status, body.to_owned())).into();
-    let run = member.engine.run_flux_task(task.id, 0).await.expect("a run");
+    let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
     ended(&member, task.id, run.id).await;
     until("the run to be written", || history.state().writes.len() == 4).await;
     let writes = history.state().writes.clone();
@@ -288,9 +289,9 @@ async fn the_history_can_be_a_bucket_of_an_organisation() {
 
     history.state().answers = vec![(200, HISTORY.to_owned()); 2];
     let filter = FluxFilter { limit: 10, ..FluxFilter::default() };
-    let (runs, missing) = member.engine.flux_runs(task.id, &filter).await.expect("runs");
+    let (runs, missing) = member.jobs.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((runs.iter().map(|run| run.id).collect::<Vec<_>>(), missing), (vec![255, run.id], None));
-    let old = member.engine.flux_run(task.id, 255).await.expect("the run");
+    let old = member.jobs.flux_run(task.id, 255).await.expect("the run");
     assert_eq!((old.status, old.requested, last_message(&old)), (FluxStatus::Success, None, "a"));
     let asked = history.state().queries[1].clone();
     assert_eq!(asked.path, "/api/v2/query?org=o");
@@ -306,7 +307,7 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
     let mut tasks = Vec::new();
     for number in 0..6 {
         let (task, _) = members[0]
-            .engine
+            .jobs
             .create_flux_task(task("every: 1s", &format!("x{number}()")))
             .await
             .expect("a task");

@@ -219,13 +219,13 @@ async fn a_subscription_over_udp_survives_both_sides() {
     flows(&influxd, &member, "dropped").await;
 
     // What does not belong to InfluxDB harms nobody.
-    let port = member.engine.udp_ports().remove(0);
+    let port = member.listeners.udp_ports().remove(0);
     let stranger = UdpSocket::bind("127.0.0.1:0").expect("a port");
     for datagram in [&b"\xff\xfe\x00 no line protocol"[..], b"", b"m v=1\n m", b"m v=2"] {
         stranger.send_to(datagram, ("127.0.0.1", port.port)).expect("sent");
     }
     let lost = || {
-        let port = member.engine.udp_ports().remove(0);
+        let port = member.listeners.udp_ports().remove(0);
         port.lost.iter().find(|(reason, _)| *reason == "unreadable").map(|(_, lost)| *lost)
     };
     until("two to be refused", || lost() == Some(2)).await;
@@ -234,8 +234,8 @@ async fn a_subscription_over_udp_survives_both_sides() {
     // The next process has the same port, so that what InfluxDB sends arrives from the beginning.
     member.crash().await;
     let member = Member::open_with(dir.path(), with(&influxd.url, udp())).await;
-    until("the port to be open", || !member.engine.udp_ports().is_empty()).await;
-    assert_eq!(member.engine.udp_ports()[0].port, port.port);
+    until("the port to be open", || !member.listeners.udp_ports().is_empty()).await;
+    assert_eq!(member.listeners.udp_ports()[0].port, port.port);
     flows(&influxd, &member, "restart").await;
     member.stop().await;
 }
@@ -276,10 +276,10 @@ async fn subscriptions_are_renewed_when_somebody_asks() {
     let member = Member::open_with(dir.path(), with(&influxd.url, Some(rarely))).await;
     until("the first look", || member.engine.influx_views()[0].answers == Some(true)).await;
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
-    member.engine.renew_subscriptions().await.expect("InfluxDB answers");
+    member.listeners.renew_subscriptions().await.expect("InfluxDB answers");
     assert_eq!(influxd.rows("SHOW SUBSCRIPTIONS").len(), 1);
     influxd.stop();
-    let error = member.engine.renew_subscriptions().await.expect_err("InfluxDB is away");
+    let error = member.listeners.renew_subscriptions().await.expect_err("InfluxDB is away");
     assert!(error.starts_with("cannot subscribe to the InfluxDB here: "), "{error}");
     member.stop().await;
 }
@@ -301,13 +301,13 @@ async fn a_subscription_over_udp_has_a_port_on_each_member() {
     until("three destinations", || destinations().len() == 3).await;
     let count = influxd.rows("SHOW SUBSCRIPTIONS").len();
     assert_eq!(count, 1, "each further one would send the points again");
-    let ports = |member: &Member| format!("udp://127.0.0.1:{}", member.engine.udp_ports()[0].port);
+    let ports = |member: &Member| format!("udp://127.0.0.1:{}", member.listeners.udp_ports()[0].port);
     let mut expected: Vec<String> = members.iter().map(ports).collect();
     expected.sort();
     assert_eq!(destinations(), expected);
     for round in 0.. {
         flows(&influxd, &members[0], &format!("all_{round}")).await;
-        if members.iter().all(|member| member.engine.udp_ports()[0].points > 0) {
+        if members.iter().all(|member| member.listeners.udp_ports()[0].points > 0) {
             break;
         }
         assert!(round < 20, "a member gets nothing");

@@ -8,6 +8,7 @@ mod cluster_log;
 mod data_dir;
 mod events;
 mod flux;
+mod gather_calls;
 mod influxdb;
 mod outside;
 mod overrides;

@@ -299,7 +299,7 @@ async fn overrides_have_a_limit_and_can_always_be_removed() {
     let dir = tempfile::tempdir().expect("a folder");
     let open = async |memory| {
         Member::open_with(dir.path(), |options| {
-            options.memory = memory;
+            options.memory = limits::MemoryPlan::new(memory);
             with(options, |_| ());
         })
         .await

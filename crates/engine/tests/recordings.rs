@@ -3,8 +3,9 @@
 use crate::support;
 use crate::support::{LIMIT, Member, lines};
 use catalog::{JobStatus, TaskKind};
-use engine::replays::{NewReplay, ReplayData};
-use engine::{NewTask, TaskError, TrialData};
+use engine::{NewTask, TaskError};
+use jobs::TrialData;
+use jobs::{NewReplay, ReplayData};
 use recording::{StreamReader, StreamWriter};
 use std::path::Path;
 use std::time::Duration;
@@ -59,7 +60,7 @@ async fn what_is_written_can_be_replayed() {
     let member = open(dir.path()).await;
     // A recording ends by the wall clock. This is ample for two writes on a busy machine.
     let stop = soon(Duration::from_secs(3));
-    let view = member.engine.record_stream("r".into(), "t", stop).await.expect("it begins");
+    let view = member.jobs.record_stream("r".into(), "t", stop).await.expect("it begins");
     assert_eq!(view.recording.status, JobStatus::Running);
     member.write("mem v=1 1\ncpu,host=a v=95,text=\"two\nlines\" 2\ncpu,host=b v=1i 3").await;
     member.write("cpu,host=a v=5 4").await;
@@ -76,7 +77,7 @@ async fn what_is_written_can_be_replayed() {
     );
     assert_eq!(view.progress.bytes, std::fs::metadata(&file).expect("a file").len());
 
-    member.engine.replay(replay("p", "r")).await.expect("it begins");
+    member.jobs.replay(replay("p", "r")).await.expect("it begins");
     let view = member.replayed("p").await;
     let outcome = view.outcome().expect("it has ended");
     let texts: Vec<&str> = outcome.report.effects.iter().map(|effect| effect.text.as_str()).collect();
@@ -91,18 +92,18 @@ async fn what_is_written_can_be_replayed() {
     let member = Member::open(dir.path()).await;
     assert_eq!(member.recorded("r").await.recording.status, JobStatus::Finished);
     assert!(member.replayed("p").await.outcome().is_some());
-    member.engine.delete_recording("r").await.expect("it is there");
-    assert!(!file.exists() && member.engine.recording("r").await.is_none());
-    member.engine.delete_recording("r").await.expect("a missing one is no error");
+    member.jobs.delete_recording("r").await.expect("it is there");
+    assert!(!file.exists() && member.jobs.recording("r").await.is_none());
+    member.jobs.delete_recording("r").await.expect("a missing one is no error");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recording_ends_without_data() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
-    member.engine.record_stream("r".into(), "t", soon(Duration::ZERO)).await.expect("it begins");
+    member.jobs.record_stream("r".into(), "t", soon(Duration::ZERO)).await.expect("it begins");
     assert_eq!(member.recorded("r").await.recording.status, JobStatus::Finished);
-    member.engine.replay(replay("p", "r")).await.expect("it begins");
+    member.jobs.replay(replay("p", "r")).await.expect("it begins");
     let view = member.replayed("p").await;
     assert_eq!((view.replay.status, view.error.as_str()), (JobStatus::Finished, ""));
 }
@@ -111,7 +112,7 @@ async fn a_recording_ends_without_data() {
 async fn a_crash_leaves_no_half_recording() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
-    member.engine.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
+    member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
     member.write("cpu v=1 1").await;
     member.crash().await;
     let member = Member::open(dir.path()).await;
@@ -120,7 +121,7 @@ async fn a_crash_leaves_no_half_recording() {
     assert!(view.error.contains("the server stopped before it was done"), "{view:?}");
     let left = std::fs::read_dir(dir.path().join("replay")).expect("a folder").count();
     assert_eq!(left, 0, "the file is gone");
-    let error = member.engine.replay(replay("p", "r")).await.expect_err("it has no data").to_string();
+    let error = member.jobs.replay(replay("p", "r")).await.expect_err("it has no data").to_string();
     assert!(error.starts_with("recording r failed and has no data"), "{error}");
 }
 
@@ -128,10 +129,10 @@ async fn a_crash_leaves_no_half_recording() {
 async fn what_runs_can_be_deleted() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
-    member.engine.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
+    member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
     member.write("cpu v=1 1").await;
-    member.engine.delete_recording("r").await.expect("it runs");
-    assert!(member.engine.recording("r").await.is_none());
+    member.jobs.delete_recording("r").await.expect("it runs");
+    assert!(member.jobs.recording("r").await.is_none());
     let folder = dir.path().join("replay");
     support::until("the file to go", || std::fs::read_dir(&folder).expect("a folder").count() == 0).await;
 
@@ -145,15 +146,14 @@ async fn what_runs_can_be_deleted() {
     let member = Member::open(dir.path()).await;
     assert_eq!(member.recorded("copied").await.recording.kind, TaskKind::Stream);
     let slow = NewReplay { real_clock: true, ..replay("slow", "copied") };
-    member.engine.replay(slow).await.expect("it begins");
-    member.engine.delete_recording("copied").await.expect("it is there");
-    assert_eq!(member.engine.replay_view("slow").await.expect("it runs").replay.status, JobStatus::Running);
-    let shown =
-        async |task: &str| member.engine.replayed_task(task, "slow").await.expect("the member answers");
+    member.jobs.replay(slow).await.expect("it begins");
+    member.jobs.delete_recording("copied").await.expect("it is there");
+    assert_eq!(member.jobs.replay_view("slow").await.expect("it runs").replay.status, JobStatus::Running);
+    let shown = async |task: &str| member.jobs.replayed_task(task, "slow").await.expect("the member answers");
     assert!(shown("t").await.expect("it runs").executing());
     assert!(shown("other").await.is_none());
-    member.engine.delete_replay("slow").await.expect("it runs");
-    assert!(member.engine.replay_view("slow").await.is_none());
+    member.jobs.delete_replay("slow").await.expect("it runs");
+    assert!(member.jobs.replay_view("slow").await.is_none());
     // An hour between two points holds nothing up.
     tokio::time::timeout(LIMIT, member.stop()).await.expect("it stops");
 }
@@ -166,19 +166,19 @@ async fn mistakes_say_what_to_do() {
     let folder = dir.path().join("replay");
     std::fs::create_dir_all(&folder).expect("a folder");
     std::fs::write(folder.join("half.srpl"), b"\x1f\x8b\x08").expect("written");
-    let engine = &member.engine;
+    let jobs = &member.jobs;
     let text = |error: TaskError| error.to_string();
     let record = async |task: &str| {
-        engine.record_stream("r".into(), task, soon(Duration::ZERO)).await.map(drop).map_err(text)
+        jobs.record_stream("r".into(), task, soon(Duration::ZERO)).await.map(drop).map_err(text)
     };
     assert_eq!(record("none").await, Err("no task exists".into()));
     let error = record("b").await.expect_err("a batch task");
     assert!(error.contains("kapacitor record batch"), "{error}");
-    let error = engine.record_batches("r".into(), "t", 1, 2).await.map(drop).map_err(text);
+    let error = jobs.record_batches("r".into(), "t", 1, 2).await.map(drop).map_err(text);
     assert!(error.expect_err("a stream task").contains("kapacitor record stream"));
-    let error = engine.record_batches("r".into(), "b", 2, 2).await.map(drop).map_err(text);
+    let error = jobs.record_batches("r".into(), "b", 2, 2).await.map(drop).map_err(text);
     assert_eq!(error, Err("the recording must stop after it starts".into()));
-    let error = engine.record_query("r".into(), "SELECT v FROM cpu".into(), String::new(), TaskKind::Stream);
+    let error = jobs.record_query("r".into(), "SELECT v FROM cpu".into(), String::new(), TaskKind::Stream);
     let error = error.await.map(drop).map_err(text).expect_err("no database");
     assert!(error.contains("name one of each in the query"), "{error}");
 
@@ -187,19 +187,19 @@ async fn mistakes_say_what_to_do() {
     for (id, start, why) in
         [("no", now - 120_000_000_000, "no InfluxDB is configured"), ("long", 0, "choose a shorter one")]
     {
-        engine.record_batches(id.into(), "b", start, now).await.expect("it begins");
+        jobs.record_batches(id.into(), "b", start, now).await.expect("it begins");
         let view = member.recorded(id).await;
         assert!(view.recording.status == JobStatus::Failed && view.error.contains(why), "{view:?}");
     }
-    let error = engine.replay(replay("p", "none")).await.map(drop).map_err(text);
+    let error = jobs.replay(replay("p", "none")).await.map(drop).map_err(text);
     assert_eq!(error, Err("recording not found: no recording exists".into()));
     member.stop().await;
 
     let member = Member::open(dir.path()).await;
-    member.engine.replay(replay("p", "half")).await.expect("it begins");
+    member.jobs.replay(replay("p", "half")).await.expect("it begins");
     let view = member.replayed("p").await;
     assert!(view.replay.status == JobStatus::Failed && view.error.contains("ends too early"), "{view:?}");
-    let error = member.engine.replay(NewReplay { task: "b".into(), ..replay("q", "half") }).await;
+    let error = member.jobs.replay(NewReplay { task: "b".into(), ..replay("q", "half") }).await;
     let error = error.map(drop).map_err(text).expect_err("another type");
     assert!(error.contains("half is a stream recording and b a batch task"), "{error}");
 }
@@ -209,7 +209,7 @@ async fn disk_space_has_a_limit() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| options.recordings_bytes_max = 2_000).await;
     define(&member, "t", "stream|from()").await;
-    member.engine.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
+    member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
     let noise =
         |n: u64| (0..2000).map(|i| (i * n * 2_654_435_761 % 1_000_003).to_string()).collect::<String>();
     for n in 1..40 {
@@ -251,7 +251,7 @@ async fn a_script_is_tried_before_it_is_saved() {
     // Nothing is left of it.
     assert!(!log.exists(), "somebody was told");
     assert_eq!(member.engine.catalog().topics().count(), 0);
-    assert!(member.engine.replays().await.is_empty());
+    assert!(member.jobs.replays().await.is_empty());
     assert_eq!(member.engine.catalog().task("t").expect("a task").script, script(90));
 
     for (script, data, part) in [
@@ -304,7 +304,7 @@ async fn a_replayed_batch_task_may_name_databases_that_it_cannot_read() {
     let new = NewTask { id: "b".into(), script: script.into(), ..Default::default() };
     member.engine.create_task(new).await.expect("it is disabled");
     member.recorded("r").await;
-    member.engine.replay(NewReplay { task: "b".into(), ..replay("p", "r") }).await.expect("it begins");
+    member.jobs.replay(NewReplay { task: "b".into(), ..replay("p", "r") }).await.expect("it begins");
     let view = member.replayed("p").await;
     assert_eq!(view.outcome().map(|outcome| outcome.report.effects.len()), Some(1), "{view:?}");
     member.stop().await;

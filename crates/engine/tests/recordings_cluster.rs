@@ -3,8 +3,9 @@
 use crate::support;
 use crate::support::{lines, until};
 use catalog::JobStatus;
-use engine::replays::{NewReplay, ReplayData};
-use engine::{NewTask, TrialData};
+use engine::NewTask;
+use jobs::TrialData;
+use jobs::{NewReplay, ReplayData};
 use test_support::until_async;
 use timeline::Difference;
 
@@ -23,7 +24,7 @@ async fn a_recording_has_the_points_of_all_members() {
     // The file is on the second member, and the points come to all.
     // A recording ends by the wall clock. This is ample for 30 writes on a busy machine.
     let stop = engine::clock::wall() + 8_000_000_000;
-    members[1].engine.record_stream("r".into(), "t", stop).await.expect("it begins");
+    members[1].jobs.record_stream("r".into(), "t", stop).await.expect("it begins");
     for at in 0..30 {
         let lines = format!("cpu,n=p{at:02} v={at} {}\nmem v=1 {}", at + 1, at + 1);
         members[at % 3].write(&lines).await;
@@ -41,14 +42,14 @@ async fn a_recording_has_the_points_of_all_members() {
         real_clock: false,
         executes: false,
     };
-    let view = members[0].engine.replay(new.clone()).await.expect("it begins");
+    let view = members[0].jobs.replay(new.clone()).await.expect("it begins");
     assert_eq!(*view.replay.id, *"p");
     let ended = || {
         let replay = members[2].engine.catalog().replay("p").cloned();
         replay.is_some_and(|replay| replay.status != JobStatus::Running)
     };
     until("the replay to end", ended).await;
-    let view = members[2].engine.replay_view("p").await.expect("all know it");
+    let view = members[2].jobs.replay_view("p").await.expect("all know it");
     let outcome = view.outcome().unwrap_or_else(|| panic!("{view:?}"));
     let mut ids: Vec<&str> = outcome.report.effects.iter().map(|effect| effect.id.as_str()).collect();
     ids.sort_unstable();
@@ -63,28 +64,28 @@ async fn a_recording_has_the_points_of_all_members() {
 
     // Everybody can look at a replay that runs, and delete it.
     let slow = NewReplay { id: "slow".into(), real_clock: true, ..new.clone() };
-    members[0].engine.replay(slow).await.expect("it begins");
+    members[0].jobs.replay(slow).await.expect("it begins");
     for member in &members {
         until_async("the replay to make progress", async || {
-            let view = member.engine.replayed_task("t", "slow").await.expect("the member answers");
+            let view = member.jobs.replayed_task("t", "slow").await.expect("the member answers");
             let collected = view.expect("it runs").node_stats().expect("it runs")["stream0"]["collected"];
             (1..30).contains(&collected).then_some(()).ok_or(collected)
         })
         .await;
-        assert_eq!(member.engine.replays().await.len(), 2);
+        assert_eq!(member.jobs.replays().await.len(), 2);
     }
-    members[2].engine.delete_replay("slow").await.expect("it runs");
+    members[2].jobs.delete_replay("slow").await.expect("it runs");
     for member in &members {
         until("the replay to go", || member.engine.catalog().replay("slow").is_none()).await;
-        assert!(member.engine.replayed_task("t", "slow").await.expect("all know it").is_none());
+        assert!(member.jobs.replayed_task("t", "slow").await.expect("all know it").is_none());
     }
 
     // Without the member with the file nothing is done, and the error names it.
     let mut members = members;
     members.remove(1).stop().await;
-    let error = members[0].engine.replay(NewReplay { id: "q".into(), ..new }).await;
+    let error = members[0].jobs.replay(NewReplay { id: "q".into(), ..new }).await;
     let error = error.map(drop).expect_err("its file is away").to_string();
     assert!(error.starts_with("the recording is on member m2, which is not responding"), "{error}");
-    let error = members[1].engine.delete_recording("r").await.expect_err("its file is away").to_string();
+    let error = members[1].jobs.delete_recording("r").await.expect_err("its file is away").to_string();
     assert!(error.contains("member m2"), "{error}");
 }

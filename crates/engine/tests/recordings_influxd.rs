@@ -2,11 +2,11 @@
 
 use crate::support::Member;
 use catalog::{JobStatus, TaskKind};
-use engine::replays::{NewReplay, Outcome, ReplayData};
 use engine::{InfluxClusters, NewTask};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use influx::{Cluster, Settings, Write};
+use jobs::{NewReplay, Outcome, ReplayData};
 use recording::StreamWriter;
 use replay::EffectKind;
 use std::collections::BTreeMap;
@@ -56,7 +56,7 @@ async fn replay(member: &Member, task: &str, data: ReplayData, executes: bool) -
         real_clock: false,
         executes,
     };
-    let id = member.engine.replay(new).await.expect("it begins").replay.id.clone();
+    let id = member.jobs.replay(new).await.expect("it begins").replay.id.clone();
     let view = member.replayed(&id).await;
     view.outcome().unwrap_or_else(|| panic!("{view:?}"))
 }
@@ -84,14 +84,14 @@ async fn batches_and_queries_are_recorded_and_replayed() {
         .map(str::to_owned);
 
     let (start, stop) = (begin, begin + 6 * MINUTE);
-    member.engine.record_batches("batch".into(), "b", start, stop).await.expect("it begins");
+    member.jobs.record_batches("batch".into(), "b", start, stop).await.expect("it begins");
     let view = member.recorded("batch").await;
     assert_eq!((view.recording.status, view.error.as_str()), (JobStatus::Finished, ""));
     assert_eq!(alerts(&member, "b", ReplayData::Recording("batch".into())).await, expected);
     assert_eq!(alerts(&member, "b", ReplayData::Past { start, stop }).await, expected);
 
     let query = "SELECT idle FROM \"d\".\"autogen\".\"cpu\" GROUP BY *".to_owned();
-    let asked = member.engine.record_query("query".into(), query.clone(), String::new(), TaskKind::Stream);
+    let asked = member.jobs.record_query("query".into(), query.clone(), String::new(), TaskKind::Stream);
     asked.await.expect("it begins");
     let view = member.recorded("query").await;
     assert_eq!((view.recording.status, view.error.as_str()), (JobStatus::Finished, ""));
@@ -103,7 +103,7 @@ async fn batches_and_queries_are_recorded_and_replayed() {
 
     // An InfluxDB that is gone fails the recording, which leaves no file.
     influxd.stop();
-    member.engine.record_batches("late".into(), "b", start, stop).await.expect("it begins");
+    member.jobs.record_batches("late".into(), "b", start, stop).await.expect("it begins");
     let view = member.recorded("late").await;
     assert!(view.recording.status == JobStatus::Failed && view.error.contains("InfluxDB"), "{view:?}");
     assert!(!dir.path().join("replay/late.brpl").exists());
@@ -184,11 +184,7 @@ async fn a_stream_recording_of_a_query_keeps_the_types_of_the_fields() {
         ("functions", "max(n), mean(n), count(f)", "m,host=a count=1i,max=5i,mean=5.0 0"),
     ] {
         let query = format!("SELECT {fields} FROM d.autogen.m GROUP BY *");
-        member
-            .engine
-            .record_query(id.into(), query, String::new(), TaskKind::Stream)
-            .await
-            .expect("it begins");
+        member.jobs.record_query(id.into(), query, String::new(), TaskKind::Stream).await.expect("it begins");
         assert_eq!(member.recorded(id).await.error, "");
         let file = std::fs::File::open(dir.path().join(format!("replay/{id}.srpl"))).expect("the file");
         let text = std::io::read_to_string(flate2::read::MultiGzDecoder::new(file)).expect("gzip");

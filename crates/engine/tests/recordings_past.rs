@@ -3,8 +3,8 @@
 use crate::support;
 use crate::support::Member;
 use catalog::{JobStatus, Task};
-use engine::TrialData;
-use engine::replays::{NewReplay, ReplayData};
+use jobs::TrialData;
+use jobs::{NewReplay, ReplayData};
 use recording::StreamReader;
 use std::path::Path;
 use std::time::Duration;
@@ -69,7 +69,7 @@ async fn the_past_outlives_checkpoints_and_restarts() {
     member.write(&lines).await;
     expected.extend(recorded);
     for (id, task) in [("r1", "hosts"), ("r2", "all")] {
-        member.engine.record_past(id.into(), task, HOUR).await.expect("it begins");
+        member.jobs.record_past(id.into(), task, HOUR).await.expect("it begins");
         let view = member.recorded(id).await;
         assert_eq!(view.recording.status, JobStatus::Finished, "{view:?}");
         assert!(view.error.starts_with("it goes back "), "{view:?}");
@@ -85,16 +85,15 @@ async fn the_past_outlives_checkpoints_and_restarts() {
     // A script that is not stored gets the points that others read, each once.
     let new =
         Task { id: "new".into(), ..Task::clone(member.engine.catalog().task("hosts").expect("a task")) };
-    let try_new = async |script: &str| {
-        member.engine.try_script("ann", &new, None, script, &TrialData::Last(HOUR)).await
-    };
+    let try_new =
+        async |script: &str| member.jobs.try_script("ann", &new, None, script, &TrialData::Last(HOUR)).await;
     let script = "stream|from().groupByMeasurement()|alert().id('{{ .Name }}').crit(lambda: count() == 84)";
     let alerts = try_new(script).await.expect("it runs").alerts;
     let alerts: Vec<_> = alerts.iter().map(|one| (&*one.id, one.new.as_ref().map(|new| new.to))).collect();
     assert_eq!(alerts, [("cpu", Some(None)), ("mem", Some(None))]);
     let error = try_new("stream|from().measurement('disk')|log()").await.expect_err("nobody reads it");
     assert!(error.to_string().contains("none reads \"db\".\"rp\".\"disk\""), "{error}");
-    assert_eq!(member.engine.recordings().await.len(), 2, "nobody sees what it recorded");
+    assert_eq!(member.jobs.recordings().await.len(), 2, "nobody sees what it recorded");
     assert_eq!(std::fs::read_dir(&temporary).expect("a folder").count(), 0);
 
     let new = NewReplay {
@@ -105,7 +104,7 @@ async fn the_past_outlives_checkpoints_and_restarts() {
         real_clock: false,
         executes: false,
     };
-    member.engine.replay(new).await.expect("it begins");
+    member.jobs.replay(new).await.expect("it begins");
     let outcome = member.replayed("p").await.outcome().expect("it has ended");
     assert_eq!(outcome.nodes["stream0"]["collected"], expected.len() as u64);
     member.stop().await;
@@ -121,7 +120,7 @@ async fn large_writes_come_in_pieces() {
         let line = |at| format!("cpu,host=a text=\"{text}\" {}\n", write * 250 + at);
         member.write(&(1..=250).map(line).collect::<String>()).await;
     }
-    member.engine.record_past("r".into(), "t", HOUR).await.expect("it begins");
+    member.jobs.record_past("r".into(), "t", HOUR).await.expect("it begins");
     assert_eq!(member.recorded("r").await.recording.status, JobStatus::Finished);
     let expected: Vec<String> =
         (1..=750).map(|at| format!("cpu,host=a text=\"{text}\" {at}000000000")).collect();
@@ -134,13 +133,13 @@ async fn what_is_not_there_is_said() {
     let member = Member::open(dir.path()).await;
     member.define("t", BY_HOST).await;
     member.write("cpu v=1 1").await;
-    member.engine.record_past("old".into(), "t", Duration::from_nanos(1)).await.expect("it begins");
+    member.jobs.record_past("old".into(), "t", Duration::from_nanos(1)).await.expect("it begins");
     let view = member.recorded("old").await;
     assert_eq!(view.recording.status, JobStatus::Finished);
     assert!(view.error.starts_with("it is empty"), "{view:?}");
 
     member.engine.delete_task("t").await.expect("it is there");
-    let error = member.engine.record_past("r".into(), "t", HOUR).await.expect_err("no task").to_string();
+    let error = member.jobs.record_past("r".into(), "t", HOUR).await.expect_err("no task").to_string();
     assert_eq!(error, "no task exists");
 }
 
@@ -161,8 +160,8 @@ async fn new_leaders_have_the_past_of_a_cluster() {
     }
     // Others lead its shards from now on.
     members.remove(0).stop().await;
-    let engine = &members[0].engine;
-    until_async("the recording to start", async || engine.record_past("r".into(), "hosts", HOUR).await).await;
+    let jobs = &members[0].jobs;
+    until_async("the recording to start", async || jobs.record_past("r".into(), "hosts", HOUR).await).await;
     let view = members[0].recorded("r").await;
     assert_eq!(view.recording.status, JobStatus::Finished, "{view:?}");
     assert_eq!(recorded_lines(dirs[1].path(), "r"), expected);

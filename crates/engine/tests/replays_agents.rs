@@ -3,8 +3,9 @@
 use crate::support::agent::{function, kill, runs};
 use crate::support::{LIMIT, Member, lines, until};
 use catalog::JobStatus;
-use engine::replays::{NewReplay, Outcome, ReplayData};
-use engine::{NewTask, ReplayView};
+use engine::NewTask;
+use jobs::ReplayView;
+use jobs::{NewReplay, Outcome, ReplayData};
 use recording::StreamWriter;
 use std::path::Path;
 use std::time::Duration;
@@ -67,7 +68,7 @@ async fn begin(member: &Member, task: &str) {
         real_clock: false,
         executes: false,
     };
-    member.engine.replay(new).await.expect("it begins");
+    member.jobs.replay(new).await.expect("it begins");
 }
 
 async fn replay(member: &Member, task: &str) -> ReplayView {
@@ -141,7 +142,7 @@ async fn a_replay_connects_to_a_socket() {
         let view = replay(&member, "t").await;
         let (numbers, pid) = numbered(&view.outcome().unwrap_or_else(|| panic!("{view:?}")));
         assert_eq!((numbers, pid), ((1..=10).collect(), i64::from(agent.id())));
-        member.engine.delete_replay("t").await.expect("it has ended");
+        member.jobs.delete_replay("t").await.expect("it has ended");
     }
     member.stop().await;
     agent.kill().expect("it runs");
@@ -178,7 +179,7 @@ async fn no_agent_outlives_its_replay() {
         last = pid();
         assert!(runs(last));
         if deleted {
-            member.engine.delete_replay("silent").await.expect("it runs");
+            member.jobs.delete_replay("silent").await.expect("it runs");
             until("the agent to end", || !runs(last)).await;
         }
     }

@@ -3,7 +3,7 @@
 use crate::support;
 use crate::support::Member;
 use catalog::{Dbrp, Status};
-use engine::scripts::SCRIPT_BYTES_MAX;
+use engine::SCRIPT_BYTES_MAX;
 use engine::{NewTask, TaskError};
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -70,7 +70,8 @@ fn large_scripts() -> Vec<(&'static str, String)> {
 async fn many_scripts_take_the_memory_of_one() {
     let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
-    let member = Member::open_with(dir.path(), |options| options.memory = MEMORY).await;
+    let member =
+        Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(MEMORY)).await;
     for (name, script) in large_scripts() {
         let tasks: Vec<NewTask> = (0..CLIENTS).map(|_| task(&script)).collect();
         let before = allocator::reset_peak();
@@ -97,7 +98,8 @@ async fn many_checks_do_not_hold_up_a_definition() {
     const CHECKS: usize = 60;
     let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
-    let member = Member::open_with(dir.path(), |options| options.memory = MEMORY).await;
+    let member =
+        Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(MEMORY)).await;
     let done = Arc::new(AtomicUsize::new(0));
     let checks: Vec<_> = (0..CHECKS)
         .map(|_| {

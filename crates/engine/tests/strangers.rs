@@ -52,7 +52,7 @@ async fn member(dir: &std::path::Path) -> (Member, String) {
 async fn who_is_no_member_may_only_ask_to_join() {
     let dir = tempfile::tempdir().expect("a folder");
     let (member, rpc) = member(dir.path()).await;
-    let me = engine::member::member_id(&member.engine.options().server.server_id).expect("an id");
+    let me = engine::member_id(&member.engine.options().server.server_id).expect("an id");
     let security = Security::new(Some(SECRET), None).expect("a secret");
     let stranger = Link::new(Identity::new(77, "stranger", CLUSTER), security, LinkOptions::default());
     stranger.set_addresses(BTreeMap::from([(me, Address { name: "127.88.0.1".into(), rpc })]));

@@ -152,7 +152,7 @@ async fn tasks_for_which_there_is_no_memory_are_refused() {
     }
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| {
-        options.memory = 16 << 20;
+        options.memory = limits::MemoryPlan::new(16 << 20);
         options.task_memory_max = 1 << 40;
         options.memory_meter = Some(meter);
     });
@@ -401,7 +401,7 @@ async fn points_far_ahead_of_the_clock_reach_no_task() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn series_for_whose_names_there_is_no_memory_reach_no_task() {
     let dir = tempfile::tempdir().expect("a folder");
-    let open = || Member::open_with(dir.path(), |options| options.series_memory_max = 1000);
+    let open = || Member::open_with(dir.path(), |options| options.memory.set(limits::Share::Series, 1000));
     let member = open().await;
     member.define("t", COUNT).await;
     for host in 0..100 {

@@ -225,7 +225,8 @@ async fn a_failure_after_a_recovery_that_nobody_heard_of_is_told() {
 async fn definitions_have_a_limit() {
     let dir = tempfile::tempdir().expect("a folder");
     // 8 kB for handlers, and as much for tasks.
-    let member = Member::open_with(dir.path(), |options| options.memory = 8 << 15).await;
+    let member =
+        Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(8 << 15)).await;
     let long = |id: &str, bytes| handler(id, "exec", json!({"prog": "true", "args": ["x".repeat(bytes)]}));
     define(&member, "t", long("a", 5000)).await;
     let refused = member.engine.define_handler("u", long("b", 5000)).await.expect_err("too much").to_string();
@@ -252,10 +253,10 @@ async fn definitions_have_a_limit() {
 
     let flux = |bytes| {
         let flux = format!("option task = {{name: \"f\", every: 1h}}\n// {}", "x".repeat(bytes));
-        engine::NewFluxTask { flux, ..engine::NewFluxTask::default() }
+        jobs::NewFluxTask { flux, ..jobs::NewFluxTask::default() }
     };
-    member.engine.create_flux_task(flux(5000)).await.expect("there is room");
-    let refused = member.engine.create_flux_task(flux(5000)).await.expect_err("too much").to_string();
+    member.jobs.create_flux_task(flux(5000)).await.expect("there is room");
+    let refused = member.jobs.create_flux_task(flux(5000)).await.expect_err("too much").to_string();
     assert!(refused.contains("all Flux tasks") && refused.contains("is f with 50"), "{refused}");
     member.stop().await;
 }

@@ -272,6 +272,12 @@ impl Deliverer {
         self.shared.unreported.lock().values().cloned().collect()
     }
 
+    /// Those of [`Self::unreported`] that have one of these numbers.
+    pub fn unreported_of(&self, ids: &[DeliveryId]) -> Vec<Delivery> {
+        let unreported = self.shared.unreported.lock();
+        ids.iter().filter_map(|id| unreported.get(id).cloned()).collect()
+    }
+
     /// Forgets successful deliveries that will not be submitted again.
     pub fn forget(&self, ids: impl IntoIterator<Item = DeliveryId>) {
         let mut unreported = self.shared.unreported.lock();

@@ -1,8 +1,8 @@
 //! Rate limits of receivers. All lanes that send to one URL or key share a [`Destination`], so a `Retry-After` pauses
 //! them all. For a while after the pause they take turns, so that a limit that still holds costs one request.
 
-use crate::backoff::backoff;
 use crate::{Cause, DeliveryError, Settings};
+use limits::Backoff;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -94,7 +94,7 @@ impl Destination {
         }
         let pause = match error.retry_after {
             Some(asked) => asked.max(settings.backoff_min),
-            None => backoff(limit.pauses, 0, settings.backoff_min, settings.backoff_max),
+            None => Backoff::new(settings.backoff_min, settings.backoff_max).jittered(limit.pauses, 0),
         };
         limit.paused_until = limit.paused_until.max(Some(now + pause));
     }

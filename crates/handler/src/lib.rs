@@ -1,7 +1,6 @@
 //! Alert handlers, which send events to their receivers, and the [`Deliverer`]. It makes sure that
 //! each delivery arrives, in order, and that a dead receiver does not hold up the others.
 
-pub mod backoff;
 pub mod definition;
 pub mod deliver;
 mod deprecation;

@@ -56,14 +56,16 @@ pub enum Failure {
 impl Scaler {
     /// Returns the number of replicas. With `change`, sets the second number if there are as many as the first says.
     pub async fn scale(&self, resource: Resource<'_>, change: Option<(i64, i64)>) -> Result<i64, String> {
-        let (mut attempt, mut pause) = (1, PAUSE);
+        let (mut attempt, backoff) = (1, limits::Backoff::new(PAUSE, Duration::MAX));
         loop {
             match self.try_to_scale(resource, change).await {
                 Ok(replicas) => return Ok(replicas),
-                Err(Failure::Passing(_)) if attempt < ATTEMPTS => tokio::time::sleep(pause).await,
+                Err(Failure::Passing(_)) if attempt < ATTEMPTS => {
+                    tokio::time::sleep(backoff.after(attempt)).await
+                }
                 Err(Failure::Passing(why) | Failure::Lasting(why)) => return Err(why),
             }
-            (attempt, pause) = (attempt + 1, pause * 2);
+            attempt += 1;
         }
     }
 

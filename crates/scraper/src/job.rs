@@ -3,7 +3,6 @@
 use crate::discovery::{Discoverer, Target};
 use crate::endpoint::Endpoint;
 use crate::memory::{Memory, Share};
-use crate::owner::is_own;
 use crate::relabel::{Labels, Rules};
 use config::tables::Scraper;
 use engine::Engine;
@@ -154,7 +153,7 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };
         // A member that does not know its cluster yet cannot tell whose target it is.
-        let is_own = engine.ready().await.is_ok() && is_own(&engine.local_status(), &key);
+        let is_own = engine.ready().await.is_ok() && engine.is_owner(catalog::Duty::ScrapeTarget(&key));
         // A slow target must not keep the engine from ending.
         drop(engine);
         if is_own && let Err(error) = job.scrape(&endpoint, &labels).await {
@@ -207,7 +206,7 @@ impl Job {
             })
         });
         if is_short {
-            engine.count_input_without_memory("scraper");
+            engine.inputs.count_without_memory("scraper");
         }
         let written = match &answer {
             Ok((format, body, _)) => {
@@ -269,7 +268,7 @@ impl Job {
             count,
             "dropped samples with labels of more than {SAMPLE_BYTES_MAX} bytes"
         );
-        engine.count_input("scraper", 0, count as u64);
+        engine.inputs.count("scraper", 0, count as u64);
         text.lines().filter(|line| !is_long(line)).flat_map(|line| [line, "\n"]).collect::<String>().into()
     }
 
@@ -313,7 +312,7 @@ impl Job {
         };
         let written = tokio::task::block_in_place(parse).map_err(|error| error.to_string())?;
         write.finish().await.map_err(|error| error.to_string())?;
-        engine.count_input("scraper", written.points, written.dropped);
+        engine.inputs.count("scraper", written.points, written.dropped);
         if written.rejected > 0 {
             let instance = labels.iter().find(|(name, _)| name == "instance").map(|(_, value)| value);
             tracing::warn!(

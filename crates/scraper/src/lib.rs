@@ -1,19 +1,19 @@
 //! Scrapes Prometheus targets: the tables `[[scraper]]`, each with the targets that a discovery table yields.
 //!
-//! In a cluster every member looks for targets, and each target is scraped by one member ([`owner`]).
+//! In a cluster every member looks for targets, and each target is scraped by one member ([`catalog::Duty`]).
 
 mod discovery;
 mod endpoint;
 mod job;
 mod memory;
-mod owner;
 mod relabel;
 
 use config::Config;
 use config::tables::Scraper;
 use discovery::{Detail, Discoverer, Missing};
-use engine::{Engine, process};
+use engine::Engine;
 use job::Job;
+use limits::process;
 use memory::Memory;
 use relabel::Rules;
 use reqwest::Client;
@@ -69,7 +69,7 @@ fn prepare(config: &Config, table: &Scraper) -> Result<Prepared, String> {
 /// Runs the scrapers of the configuration in force, which must have passed [`check`], until the engine is gone.
 /// `answer_bytes_max` is the memory for the answers of all targets together.
 pub fn start(engine: &Arc<Engine>, answer_bytes_max: u64) {
-    let targets_max = memory::targets_max(process::memory_bytes(), process::open_files_max());
+    let targets_max = memory::targets_max(&engine.options().memory, process::open_files_max());
     let memory = Arc::new(Memory::new(answer_bytes_max, targets_max));
     tokio::spawn(follow(engine.configuration(), Arc::downgrade(engine), memory));
 }

@@ -2,6 +2,7 @@
 //! the same time.
 
 use flate2::write::MultiGzDecoder;
+use limits::MemoryPlan;
 use reqwest::Response;
 use reqwest::header::CONTENT_ENCODING;
 use std::io::Write;
@@ -42,9 +43,9 @@ pub struct Share<'m> {
 
 /// Most targets of a process that can have so much memory and so many open files: they take an eighth of the memory, and
 /// half of the files for their connections.
-pub fn targets_max(bytes: Option<u64>, files: Option<u64>) -> usize {
-    let targets = [bytes.map(|bytes| bytes / 8 / TARGET_BYTES), files.map(|files| files / 2)];
-    targets.into_iter().flatten().min().map_or(Semaphore::MAX_PERMITS, |targets| targets as usize)
+pub fn targets_max(plan: &MemoryPlan, files: Option<u64>) -> usize {
+    let targets = plan.max(limits::Share::ScrapeTargets) / TARGET_BYTES;
+    targets.min(files.unwrap_or(u64::MAX) / 2) as usize
 }
 
 impl Memory {
@@ -183,8 +184,8 @@ mod tests {
     #[test]
     fn targets_follow_the_limits_of_the_process() {
         let files = Some(1 << 20);
-        assert_eq!(targets_max(Some(400 << 20), files), 3200);
-        assert_eq!(targets_max(Some(4 << 30), files), 32_768);
-        assert_eq!(targets_max(Some(4 << 30), Some(1024)), 512);
+        assert_eq!(targets_max(&MemoryPlan::new(400 << 20), files), 3200);
+        assert_eq!(targets_max(&MemoryPlan::new(4 << 30), files), 32_768);
+        assert_eq!(targets_max(&MemoryPlan::new(4 << 30), Some(1024)), 512);
     }
 }

@@ -5,7 +5,7 @@ use crate::client::BASE;
 use crate::commands::list::widest;
 use crate::go;
 use crate::session::{Failure, Session};
-use crate::shapes::{ExplainedHandler, ExplainedTopic, Hold, PendingNotifications};
+use api_types::{ExplainedHandler, ExplainedTopic, Hold, PendingNotifications};
 use jiff::tz::TimeZone;
 
 pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {

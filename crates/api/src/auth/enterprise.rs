@@ -37,7 +37,7 @@ impl Enterprise {
         Enterprise { node, expiration, known: Mutex::default() }
     }
 
-    pub(super) async fn user(&self, name: &str) -> Result<Option<Arc<User>>, Reply> {
+    pub(crate) async fn user(&self, name: &str) -> Result<Option<Arc<User>>, Reply> {
         Ok(self.find(name).await?.map(|known| known.user))
     }
 
@@ -51,7 +51,7 @@ impl Enterprise {
     }
 
     /// The user with the hash of his last right password, if another directory checks it.
-    pub(super) fn checked(&self, name: &str) -> Option<Arc<User>> {
+    pub(crate) fn checked(&self, name: &str) -> Option<Arc<User>> {
         self.known.lock().get(name).filter(|known| Instant::now() < known.until)?.checked.clone()
     }
 
@@ -68,7 +68,7 @@ impl Enterprise {
 
     /// The user after a password was wrong for the one that is known: the password may have changed, or another directory
     /// checks it. `None` if it stays wrong.
-    pub(super) async fn renewed(
+    pub(crate) async fn renewed(
         &self,
         name: &str,
         password: &str,
@@ -90,7 +90,7 @@ impl Enterprise {
     }
 
     /// Refuses points for a database that the user may not write to.
-    pub(super) async fn check_database(&self, user: &User, parts: &Parts) -> Result<(), Reply> {
+    pub(crate) async fn check_database(&self, user: &User, parts: &Parts) -> Result<(), Reply> {
         if permissions::resource(parts.uri.path()) != permissions::WRITE {
             return Ok(());
         }

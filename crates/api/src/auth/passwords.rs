@@ -2,7 +2,7 @@
 //! longer from guess to guess, also with ever new names.
 
 use crate::body::cpu::CpuLimiter;
-use crate::server::clients::network;
+use crate::clients::network;
 use catalog::User;
 use model::Name;
 use ring::hmac;

@@ -1,6 +1,6 @@
 //! Permissions of users. Kapacitor decides by the path below its base and by the method.
 
-use crate::routes::BASE;
+use crate::path::BASE;
 use catalog::{Permission, User};
 use http::Method;
 

@@ -1,8 +1,8 @@
 //! A limit on the long requests that use the processor at the same time, so that short ones get by. A few hundred
 //! kilobytes of gzip can stand for hundreds of megabytes of lines.
 
-use engine::fair_queue::FairQueue;
-use engine::scripts::SCRIPT_BYTES_MAX;
+use engine::SCRIPT_BYTES_MAX;
+use limits::fair_queue::FairQueue;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};

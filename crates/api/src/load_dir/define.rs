@@ -2,14 +2,15 @@
 
 use super::flux;
 use crate::body::INVALID_JSON;
+use crate::handler_request;
 use crate::reply::Reply;
-use crate::routes::tasks::request::Request;
-use crate::routes::topics::handlers;
+use crate::task_request::Request;
 use alert::HandlerSpec;
 use catalog::{Definition, Status, Var};
 use config::load_dir::{File, Format, Kind};
 use engine::{Engine, NewTask, TaskChange, TaskError};
 use files::Document;
+use jobs::Jobs;
 use model::Name;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -57,17 +58,18 @@ pub fn parse(file: &File, warnings: &mut Vec<String>) -> Result<Content, String>
             Content::Task(task)
         }
         (Kind::Handler, _) => {
-            let handlers::Asked { spec, topic, .. } = handlers::read(&object(handler::definition::read)?)?;
+            let handler_request::Asked { spec, topic, .. } =
+                handler_request::read(&object(handler::definition::read)?)?;
             if topic.is_empty() {
                 return Err(
                     "topic is missing: specify the topic whose alerts the handler receives".to_owned()
                 );
             }
-            handlers::check_names(&topic, &spec)?;
+            handler_request::check_names(&topic, &spec)?;
             Content::Handler { topic: topic.as_str().into(), spec }
         }
         (Kind::Flux, _) | (_, Format::Flux) => {
-            let options = engine::flux_options(&file.text).map_err(|error| error.to_string())?;
+            let options = jobs::flux_options(&file.text).map_err(|error| error.to_string())?;
             Content::Flux { name: options.name.as_str().into(), script: file.text.clone() }
         }
     })
@@ -92,7 +94,8 @@ impl Content {
 
     /// Has the server do what the file says. With `reload`, a task that runs goes on as the file says even if it is
     /// defined like that already: its last reload may have failed.
-    pub async fn define(self, engine: &Engine, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
+    pub async fn define(self, jobs: &Jobs, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
+        let engine = &*jobs.engine;
         match self {
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
@@ -119,7 +122,7 @@ impl Content {
                     Some(_) => engine.replace_handler(&topic, &spec.id.clone(), spec).await,
                 }
             }
-            Content::Flux { name, script } => flux::define(engine, &name, script).await,
+            Content::Flux { name, script } => flux::define(jobs, &name, script).await,
         }
     }
 }
@@ -165,17 +168,19 @@ pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
             engine.running_task(id).map(|task| engine.task_warnings(&task)).unwrap_or_default()
         }
         Definition::Handler { topic, id } => {
-            let spec = handlers::known(engine, topic, id).ok();
+            let spec =
+                handler_request::specs(&engine.catalog(), topic).find(|spec| *spec.id == **id).cloned();
             spec.map(|spec| engine.handler_warnings(&spec)).unwrap_or_default()
         }
     }
 }
 
-pub async fn delete(engine: &Engine, definition: &Definition) -> Result<(), TaskError> {
+pub async fn delete(jobs: &Jobs, definition: &Definition) -> Result<(), TaskError> {
+    let engine = &*jobs.engine;
     match definition {
         Definition::Template(id) => engine.delete_template(id).await,
         Definition::Task(id) => engine.delete_task(id).await,
         Definition::Handler { topic, id } => engine.delete_handler(topic, id).await,
-        Definition::Flux(name) => flux::delete(engine, name).await,
+        Definition::Flux(name) => flux::delete(jobs, name).await,
     }
 }

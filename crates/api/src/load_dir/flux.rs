@@ -1,7 +1,9 @@
 //! Flux tasks of the load directory. Files know them by the names in their scripts, the API by IDs.
 
 use catalog::FluxTask;
-use engine::{Engine, FluxChange, FluxError, NewFluxTask, TaskError};
+use engine::{Engine, TaskError};
+use jobs::Jobs;
+use jobs::{FluxChange, FluxError, NewFluxTask};
 use std::sync::Arc;
 
 /// The task with a name. Fails if there are several.
@@ -27,29 +29,27 @@ fn refused(error: FluxError) -> TaskError {
 }
 
 /// Has the server run the script, and no other with its name.
-pub async fn define(engine: &Engine, name: &str, script: String) -> Result<(), TaskError> {
-    if !engine.has_flux_tasks() {
+pub async fn define(jobs: &Jobs, name: &str, script: String) -> Result<(), TaskError> {
+    if !jobs.has_flux_tasks() {
         let text = "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section";
         return Err(TaskError::Invalid(text.to_owned()));
     }
-    let defined = match find(engine, name)? {
+    let defined = match find(&jobs.engine, name)? {
         None => {
-            engine
-                .create_flux_task(NewFluxTask { flux: script, active: true, ..NewFluxTask::default() })
-                .await
+            jobs.create_flux_task(NewFluxTask { flux: script, active: true, ..NewFluxTask::default() }).await
         }
         Some(task) if task.active && task.flux == script => return Ok(()),
         Some(task) => {
             let change = FluxChange { flux: Some(script), active: Some(true), ..FluxChange::default() };
-            engine.update_flux_task(task.id, change).await
+            jobs.update_flux_task(task.id, change).await
         }
     };
     defined.map(drop).map_err(refused)
 }
 
-pub async fn delete(engine: &Engine, name: &str) -> Result<(), TaskError> {
-    match find(engine, name)? {
-        Some(task) => engine.delete_flux_task(task.id).await.map_err(refused),
+pub async fn delete(jobs: &Jobs, name: &str) -> Result<(), TaskError> {
+    match find(&jobs.engine, name)? {
+        Some(task) => jobs.delete_flux_task(task.id).await.map_err(refused),
         None => Ok(()),
     }
 }

@@ -3,6 +3,7 @@
 use super::Reply;
 use bytes::Bytes;
 use http::StatusCode;
+use limits::MemoryPlan;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -38,7 +39,9 @@ impl AnswerMemory {
     /// The error is a 503.
     pub async fn reserve(&self, bytes: usize) -> Result<Share, Reply> {
         let _waiting = self.waiting.clone();
-        let units = u32::try_from(bytes as u64 / UNIT).unwrap_or(u32::MAX).min(self.max);
+        let units = u32::try_from(bytes as u64 / UNIT).unwrap_or(u32::MAX);
+        let units =
+            units.saturating_mul(MemoryPlan::of_process().weight(limits::Share::Responses)).min(self.max);
         match timeout(self.wait_max, self.units.clone().acquire_many_owned(units)).await {
             Ok(Ok(permit)) => Ok(Share { _permit: permit }),
             // The semaphore is never closed.

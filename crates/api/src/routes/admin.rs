@@ -2,10 +2,10 @@
 
 use super::listing;
 use crate::auth::Client;
-use crate::body;
 use crate::call::Call;
+use crate::go_json::member;
+use crate::json;
 use crate::reply::{Content, Reply};
-use crate::{json, routes};
 use engine::status::InfluxView;
 use http::StatusCode;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ pub async fn health(call: Call) -> Reply {
         || call.parts.extensions.get::<Client>().is_some_and(|client| client.user().is_some());
     let mut reasons = call.server.health.reasons();
     // A member alone takes points and tells of alerts: whoever sends them must not be led away from it.
-    let is_alone = call.server.engine.is_alone();
+    let is_alone = call.server.engine.is_isolated();
     let is_well = reasons.is_empty() && (is_alone || call.server.engine.no_quorum().is_none());
     reasons.extend(call.server.engine.no_quorum());
     let (status, word) = match is_well {
@@ -58,13 +58,12 @@ fn influxdb(view: &InfluxView) -> Value {
 
 /// POST /loglevel
 pub async fn log_level(mut call: Call) -> Reply {
-    let given = match body::json(&mut call).await {
+    let given = match call.read_json().await {
         Ok(Ok(given)) => given,
         Ok(Err(error)) => return Reply::bad_request(&format!("invalid json: {error}")),
         Err(reply) => return reply,
     };
-    let level =
-        routes::member(&given, "level").and_then(Value::as_str).unwrap_or_default().to_ascii_uppercase();
+    let level = member(&given, "level").and_then(Value::as_str).unwrap_or_default().to_ascii_uppercase();
     // Kapacitor knows more levels, but does not let itself be set to them.
     let allowed = ["DEBUG", "INFO", "ERROR"].contains(&level.as_str());
     if allowed && call.server.log.set_level(&level) {

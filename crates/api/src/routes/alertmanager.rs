@@ -6,10 +6,10 @@ pub mod silences;
 
 use super::alerts::{Alert, alert_bytes, find, is_inhibited, long_list, matchers, silences_of};
 use crate::call::Call;
+use crate::json::pieces::{Frame, pieces};
 use crate::json::{compact, time};
 use crate::query;
 use crate::reply::Reply;
-use crate::reply::pieces::{Frame, pieces};
 use alert::labels::Matcher;
 use bytes::Bytes;
 use catalog::Catalog;

@@ -2,12 +2,12 @@
 
 use super::recordings::read;
 use super::tasks::failed;
-use super::tasks::request::text;
 use crate::call::{Call, number};
+use crate::go_json::member;
 use crate::json::{pretty_list, time};
 use crate::query;
 use crate::reply::Reply;
-use crate::routes::member;
+use crate::task_request::text;
 use alert::labels::Matcher;
 use alert::{Ack, Labels};
 use bytes::Bytes;
@@ -18,7 +18,6 @@ use serde_json::{Map, Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use template::number::format_duration;
 
 /// The length of the list, unless the request gives another.
 const LIMIT: i64 = 100;
@@ -198,8 +197,7 @@ impl Shown {
 
     fn json(self) -> Value {
         let Shown { state, lasts, tags, topics, silences, acknowledged, inhibited, suppressed } = self;
-        let mut duration = String::new();
-        format_duration(&mut duration, lasts);
+        let duration = gofmt::duration(lasts);
         json!({
             "id": state.id,
             "level": state.level.name(),

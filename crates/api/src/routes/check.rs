@@ -1,13 +1,13 @@
 //! POST /check: says what the server would refuse of templates, tasks and handlers, and what it would warn of, and changes
 //! nothing. They may need each other.
 
-use super::member;
 use super::tasks::failed;
-use super::tasks::request::{Request, check as check_shape, text};
 use super::topics::handlers;
-use crate::body;
 use crate::call::Call;
+use crate::go_json::member;
+use crate::handler_request;
 use crate::reply::Reply;
+use crate::task_request::{Request, check as check_shape, text};
 use engine::{Engine, TaskError};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ pub async fn check(call: Call) -> Reply {
 }
 
 async fn checked(mut call: Call) -> Result<Reply, Reply> {
-    let body = body::valid_json(&mut call).await?;
+    let body = call.read_valid_json().await?;
     check_shape(&body)?;
     let engine = &call.server.engine;
     let (mut templates, mut refused, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
@@ -61,8 +61,8 @@ fn judged(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>,
 }
 
 fn check_handler(engine: &Engine, given: &Value) -> Result<Vec<String>, String> {
-    let handlers::Asked { mut spec, topic, ignored } = handlers::read(given)?;
-    handlers::check_names(&topic, &spec)?;
+    let handler_request::Asked { mut spec, topic, ignored } = handler_request::read(given)?;
+    handler_request::check_names(&topic, &spec)?;
     if let Ok(before) = handlers::known(engine, &topic, &spec.id) {
         handler::restore_secrets(&mut spec, &before);
     }

@@ -2,17 +2,16 @@
 
 mod leader;
 
-use crate::body;
 use crate::call::Call;
+use crate::go_json::member;
 use crate::json;
 use crate::reply::{Content, Reply};
-use crate::routes::member;
-use engine::status::{ClusterError, ClusterStatus};
-use engine::version::ClusterVersion;
+use engine::status::ClusterVersion;
+use engine::status::{ClusterError, ClusterStatus, MemberView, ShardView};
 use http::StatusCode;
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const MEMBERS: &str = "/kapacitor/v1/cluster/members/";
 
@@ -26,6 +25,19 @@ pub struct Cluster {
     cluster_version: ClusterVersion,
 }
 
+#[derive(Serialize, JsonSchema)]
+pub struct Members {
+    members: Vec<MemberView>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct Shards {
+    epoch: u64,
+    replication_factor: u64,
+    shards: Vec<ShardView>,
+}
+
 /// GET /cluster: gathers the status of all members.
 pub async fn show(call: Call) -> Reply {
     let engine = &call.server.engine;
@@ -35,17 +47,17 @@ pub async fn show(call: Call) -> Reply {
 /// GET /cluster/members
 pub async fn members(call: Call) -> Reply {
     let status = call.server.engine.cluster_status().await;
-    Reply::json(&json!({"members": value(&status.members)}))
+    shown(&Members { members: status.members })
 }
 
 /// GET /cluster/shards
 pub async fn shards(call: Call) -> Reply {
     let status = call.server.engine.cluster_status().await;
-    Reply::json(&json!({
-        "epoch": status.epoch,
-        "replication-factor": status.replication_factor,
-        "shards": value(&status.shards),
-    }))
+    shown(&Shards {
+        epoch: status.epoch,
+        replication_factor: status.replication_factor.into(),
+        shards: status.shards,
+    })
 }
 
 /// POST /cluster/members: adds the member whose RPC listens at an address.
@@ -94,7 +106,7 @@ pub async fn leader(mut call: Call) -> Reply {
 
 /// Reads a body that must be a JSON object.
 async fn order(call: &mut Call) -> Result<Value, Reply> {
-    match body::json(call).await? {
+    match call.read_json().await? {
         Ok(given) if given.is_object() => Ok(given),
         Ok(_) => Err(Reply::bad_request("invalid json: expected an object")),
         Err(error) => Err(Reply::bad_request(&format!("invalid json: {error}"))),

@@ -1,11 +1,10 @@
 //! Shows the configuration, and changes it in place of the files.
 
-use super::BASE;
 use super::tasks::failed;
-use crate::body;
 use crate::call::Call;
 use crate::go_json;
 use crate::json::link;
+use crate::path::BASE;
 use crate::reply::Reply;
 use config::{Change, Config, Shown};
 use engine::status::problems::services;
@@ -55,7 +54,7 @@ pub async fn change(mut call: Call) -> Reply {
     if let Err(reply) = overridden(&call) {
         return reply;
     }
-    let bytes = match body::bytes(&mut call).await {
+    let bytes = match call.read_bytes().await {
         Ok(bytes) => bytes,
         Err(reply) => return reply,
     };

@@ -9,8 +9,9 @@ use crate::json::{pretty, pretty_list, time};
 use crate::reply::{Content, Reply};
 use crate::routes::alerts::long_list;
 use catalog::FluxTask;
-use engine::{FluxError, FluxView, TaskError};
+use engine::TaskError;
 use http::{HeaderName, StatusCode};
+use jobs::{FluxError, FluxView};
 use model::Time;
 use request::Place;
 use serde_json::{Value, json};
@@ -58,7 +59,7 @@ fn failed(what: &str, why: &FluxError) -> Reply {
 
 /// Without `[fluxtask] enabled` there are no such routes.
 fn served(call: &Call) -> Result<(), Reply> {
-    if call.server.engine.has_flux_tasks() { Ok(()) } else { Err(Reply::not_found()) }
+    if call.server.jobs.has_flux_tasks() { Ok(()) } else { Err(Reply::not_found()) }
 }
 
 /// GET /api/v2/tasks
@@ -106,16 +107,8 @@ fn find(call: &Call) -> Result<(usize, (Value, Vec<FluxView>)), Reply> {
 
 /// Leaves out what is empty.
 fn url_query(pairs: &[(&str, &str)]) -> String {
-    let escape = |text: &str| -> String {
-        let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-        let escaped = text.bytes().map(|byte| match plain(byte) {
-            true => char::from(byte).to_string(),
-            false => format!("%{byte:02X}"),
-        });
-        escaped.collect()
-    };
     let given = pairs.iter().filter(|(_, value)| !value.is_empty());
-    given.map(|(key, value)| format!("{key}={}", escape(value))).collect::<Vec<_>>().join("&")
+    given.map(|(key, value)| format!("{key}={}", gofmt::url::escape(value))).collect::<Vec<_>>().join("&")
 }
 
 /// Whole seconds, as Kapacitor shows them.
@@ -178,7 +171,7 @@ pub async fn create(mut call: Call) -> Reply {
             call.parts.extensions.get::<Client>().and_then(Client::user_name).unwrap_or_default().to_owned();
         let new = request::new_task(&mut call, owner).await?;
         // The text of the error says what is wrong with the script.
-        let created = call.server.engine.create_flux_task(new).await.map_err(|why| match &why {
+        let created = call.server.jobs.create_flux_task(new).await.map_err(|why| match &why {
             FluxError::Invalid(text) => error(INVALID, text),
             _ => failed("failed to create task", &why),
         })?;
@@ -190,18 +183,18 @@ pub async fn create(mut call: Call) -> Reply {
 /// GET below /api/v2/tasks/
 pub async fn show(call: Call) -> Reply {
     let asked = served(&call).and_then(|()| Ok((Place::of(&call)?, runs::filter(&call))));
-    let (engine, nowhere) = (call.server.engine.clone(), request::no_url(&call));
+    let (jobs, nowhere) = (call.server.jobs.clone(), request::no_url(&call));
     let shown = async {
         let (place, filter) = asked?;
         match place {
             Place::Task(id) => {
-                let task = engine.flux_task(id).await.map_err(|why| failed("failed to find task", &why))?;
+                let task = jobs.flux_task(id).await.map_err(|why| failed("failed to find task", &why))?;
                 Ok(one(StatusCode::OK, &task))
             }
-            Place::Runs(id) => runs::list(&engine, id, filter?).await,
-            Place::Logs(id) => runs::logs(&engine, id).await,
-            Place::Run(id, run) => runs::show(&engine, id, run).await,
-            Place::RunLogs(id, run) => runs::logs_of(&engine, id, run).await,
+            Place::Runs(id) => runs::list(&jobs, id, filter?).await,
+            Place::Logs(id) => runs::logs(&jobs, id).await,
+            Place::Run(id, run) => runs::show(&jobs, id, run).await,
+            Place::RunLogs(id, run) => runs::logs_of(&jobs, id, run).await,
             Place::Retry(..) => Err(nowhere),
         }
     };
@@ -212,10 +205,10 @@ pub async fn show(call: Call) -> Reply {
 pub async fn run(mut call: Call) -> Reply {
     let begun = async {
         served(&call)?;
-        let (place, engine) = (Place::of(&call)?, call.server.engine.clone());
+        let (place, jobs) = (Place::of(&call)?, call.server.jobs.clone());
         match place {
             Place::Runs(id) => runs::begin(&mut call, id).await,
-            Place::Retry(id, run) => runs::retry(&engine, id, run).await,
+            Place::Retry(id, run) => runs::retry(&jobs, id, run).await,
             _ => Err(request::no_url(&call)),
         }
     };
@@ -228,7 +221,7 @@ pub async fn update(mut call: Call) -> Reply {
         served(&call)?;
         let Place::Task(id) = Place::of(&call)? else { return Err(request::no_url(&call)) };
         let change = request::change(&mut call).await?;
-        let updated = call.server.engine.update_flux_task(id, change).await;
+        let updated = call.server.jobs.update_flux_task(id, change).await;
         updated.map(|task| one(StatusCode::OK, &task)).map_err(|why| failed("failed to update task", &why))
     };
     updated.await.unwrap_or_else(|reply| reply)
@@ -237,14 +230,14 @@ pub async fn update(mut call: Call) -> Reply {
 /// DELETE below /api/v2/tasks/: deletes a task, or ends a run.
 pub async fn delete(call: Call) -> Reply {
     let place = served(&call).and_then(|()| Place::of(&call));
-    let (engine, nowhere) = (call.server.engine.clone(), request::no_url(&call));
+    let (jobs, nowhere) = (call.server.jobs.clone(), request::no_url(&call));
     let deleted = async {
         match place? {
             Place::Task(id) => {
-                engine.delete_flux_task(id).await.map_err(|why| failed("failed to delete task", &why))
+                jobs.delete_flux_task(id).await.map_err(|why| failed("failed to delete task", &why))
             }
             Place::Run(id, run) => {
-                engine.cancel_flux_run(id, run).await.map_err(|why| failed("failed to cancel run", &why))
+                jobs.cancel_flux_run(id, run).await.map_err(|why| failed("failed to cancel run", &why))
             }
             _ => Err(nowhere),
         }

@@ -1,8 +1,7 @@
 //! Shows the changes of alert levels.
 
 use super::alerts::{limit, long_list, matchers, show_lost};
-use super::recordings::moment;
-use super::silences::span;
+use super::recordings::{moment, span};
 use crate::call::{Call, number};
 use crate::json::{pretty_list, time};
 use crate::query;
@@ -11,7 +10,6 @@ use alert::{Change, Labels, Lost};
 use model::{Name, Time};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
-use template::number::format_duration;
 
 /// A change, and its deliveries that were given up.
 type Shown = (Arc<Change>, Vec<Lost>);
@@ -54,8 +52,7 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
 }
 
 fn show(change: &Change, lost: &[Lost]) -> Value {
-    let mut duration = String::new();
-    format_duration(&mut duration, change.duration);
+    let duration = gofmt::duration(change.duration);
     json!({
         "id": &*change.id,
         "time": time(Some(change.time)),

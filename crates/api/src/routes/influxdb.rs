@@ -1,6 +1,5 @@
 //! What clients ask of an InfluxDB before they write to it, so that Telegraf and others can send to this server directly.
 
-use crate::body;
 use crate::call::Call;
 use crate::json;
 use crate::query;
@@ -21,7 +20,7 @@ pub async fn ping(_: Call) -> Reply {
 pub async fn query(mut call: Call) -> Reply {
     let mut text = call.param("q").into_owned();
     if text.is_empty() && call.header(CONTENT_TYPE).starts_with("application/x-www-form-urlencoded") {
-        let form = match body::whole(&mut call, QUERY_BYTES_MAX).await {
+        let form = match call.read_body(QUERY_BYTES_MAX).await {
             Ok(form) => form,
             Err(reply) => return reply,
         };

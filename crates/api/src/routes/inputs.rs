@@ -7,11 +7,11 @@ use crate::body;
 use crate::call::Call;
 use crate::query;
 use crate::reply::{Content, Reply};
-use engine::incoming::Reservation;
 use engine::{Engine, WriteError};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use inputs::{Error, Lines, Packed, Written, opentsdb, otlp, remote_write};
+use limits::budget::Reservation;
 use line::Precision;
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -200,8 +200,8 @@ async fn take<T: Send>(
     packed: impl Fn(&[u8]) -> Result<Packed<'_>, Error> + Send + Sync,
     parse: impl Fn(&[u8], &mut Lines<'_>) -> Result<T, Error> + Send + Sync,
 ) -> Result<(Written, T), Reply> {
-    let body = body::whole(call, BODY_BYTES_MAX).await?;
-    let bytes_max = body::length_max(call, BODY_BYTES_MAX);
+    let body = call.read_body(BODY_BYTES_MAX).await?;
+    let bytes_max = call.body_length_max(BODY_BYTES_MAX);
     let engine: &Engine = &call.server.engine;
     engine.ready().await.map_err(|error| not_taken(&error))?;
     let mut memory = call.server.body_memory.reserve();
@@ -224,7 +224,7 @@ async fn take<T: Send>(
         };
         // After any other error the sender tries again.
         if reply.status.is_client_error() {
-            engine.lose_input(input, 1, &reply.error_text());
+            engine.inputs.lose(input, 1, &reply.error_text());
         }
         reply
     })?;
@@ -236,8 +236,8 @@ async fn take<T: Send>(
         WriteError::Line(error) => Reply::bad_request(&error.to_string()),
         error => not_taken(&error),
     })?;
-    engine.count_input(input, written.points, 0);
-    engine.lose_input(input, written.dropped, &written.rejection);
+    engine.inputs.count(input, written.points, 0);
+    engine.inputs.lose(input, written.dropped, &written.rejection);
     call.server.health.log_written();
     Ok((written, parsed))
 }

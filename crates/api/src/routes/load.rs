@@ -10,9 +10,9 @@ pub async fn reload(call: Call) -> Reply {
         let text = "this server has no load directory: set enabled and dir in the [load] section";
         return Reply::error(StatusCode::NOT_FOUND, text);
     };
-    let engine = call.server.engine.clone();
+    let jobs = call.server.jobs.clone();
     // It is carried out to its end, even when the client does not wait for it.
-    match tokio::spawn(async move { load_dir.load(&engine, true).await }).await {
+    match tokio::spawn(async move { load_dir.load(&jobs, true).await }).await {
         Ok(report) => Reply::json(&json!(report)),
         Err(_) => {
             let text = "the load failed: the server's log has the details";

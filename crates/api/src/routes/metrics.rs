@@ -6,12 +6,13 @@ mod text;
 
 use self::text::{Kind, Text};
 use crate::call::Call;
+use crate::clients::Clients;
 use crate::reply::{Content, Reply};
-use crate::server::clients::Clients;
 use engine::inputs::InputView;
-use engine::process::Process;
 use engine::{Engine, TaskView};
 use http::StatusCode;
+use limits::process::Process;
+use limits::{MemoryPlan, Share};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -21,14 +22,15 @@ pub async fn show(call: Call) -> Reply {
     text.family("farad_build_info", Kind::Gauge, "Always 1; the label has the version of the server.");
     text.sample(&[("version", &call.server.settings.version)], 1.0);
     process(&mut text);
+    memory_plan(&mut text, &engine.options().memory);
     whole(&mut text, engine);
     log(&mut text, engine);
     clients(&mut text, &call.server.clients);
     ingress(&mut text, engine);
-    inputs(&mut text, engine);
+    inputs(&mut text, &call.server.listeners.inputs());
     tasks(&mut text, &engine.local_task_views());
     deliveries(&mut text, engine);
-    influxdb::write(&mut text, engine);
+    influxdb::write(&mut text, engine, &call.server.listeners.udp_ports());
     cluster::write(&mut text, &engine.local_status());
     Reply::new(StatusCode::OK, Content::Metrics, text.finish())
 }
@@ -47,6 +49,18 @@ fn process(text: &mut Text) {
             text.single(name, kind, help, value);
         }
     }
+}
+
+fn memory_plan(text: &mut Text, plan: &MemoryPlan) {
+    text.single("farad_memory_bytes", Kind::Gauge, "Memory that the server may use.", float(plan.total()));
+    text.family("farad_memory_share_reserved_bytes", Kind::Gauge, "Memory that is reserved for a share.");
+    Share::ALL.iter().for_each(|(share, name)| text.sample(&[("share", name)], float(plan.reserved(*share))));
+    text.family(
+        "farad_memory_share_max_bytes",
+        Kind::Gauge,
+        "Size to which a share may grow while memory is free.",
+    );
+    Share::ALL.iter().for_each(|(share, name)| text.sample(&[("share", name)], float(plan.max(*share))));
 }
 
 fn whole(text: &mut Text, engine: &Engine) {
@@ -149,19 +163,18 @@ fn ingress(text: &mut Text, engine: &Engine) {
     }
 }
 
-fn inputs(text: &mut Text, engine: &Engine) {
-    let inputs = engine.inputs();
+fn inputs(text: &mut Text, inputs: &[InputView]) {
     text.family(
         "farad_input_points_total",
         Kind::Counter,
         "Points from inputs other than line protocol over HTTP.",
     );
-    for input in &inputs {
+    for input in inputs {
         text.sample(&input_labels(input), float(input.points));
     }
     let help = "Datagrams, lines, values and scrapes that an input dropped, by reason.";
     text.family("farad_input_lost_total", Kind::Counter, help);
-    for input in &inputs {
+    for input in inputs {
         for (reason, count) in input.lost {
             let [kind, protocol, address] = input_labels(input);
             text.sample(&[kind, protocol, address, ("reason", reason)], float(count));

@@ -1,12 +1,11 @@
 //! GET /openapi.json: a description of the API for programs, in OpenAPI 3.1. It has the routes of `routes.rs`, each as
-//! `operations.rs` describes it, with the types in `types.rs`.
+//! `operations.rs` describes it, with the types of the crate `api_types`.
 
 mod operations;
-mod types;
 
-use super::{BASE, ROUTES, Route};
+use super::{ROUTES, Route, consistency};
 use crate::call::Call;
-use crate::consistency;
+use crate::path::BASE;
 use crate::reply::Reply;
 use http::Method;
 use operations::{Content, Operation};
@@ -27,7 +26,7 @@ fn document(version: &str) -> Value {
         settings.definitions_path = "/components/schemas".into();
     });
     let mut schemas = settings.into_generator();
-    let parameters = types::Parameters::json_schema(&mut schemas);
+    let parameters = api_types::Parameters::json_schema(&mut schemas);
     let mut paths: Map<String, Value> = Map::new();
     let operations = operations::all();
     for route in ROUTES {
@@ -133,7 +132,7 @@ mod tests {
             for operation in path.as_object().expect("operations").values() {
                 for parameter in operation["parameters"].as_array().expect("parameters") {
                     count += 1;
-                    assert!(parameter["schema"].is_object(), "types.rs lacks the parameter {parameter}");
+                    assert!(parameter["schema"].is_object(), "api_types lacks the parameter {parameter}");
                 }
             }
         }

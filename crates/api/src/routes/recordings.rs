@@ -1,20 +1,20 @@
 //! Makes, lists, shows and deletes recordings.
 
-use super::BASE;
-use super::silences::span;
-use super::tasks::request::{check, text};
 use super::tasks::{detached, failed};
-use crate::body;
 use crate::call::Call;
 use crate::json::{link, time};
 use crate::listing;
+use crate::path::BASE;
 use crate::reply::Reply;
+use crate::task_request::{check, text};
 use catalog::{JobStatus, TaskKind};
-use engine::{RecordingView, TaskError};
+use engine::TaskError;
 use http::StatusCode;
+use jobs::RecordingView;
 use model::Time;
 use serde_json::{Value, json};
 use std::time::Duration;
+use tick::duration::parse_influx;
 
 const PREFIX: &str = "/kapacitor/v1/recordings/";
 
@@ -23,7 +23,7 @@ const FIELDS: [&str; 8] = ["link", "id", "type", "size", "date", "error", "statu
 
 /// GET /recordings
 pub async fn list(call: Call) -> Reply {
-    let recordings = call.server.engine.recordings().await;
+    let recordings = call.server.jobs.recordings().await;
     listed(&call, recordings).unwrap_or_else(|reply| reply)
 }
 
@@ -41,7 +41,7 @@ pub(super) fn sorted(mut fields: Vec<&'static str>) -> Vec<&'static str> {
 
 /// GET /recordings/ID
 pub async fn show(call: Call) -> Reply {
-    match call.server.engine.recording(call.rest(PREFIX)).await {
+    match call.server.jobs.recording(call.rest(PREFIX)).await {
         Some(view) => whole(&view, status(view.recording.status)),
         None => Reply::error(StatusCode::NOT_FOUND, "error finding recording: no recording exists"),
     }
@@ -98,11 +98,11 @@ pub async fn stream(mut call: Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let engine = call.server.engine.clone();
+    let jobs = call.server.jobs.clone();
     let recorded = async move {
         match time {
-            StreamTime::Until(stop) => engine.record_stream(id, &task, stop).await,
-            StreamTime::Past(past) => engine.record_past(id, &task, past).await,
+            StreamTime::Until(stop) => jobs.record_stream(id, &task, stop).await,
+            StreamTime::Past(past) => jobs.record_past(id, &task, past).await,
         }
     };
     begun(detached(&call.server.engine, recorded).await)
@@ -119,10 +119,9 @@ pub async fn batch(mut call: Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let engine = call.server.engine.clone();
+    let jobs = call.server.jobs.clone();
     begun(
-        detached(&call.server.engine, async move { engine.record_batches(id, &task, start, stop).await })
-            .await,
+        detached(&call.server.engine, async move { jobs.record_batches(id, &task, start, stop).await }).await,
     )
 }
 
@@ -144,10 +143,9 @@ pub async fn query(mut call: Call) -> Reply {
         Ok(request) => request,
         Err(reply) => return reply,
     };
-    let engine = call.server.engine.clone();
+    let jobs = call.server.jobs.clone();
     begun(
-        detached(&call.server.engine, async move { engine.record_query(id, query, cluster, kind).await })
-            .await,
+        detached(&call.server.engine, async move { jobs.record_query(id, query, cluster, kind).await }).await,
     )
 }
 
@@ -160,15 +158,15 @@ fn begun(result: Result<RecordingView, TaskError>) -> Reply {
 
 /// DELETE /recordings/ID
 pub async fn delete(call: Call) -> Reply {
-    let (engine, id) = (call.server.engine.clone(), call.rest(PREFIX).to_owned());
-    match detached(&call.server.engine, async move { engine.delete_recording(&id).await }).await {
+    let (jobs, id) = (call.server.jobs.clone(), call.rest(PREFIX).to_owned());
+    match detached(&call.server.engine, async move { jobs.delete_recording(&id).await }).await {
         Ok(()) => Reply::no_content(),
         Err(error) => failed(&error),
     }
 }
 
 pub(super) async fn read(call: &mut Call) -> Result<Value, Reply> {
-    let body = body::valid_json(call).await?;
+    let body = call.read_valid_json().await?;
     check(&body)?;
     Ok(body)
 }
@@ -200,4 +198,14 @@ pub(super) fn moment(given: &str, name: &str) -> Result<Option<Time>, Reply> {
         || Reply::bad_request(&format!("{name} must be a time such as 2026-12-24T18:00:00Z, not {given}"));
     let time: jiff::Timestamp = given.parse().map_err(|_| wrong())?;
     Ok(Time::try_from(time.as_nanosecond()).ok())
+}
+
+/// A duration above zero; nothing for an empty text.
+pub(super) fn span(given: &str, name: &str) -> Result<Option<i64>, Reply> {
+    let wrong =
+        || Reply::bad_request(&format!("{name} must be a duration such as 90m, 2h or 1w, not {given}"));
+    match given {
+        "" => Ok(None),
+        text => parse_influx(text).ok().filter(|nanos| *nanos > 0).map(Some).ok_or_else(wrong),
+    }
 }

@@ -1,16 +1,18 @@
 //! Begins, lists, shows and deletes replays.
 
 use super::recordings::{needed, progress, range, read, sorted, status};
-use super::tasks::request::text;
 use super::tasks::{detached, failed};
-use super::{BASE, member};
 use crate::call::Call;
+use crate::go_json::member;
 use crate::json::{link, time};
 use crate::listing;
+use crate::path::BASE;
 use crate::reply::Reply;
-use engine::replays::{Effect, NewReplay, Outcome, ReplayData, Report};
-use engine::{ReplayView, TaskError};
+use crate::task_request::text;
+use engine::TaskError;
 use http::StatusCode;
+use jobs::ReplayView;
+use jobs::{Effect, NewReplay, Outcome, ReplayData, Report};
 
 use serde_json::{Map, Value, json};
 
@@ -35,7 +37,7 @@ const RESULTS: [&str; 2] = ["stats", "effects"];
 
 /// GET /replays
 pub async fn list(call: Call) -> Reply {
-    let replays = call.server.engine.replays().await;
+    let replays = call.server.jobs.replays().await;
     listed(&call, replays).unwrap_or_else(|reply| reply)
 }
 
@@ -48,7 +50,7 @@ fn listed(call: &Call, replays: Vec<ReplayView>) -> Result<Reply, Reply> {
 
 /// GET /replays/ID
 pub async fn show(call: Call) -> Reply {
-    match call.server.engine.replay_view(call.rest(PREFIX)).await {
+    match call.server.jobs.replay_view(call.rest(PREFIX)).await {
         Some(view) => whole(&view, status(view.replay.status)),
         None => Reply::error(StatusCode::NOT_FOUND, "could not find replay: no replay exists"),
     }
@@ -152,8 +154,8 @@ async fn begin(call: Call, new: Result<NewReplay, Reply>) -> Reply {
         Ok(new) => new,
         Err(reply) => return reply,
     };
-    let engine = call.server.engine.clone();
-    match detached(&call.server.engine, async move { engine.replay(new).await }).await {
+    let jobs = call.server.jobs.clone();
+    match detached(&call.server.engine, async move { jobs.replay(new).await }).await {
         Ok(view) => whole(&view, StatusCode::CREATED),
         Err(TaskError::NoTask) => Reply::error(StatusCode::NOT_FOUND, "task load: no task exists"),
         Err(error) => failed(&error),
@@ -190,8 +192,8 @@ fn flag(body: &Value, name: &str) -> Result<bool, Reply> {
 
 /// DELETE /replays/ID
 pub async fn delete(call: Call) -> Reply {
-    let (engine, id) = (call.server.engine.clone(), call.rest(PREFIX).to_owned());
-    match detached(&call.server.engine, async move { engine.delete_replay(&id).await }).await {
+    let (jobs, id) = (call.server.jobs.clone(), call.rest(PREFIX).to_owned());
+    match detached(&call.server.engine, async move { jobs.delete_replay(&id).await }).await {
         Ok(()) => Reply::no_content(),
         Err(error) => failed(&error),
     }

@@ -1,10 +1,9 @@
 //! Lists the tests of services, and runs them.
 
-use super::BASE;
-use crate::body;
 use crate::call::Call;
 use crate::glob;
 use crate::json::link;
+use crate::path::BASE;
 use crate::reply::Reply;
 use http::StatusCode;
 use serde_json::{Map, Value, json};
@@ -36,7 +35,7 @@ pub async fn show(call: Call) -> Reply {
 
 /// POST /service-tests/NAME
 pub async fn run(mut call: Call) -> Reply {
-    let options = match body::json(&mut call).await {
+    let options = match call.read_json().await {
         Ok(Ok(Value::Object(options))) => options,
         Ok(Ok(Value::Null)) => Map::new(),
         Ok(Ok(_)) => return Reply::bad_request("failed to decode JSON body: it must be an object"),
@@ -45,8 +44,8 @@ pub async fn run(mut call: Call) -> Reply {
     };
     let name = call.rest(PREFIX);
     let Some(result) = call.server.engine.test_service(name, &options).await else { return unknown(name) };
-    let message = result.as_ref().err().map(String::as_str).unwrap_or_default();
-    Reply::compact(&json!({ "success": result.is_ok(), "message": message }))
+    let message = result.as_ref().err().cloned().unwrap_or_default();
+    Reply::compact(&json!(api_types::TestResult { success: result.is_ok(), message }))
 }
 
 fn item(name: &str, options: &Map<String, Value>) -> Value {

@@ -1,19 +1,19 @@
 //! Defines, lists, shows and ends silences.
 
-use super::BASE;
 use super::alerts::{count, long_list, texts};
-use super::recordings::{instant, read};
+use super::recordings::{instant, read, span};
 use super::tasks::failed;
-use super::tasks::request::text;
 use crate::call::Call;
 use crate::json::{link, pretty_list, time};
+use crate::path::BASE;
 use crate::reply::Reply;
+use crate::task_request::text;
 use alert::{Silence, SilenceSpec};
 use http::StatusCode;
 use model::Time;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use tick::duration::{format_influx, parse_influx};
+use tick::duration::format_influx;
 
 const PREFIX: &str = "/kapacitor/v1/alerts/silences/";
 
@@ -121,16 +121,6 @@ fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
 
 fn duration(body: &Value, name: &str) -> Result<Option<i64>, Reply> {
     span(&text(body, name)?, name)
-}
-
-/// A duration above zero; nothing for an empty text.
-pub fn span(given: &str, name: &str) -> Result<Option<i64>, Reply> {
-    let wrong =
-        || Reply::bad_request(&format!("{name} must be a duration such as 90m, 2h or 1w, not {given}"));
-    match given {
-        "" => Ok(None),
-        text => parse_influx(text).ok().filter(|nanos| *nanos > 0).map(Some).ok_or_else(wrong),
-    }
 }
 
 /// DELETE /alerts/silences/ID

@@ -1,10 +1,10 @@
 //! The parts of Kapacitor's database, for tools that maintain it. There is nothing to maintain here: the catalog has no
 //! indexes that could be wrong.
 
-use super::{BASE, member};
-use crate::body;
 use crate::call::Call;
+use crate::go_json::member;
 use crate::json::link;
+use crate::path::BASE;
 use crate::reply::Reply;
 use http::StatusCode;
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ pub async fn list(_: Call) -> Reply {
 
 /// POST /storage/stores/NAME
 pub async fn act(mut call: Call) -> Reply {
-    let given = match body::json(&mut call).await {
+    let given = match call.read_json().await {
         Ok(Ok(given)) => given,
         Ok(Err(error)) => return Reply::bad_request(&format!("failed to unmarshal storage action {error}")),
         Err(reply) => return reply,

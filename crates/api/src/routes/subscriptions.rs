@@ -6,7 +6,7 @@ use crate::reply::Reply;
 use http::StatusCode;
 
 pub async fn renew(call: Call) -> Reply {
-    match call.server.engine.renew_subscriptions().await {
+    match call.server.listeners.renew_subscriptions().await {
         Ok(()) => Reply::no_content(),
         Err(error) => Reply::error(StatusCode::INTERNAL_SERVER_ERROR, &error),
     }

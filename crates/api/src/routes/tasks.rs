@@ -1,22 +1,19 @@
 //! Defines, lists, shows, changes and deletes tasks, and shows their endpoints.
 
-pub mod request;
-
-use crate::body;
 use crate::call::{Call, one_of};
+use crate::json::pieces::{Frame, pieces};
 use crate::listing;
 use crate::reply::Reply;
-use crate::reply::pieces::{Frame, pieces};
-use crate::server::Server;
+use crate::state::Server;
 use crate::task_json::{FIELDS, Format, NODE_ERRORS, PLACEMENT, field, whole};
+use crate::task_request::Request;
 use bytes::Bytes;
 use catalog::{Dbrp, Status, TaskKind};
-use engine::figures::Ingress;
+use engine::task_stats::Ingress;
 use engine::{Engine, Reloaded, TaskError, TaskView};
 use http::StatusCode;
 use model::{Name, Row};
 use pipeline::graph::DotView;
-use request::Request;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -54,7 +51,7 @@ pub async fn show(call: Call) -> Reply {
         Some((id, endpoint)) => show_endpoint(call, id, endpoint).await.unwrap_or_else(|reply| reply),
         None => {
             let (engine, replay) = (call.server.engine.clone(), call.param("replay-id"));
-            let view = match find(&engine, &rest, &replay).await {
+            let view = match find(&call.server.jobs, &rest, &replay).await {
                 Ok(view) => view,
                 Err(reply) => return reply,
             };
@@ -66,15 +63,15 @@ pub async fn show(call: Call) -> Reply {
 }
 
 /// A task, or the same as a replay runs it.
-async fn find(engine: &Engine, id: &str, replay: &str) -> Result<TaskView, Reply> {
+async fn find(jobs: &jobs::Jobs, id: &str, replay: &str) -> Result<TaskView, Reply> {
     if id.is_empty() {
         return Err(no_id());
     }
-    let view = engine.task(id).await.ok_or_else(no_task)?;
+    let view = jobs.engine.task(id).await.ok_or_else(no_task)?;
     if replay.is_empty() {
         return Ok(view);
     }
-    let view = engine.replayed_task(id, replay).await.map_err(|error| failed(&error))?;
+    let view = jobs.replayed_task(id, replay).await.map_err(|error| failed(&error))?;
     view.ok_or_else(|| Reply::bad_request(&format!("no running replay with ID: {replay}")))
 }
 
@@ -188,8 +185,8 @@ pub async fn reload(call: Call) -> Reply {
 }
 
 pub(super) fn show_reloaded(reloaded: &Reloaded) -> Value {
-    let names = |nodes: &[Name]| -> Value { nodes.iter().map(|node| json!(&**node)).collect() };
-    json!({"kept": names(&reloaded.kept), "new": names(&reloaded.anew)})
+    let names = |nodes: &[Name]| -> Vec<String> { nodes.iter().map(|node| node.to_string()).collect() };
+    json!(api_types::Reloaded { kept: names(&reloaded.kept), new: names(&reloaded.anew) })
 }
 
 /// DELETE /tasks/ID
@@ -206,7 +203,7 @@ pub async fn delete(call: Call) -> Reply {
 }
 
 async fn read(call: &mut Call) -> Result<Request, Reply> {
-    let body = body::valid_json(call).await?;
+    let body = call.read_valid_json().await?;
     Request::read(&body)
 }
 
@@ -260,7 +257,7 @@ fn no_id() -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routes::BASE;
+    use crate::path::BASE;
 
     #[test]
     fn the_prefix_is_the_routes() {

@@ -1,14 +1,13 @@
 //! Defines, lists, shows, changes and deletes templates.
 
-use super::BASE;
-use super::tasks::request::{check, text};
 use super::tasks::{detached, failed, show_reloaded};
-use crate::body;
 use crate::call::{Call, one_of};
 use crate::json::{link, time};
 use crate::listing;
+use crate::path::BASE;
 use crate::reply::Reply;
-use crate::server::Server;
+use crate::state::Server;
+use crate::task_request::{check, text};
 use crate::var_json;
 use catalog::Template;
 use engine::definition::compile_template;
@@ -124,7 +123,7 @@ pub async fn delete(call: Call) -> Reply {
 
 /// Reads the id and the script of a request; both may be empty. The script says what type it has.
 async fn read(call: &mut Call) -> Result<(String, String), Reply> {
-    let body = body::valid_json(call).await?;
+    let body = call.read_valid_json().await?;
     check(&body)?;
     Ok((text(&body, "id")?, text(&body, "script")?))
 }

@@ -3,11 +3,11 @@
 mod events;
 pub mod handlers;
 
-use super::BASE;
 use crate::call::{Call, number};
 use crate::glob;
+use crate::handler_request::specs;
 use crate::json::{link, pretty_list, time};
-use crate::path;
+use crate::path::{self, BASE};
 use crate::reply::Reply;
 use crate::task_json::with_warnings;
 use alert::{HandlerSpec, Topic};
@@ -17,7 +17,6 @@ use http::StatusCode;
 use model::{EventState, Level};
 use serde_json::{Value, json};
 use std::sync::Arc;
-use template::number::format_duration;
 
 const PREFIX: &str = "/kapacitor/v1/alerts/topics/";
 
@@ -168,12 +167,6 @@ fn open<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Topic> {
     catalog.topic(name).filter(|topic| topic.is_open())
 }
 
-/// The handlers that were put on a topic, without those of its script.
-fn specs<'c>(catalog: &'c Catalog, name: &str) -> impl Iterator<Item = &'c HandlerSpec> {
-    let handlers = catalog.topic(name).into_iter().flat_map(Topic::handlers);
-    handlers.filter(|handler| handler.defined).map(|handler| &*handler.spec)
-}
-
 fn show_topic(name: &str, topic: &Topic) -> Value {
     let href = format!("{PREFIX}{name}");
     json!({
@@ -192,16 +185,11 @@ fn event_path(topic: &str, id: &str) -> String {
     if path::cleaned(&path).is_none() {
         return path;
     }
-    let escaped = id.bytes().map(|byte| match byte {
-        b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    });
-    format!("{PREFIX}{topic}/events?id={}", escaped.collect::<String>())
+    format!("{PREFIX}{topic}/events?id={}", gofmt::url::escape_except(id, ""))
 }
 
 fn show_event(topic: &str, state: &EventState) -> Value {
-    let mut duration = String::new();
-    format_duration(&mut duration, state.duration);
+    let duration = gofmt::duration(state.duration);
     json!({
         "link": link("self", &event_path(topic, &state.id)),
         "id": state.id,

@@ -1,16 +1,16 @@
 //! Creates, lists, shows, changes and deletes users.
 
-use super::BASE;
 use super::recordings::read;
 use super::tasks::failed;
-use super::tasks::request::text;
 use crate::auth::PASSWORD_BYTES_MAX;
 use crate::call::Call;
+use crate::go_json::member;
 use crate::json::link;
 use crate::listing;
+use crate::path::BASE;
 use crate::reply::Reply;
-use crate::routes::member;
-use crate::server::Server;
+use crate::state::Server;
+use crate::task_request::text;
 use catalog::{Permission, User, UserPatch};
 use http::StatusCode;
 use serde_json::{Value, json};

@@ -3,8 +3,8 @@
 use crate::call::Call;
 use crate::reply::{Content, Reply};
 use crate::{gather, json};
-use engine::process::Process;
 use http::StatusCode;
+use limits::process::Process;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -15,7 +15,9 @@ pub async fn show(call: Call) -> Reply {
     if let Some(cluster) = engine.catalog().cluster() {
         server.cluster_id.clone_from(&cluster.id);
     }
-    let stats = gather::all(engine, &views, ingress).into_iter().map(|stat| (stat.key(), stat.json(&server)));
+    let stats = gather::all(engine, &call.server.listeners.inputs(), &views, ingress)
+        .into_iter()
+        .map(|stat| (stat.key(), stat.json(&server)));
     let (tasks, enabled) = engine.task_counts();
     let vars = BTreeMap::from([
         ("cluster_id", json!(server.cluster_id)),

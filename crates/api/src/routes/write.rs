@@ -8,13 +8,13 @@ use self::check::Check;
 use self::read::{Reader, Text};
 use crate::body::{self, Unreadable};
 use crate::call::Call;
+use crate::path::BASE;
 use crate::reply::Reply;
-use crate::routes::BASE;
 use engine::WriteError;
-use engine::incoming::NoRoom;
 use files::EncodingError;
 use http::header::{CONTENT_ENCODING, EXPECT};
 use http::{HeaderName, StatusCode};
+use limits::budget::NoRoom;
 use line::{Precision, Summary};
 
 /// Seconds after which a write that was refused for lack of room is worth another try.
@@ -77,7 +77,7 @@ pub async fn write(call: Call) -> Reply {
 async fn write_to(mut call: Call, destination: Destination) -> Reply {
     let Destination { db, rp, .. } = &destination;
     let max = call.server.settings.max_body_bytes;
-    let announced = body::announced(&call).is_some_and(|bytes| max > 0 && bytes > max);
+    let announced = call.content_length().is_some_and(|bytes| max > 0 && bytes > max);
     let refusal = match announced {
         true => Refusal::TooLong(max),
         false => match take(&mut call, max, &destination).await {

@@ -1,15 +1,16 @@
 //! Answers a request: finds the route, runs it, and adds the headers that all answers have.
 
-use super::Server;
 use crate::access::{Access, is_health_check};
 use crate::auth::Client;
 use crate::body;
 use crate::origin;
+use crate::pages;
 use crate::path;
 use crate::query::unescape;
 use crate::reply::memory::Share;
 use crate::reply::{Content, Reply, gzip};
 use crate::routes;
+use crate::state::Server;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
@@ -87,7 +88,7 @@ pub async fn answer(
     let origin = request.headers().get(ORIGIN).filter(|origin| origins.allow(origin)).cloned();
     let gzip = gzip::is_accepted(request.headers());
     let id = request_id(server.node);
-    let is_page = routes::is_page(request.uri().path());
+    let is_page = pages::is_page(request.uri().path());
     let client = Client::new(peer);
     request.extensions_mut().insert(client.clone());
     let has_session = is_page && server.settings.auth.required && origin::is_same(request.headers());
@@ -102,7 +103,7 @@ pub async fn answer(
         (None, None) => reply(router, request).await,
     };
     let user = client.user_name();
-    let reply = if is_page { routes::readable(reply, user) } else { reply };
+    let reply = if is_page { pages::readable(reply, user) } else { reply };
     let mut response = respond_in_turn(&server, reply, gzip).await;
     let status = response.status();
     let headers = response.headers_mut();
@@ -111,7 +112,7 @@ pub async fn answer(
         headers.insert(ACCESS_CONTROL_ALLOW_METHODS, CORS_METHODS);
         headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, CORS_HEADERS);
     }
-    if server.engine.is_alone() {
+    if server.engine.is_isolated() {
         headers.insert(ALONE, ONE_DISK);
     }
     if let Some(access) = access {
@@ -162,14 +163,7 @@ async fn reply(mut router: Router, mut request: Request<Incoming>) -> Reply {
 
 /// Escapes a path for a header or a URI, and appends the query.
 fn location(path: &str, query: Option<&str>) -> String {
-    let mut out = String::new();
-    for byte in path.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~$&+,/:;=@*'()!".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
+    let mut out = gofmt::url::escape_except(path, "-._~$&+,/:;=@*'()!");
     if let Some(query) = query {
         out.push('?');
         out.push_str(query);

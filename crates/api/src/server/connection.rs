@@ -1,19 +1,20 @@
 //! Serves one connection until it ends or is cut.
 
-use super::clients::{Client, network};
-use super::heads::HeadMemory;
 use super::pulse::{Pulse, Watch, Watched};
 use super::repoll::Repoll;
-use super::{HEADS_FULL, Server, answer, told};
+use super::{HEADS_FULL, answer, told};
+use crate::clients::heads::HeadMemory;
+use crate::clients::{Client, network};
+use crate::state::Server;
 use crate::tls::{self, HANDSHAKE_MAX, Tls};
-use engine::fair_queue::CLIENT;
-use engine::inputs::Stream;
 use http::HeaderValue;
 use http::header::CONNECTION;
 use http_body_util::BodyExt;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use limits::fair_queue::CLIENT;
+use listeners::Stream;
 use socket2::{SockRef, TcpKeepalive};
 use std::convert::Infallible;
 use std::io;

@@ -1,17 +1,18 @@
 //! Serves the port of `[opentelemetry]`: gRPC, which is HTTP/2.
 
-use super::clients::network;
-use super::{ACCEPT_RETRY, Server, answer, told};
+use super::{ACCEPT_RETRY, answer, told};
+use crate::clients::network;
 use crate::reply::Reply;
 use crate::routes;
+use crate::state::Server;
 use axum::Router;
-use engine::connection_limit::ConnectionLimit;
-use engine::fair_queue::CLIENT;
 use http::{Request, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use limits::ConnectionLimit;
+use limits::fair_queue::CLIENT;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;

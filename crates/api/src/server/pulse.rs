@@ -1,7 +1,7 @@
 //! Finds connections that make no progress, so that they can be cut. It compares counters, because timers for
 //! each read and each request would cost more than the request.
 
-use super::heads::HeadMemory;
+use crate::clients::heads::HeadMemory;
 use crate::settings::Timeouts;
 use std::io;
 use std::pin::Pin;

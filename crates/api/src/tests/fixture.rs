@@ -2,8 +2,8 @@
 
 use crate::{AuthSettings, ClientLimits, LogStreams, Origins, Settings, Timeouts, Tls, bind, serve};
 use config::Config;
-use engine::incoming::MemoryBudget;
 use engine::{Engine, Options};
+use limits::MemoryBudget;
 use parking_lot::Mutex;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -109,6 +109,7 @@ impl Fixture {
         let config = Config { data_dir: path.display().to_string(), ..config };
         options.services.config = Arc::new(config);
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
+        let backend = crate::Backend::start(&engine).await;
         let listener = bind("127.0.0.1:0", "http").await.expect("a port");
         let address = listener.address().expect("an address");
         let opentelemetry = bind("127.0.0.1:0", "opentelemetry").await.expect("a port");
@@ -144,8 +145,7 @@ impl Fixture {
         });
         let log = Arc::new(Log::default());
         let (stop, stopped) = watch::channel(false);
-        let serving =
-            tokio::spawn(serve(listener.with_tls(tls), engine.clone(), settings, log.clone(), stopped));
+        let serving = tokio::spawn(serve(listener.with_tls(tls), backend, settings, log.clone(), stopped));
         Fixture { address, grpc, engine, log, stop, serving }
     }
 

@@ -1,7 +1,7 @@
 //! Credentials beside those of `cases/users.md`: bearer tokens, and the first administrator.
 
 use super::fixture::{Fixture, read_one};
-use crate::auth::tests::signed;
+use crate::auth::token::tests::signed;
 use crate::{AuthSettings, LogLine, Settings};
 use std::sync::Arc;
 use std::time::Duration;

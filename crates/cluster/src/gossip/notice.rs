@@ -1,14 +1,14 @@
 //! Writes warnings at a limited rate, so that a peer that sends garbage cannot fill the disk.
 
 use super::stats::Reject;
-use crate::LogBackoff;
+use limits::LogThrottle;
 use std::net::SocketAddr;
 use tokio::time::Instant;
 
 #[derive(Default)]
 pub(super) struct Notice {
-    rejected: [LogBackoff; Reject::COUNT],
-    full: LogBackoff,
+    rejected: [LogThrottle; Reject::COUNT],
+    full: LogThrottle,
 }
 
 impl Notice {

@@ -160,9 +160,8 @@ fn frames(file: File) -> impl Stream<Item = Bytes> + Send + 'static {
 
 impl NetBackoff<Types> for Peer {
     fn backoff(&self) -> Option<Backoff> {
-        let max = self.network.pause_max;
-        let pauses = std::iter::successors(Some(PAUSE_MIN), move |pause| Some((*pause * 2).min(max)));
-        Some(Backoff::new(pauses))
+        let mut backoff = limits::Backoff::new(PAUSE_MIN, self.network.pause_max);
+        Some(Backoff::new(std::iter::repeat_with(move || backoff.fail())))
     }
 }
 

@@ -1,9 +1,9 @@
 //! Golden bytes of the backup file.
 
 use super::{Chunks, restore, write_all};
-use crate::open::SHARDS;
 use catalog::key::Key;
 use cluster::raft::local_position;
+use member::open::SHARDS;
 use shard::saved::{CLOCK, POSITION, prefix};
 use std::sync::Arc;
 use store::{Batch, DataDir, Family, State};
@@ -13,7 +13,7 @@ const SERVER_ID: &str = "01234567-89ab-4def-8123-456789abcdef";
 
 #[test]
 fn formats_are_unchanged() {
-    let member = crate::member::member_id(SERVER_ID).unwrap();
+    let member = member::clustered::member_id(SERVER_ID).unwrap();
     let of_shard = |key: &[u8]| [&prefix(1), key].concat();
     let pairs = [
         (Family::Checkpoints, SHARDS.to_vec(), vec![0, 0, 0, 2]),

@@ -1,12 +1,12 @@
 //! Brings a backup into an empty data directory, whose server then goes on alone or founds a cluster.
 
 use super::{CATALOG, CHECKPOINTS, Checksum, END, HEAD, shard_of};
-use crate::agreement::load_catalog;
-use crate::member::member_id;
-use crate::member::replica::read_pairs;
 use catalog::Catalog;
 use catalog::key::Key;
 use cluster::raft::{Position, local_position};
+use member::clustered::member_id;
+use member::clustered::replica::read_pairs;
+use member::replicated::load_catalog;
 use shard::entry::group;
 use shard::saved::POSITION;
 use std::fs;

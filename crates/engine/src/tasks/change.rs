@@ -1,11 +1,11 @@
 //! Defining, changing and deleting tasks, with Kapacitor's rules for what a request must hold.
 
-use crate::definitions::{self, task_bytes};
+use super::before::Before;
+use crate::definitions::task_bytes;
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::tasks::before::Before;
-use crate::wire::Applied;
 use catalog::{Command, Dbrp, Status, TaskKind, TaskPatch, Var};
+use member::wire::Applied;
 use pipeline::compile::Compiled;
 use pipeline::nodes::udf::data::Functions;
 use shard::definition::compile_script;
@@ -146,7 +146,7 @@ impl Engine {
         let catalog = self.catalog();
         let templates = catalog.templates().map(|template| (&template.id, template.script.len()));
         let tasks = catalog.tasks().map(|task| (&task.id, task_bytes(&task.script, &task.vars, &task.dbrps)));
-        self.check_memory(definitions::SCRIPTS, tasks.chain(templates), before, now)
+        self.check_memory(limits::Share::Scripts, tasks.chain(templates), before, now)
     }
 
     /// Changes a task. A running one goes on with its old script until it is enabled anew, as in
@@ -210,11 +210,7 @@ impl Engine {
     }
 
     /// A task as it would be with another script. Nothing is stored.
-    pub(crate) async fn with_script(
-        &self,
-        task: &catalog::Task,
-        script: &str,
-    ) -> Result<catalog::Task, TaskError> {
+    pub async fn with_script(&self, task: &catalog::Task, script: &str) -> Result<catalog::Task, TaskError> {
         let functions = self.functions_for(script).await;
         let change = TaskChange { script: Some(script.to_owned()), ..TaskChange::default() };
         let patch = self.try_compile(|| patch(task, change, &functions)).await??;
@@ -269,7 +265,7 @@ impl Engine {
         self.propose(command).await.map(|_| ())
     }
 
-    pub(crate) fn stored_task(&self, id: &str) -> Result<Arc<catalog::Task>, TaskError> {
+    pub fn stored_task(&self, id: &str) -> Result<Arc<catalog::Task>, TaskError> {
         self.catalog().task(id).cloned().ok_or(TaskError::NoTask)
     }
 }

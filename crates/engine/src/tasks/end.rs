@@ -4,12 +4,11 @@
 //! answered at once, only starting the same task again waits.
 
 use crate::engine::Engine;
-use crate::wire::Settled;
 use catalog::{Catalog, Command, Status, Task};
+use member::wire::Settled;
 use model::Name;
 use std::collections::BTreeMap;
 use std::sync::Weak;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Wait before topics that could not be closed are closed again.
@@ -18,7 +17,7 @@ pub(super) const RETRY: Duration = Duration::from_secs(1);
 impl Engine {
     /// Waits until nothing of an earlier run of a task is on its way, whichever member has stopped it.
     pub(super) async fn last_run_ended(&self, id: &str) {
-        while self.end_last_run(id) && !self.stopping.load(Relaxed) {
+        while self.end_last_run(id) && !self.host.is_stopping() {
             self.ending.ended(id).await;
         }
     }
@@ -90,7 +89,7 @@ async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {
         }
         let command = Command::EndTask { id: id.clone(), topics: topics.to_vec() };
         let Err(error) = engine.propose(command).await else { return };
-        if engine.stopping.load(Relaxed) {
+        if engine.host.is_stopping() {
             // The next start does it.
             return;
         }

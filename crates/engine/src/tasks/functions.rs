@@ -2,7 +2,7 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::wire::Question;
+use member::host::queries::GetFunctions;
 use pipeline::nodes::udf::Udf;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::task::Task;
@@ -11,12 +11,12 @@ use std::any::Any;
 impl Engine {
     /// The user-defined functions that scripts can use here.
     pub fn functions(&self) -> Functions {
-        self.host.outside.agents.known()
+        self.host.effects.agents.known()
     }
 
     /// The same. First asks those agents that a script needs and that have not answered yet.
-    pub(crate) async fn functions_for(&self, script: &str) -> Functions {
-        self.host.outside.agents.known_for(script).await
+    pub async fn functions_for(&self, script: &str) -> Functions {
+        self.host.effects.agents.known_for(script).await
     }
 
     /// Refuses a task if an agent does not take the options that the script sets, or if another member lacks a function:
@@ -26,17 +26,15 @@ impl Engine {
         for (node, name) in task.graph.nodes.iter().zip(&task.names) {
             let definition: &dyn Any = &*node.definition;
             let Some(udf) = definition.downcast_ref::<Udf>() else { continue };
-            let checked = self.host.outside.agents.check(udf.function(), &udf.init(&task.id, name)).await;
+            let checked = self.host.effects.agents.check(udf.function(), &udf.init(&task.id, name)).await;
             checked.map_err(|why| TaskError::Start(format!("node {name}: {why}")))?;
             used.push(udf.function());
         }
         if used.is_empty() {
             return Ok(());
         }
-        for (id, answer) in self.membership.ask_all(&Question::Functions).await.0 {
-            if let Some(missing) =
-                used.iter().find(|used| !answer.functions.iter().any(|known| known == *used))
-            {
+        for (id, functions) in self.membership.call_all(&GetFunctions).await.received {
+            if let Some(missing) = used.iter().find(|used| !functions.iter().any(|known| known == *used)) {
                 let member =
                     self.catalog().member(id).map(|member| member.name.to_string()).unwrap_or_default();
                 return Err(TaskError::Start(format!(

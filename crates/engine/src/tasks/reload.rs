@@ -1,13 +1,13 @@
 //! Has a running task go on as it is now defined. Nodes that the new definition does not change keep their state.
 
+use super::before::Before;
+use super::change::TaskChange;
+use super::end::RETRY;
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::host::SETTLE;
-use crate::tasks::before::Before;
-use crate::tasks::change::TaskChange;
-use crate::tasks::end::RETRY;
-use crate::wire::Settled;
 use catalog::{Command, Status, TaskStart};
+use member::host::SETTLE;
+use member::wire::Settled;
 use model::Name;
 use pipeline::reload::kept_nodes;
 use pipeline::task::{AlertTopics, Task};

@@ -1,16 +1,16 @@
 //! Templates: scripts that tasks share. A change of a template changes all of its tasks, or nothing.
 
+use super::Reloaded;
+use super::before::{Before, not_started};
+use super::change::Checked;
 use crate::definitions::task_bytes;
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::tasks::Reloaded;
-use crate::tasks::before::{Before, not_started};
-use crate::tasks::change::Checked;
-use crate::wire::Settled;
 use catalog::{
     Command, Dbrp, Rejection, Status, TaskKind, TaskPatch, TaskStart, Template, TemplateTask, TemplateUpdate,
     Var,
 };
+use member::wire::Settled;
 use model::Name;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reload::kept_nodes;

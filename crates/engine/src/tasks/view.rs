@@ -1,10 +1,11 @@
 //! A task as the API shows it: its definition, status, graph and figures.
 
 use crate::engine::Engine;
-use crate::figures::TaskFigures;
-use crate::wire::Question;
 use alert::{Change, Lost};
 use catalog::Status;
+use member::host::queries::{GetEndpoint, GetEndpointBytes, GetTaskStats};
+use member::membership::Responses;
+use member::task_stats::TaskStats;
 use model::Row;
 use pipeline::edge::EdgeKind;
 use pipeline::graph::{DotView, Figures};
@@ -49,11 +50,11 @@ pub struct TaskView {
 pub type NodeFigures = BTreeMap<&'static str, u64>;
 
 /// The figures of tasks by their ids, and the members that did not tell theirs.
-type AllFigures = (BTreeMap<String, TaskFigures>, Vec<String>);
+type AllFigures = (BTreeMap<String, TaskStats>, Vec<String>);
 
 impl TaskView {
     /// A task in a replay, with its figures there.
-    pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, figures: TaskFigures) -> TaskView {
+    pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, figures: TaskStats) -> TaskView {
         let (missing, functions, failed) = (Vec::new(), Functions::new(), figures.failed.clone());
         let failing_node = figures.failing_node(&running);
         let gathered = Some(figures.into_stats(running.names.len()));
@@ -159,7 +160,7 @@ impl TaskView {
 }
 
 /// The figures of every node by its name.
-pub(crate) fn node_figures_of<'s>(
+pub fn node_figures_of<'s>(
     task: &Task,
     stats: impl Fn(usize) -> &'s NodeStats,
 ) -> BTreeMap<String, NodeFigures> {
@@ -205,11 +206,7 @@ impl Figures for OfRunning<'_> {
 
     fn node(&self, node: usize) -> Vec<(&'static str, String)> {
         let text = |(name, value): (&'static str, u64)| match name {
-            "avg_exec_time_ns" => {
-                let mut text = String::new();
-                template::number::format_duration(&mut text, value as i64);
-                (name, text)
-            }
+            "avg_exec_time_ns" => (name, gofmt::duration(value as i64)),
             _ => (name, value.to_string()),
         };
         node_figures(self.task, node, self.view.stats(self.task, node)).into_iter().map(text).collect()
@@ -291,11 +288,10 @@ impl Engine {
 
     /// The figures of tasks over all members, of all tasks when none is named.
     async fn figures(&self, tasks: &[String]) -> AllFigures {
-        let question = Question::Figures { tasks: tasks.to_vec() };
         let mut all = self.host.figures(tasks).await;
-        let (answers, missing) = self.membership.ask_all(&question).await;
-        for (_, answer) in answers {
-            for (id, figures) in answer.figures {
+        let Responses { received, missing } = self.membership.call_all(&GetTaskStats(tasks.to_vec())).await;
+        for (_, (of_member, _)) in received {
+            for (id, figures) in of_member {
                 all.entry(id).or_default().add(&figures);
             }
         }
@@ -315,9 +311,9 @@ impl Engine {
     pub async fn endpoint(&self, task: &str, endpoint: &str) -> Option<(Vec<Option<Arc<Row>>>, Vec<String>)> {
         let node = self.endpoint_node(task, endpoint)?;
         let mut shown = self.host.shown(task, node).await;
-        let question = Question::Endpoint { task: task.to_owned(), node };
-        let (answers, missing) = self.membership.ask_all(&question).await;
-        shown.extend(answers.into_iter().flat_map(|(_, answer)| answer.shown));
+        let Responses { received, missing } =
+            self.membership.call_all(&GetEndpoint(task.to_owned(), node)).await;
+        shown.extend(received.into_iter().flat_map(|(_, rows)| rows));
         shown.sort_by_key(|row| row.since);
         Some((shown.into_iter().map(|row| row.row).collect(), missing))
     }
@@ -326,9 +322,14 @@ impl Engine {
     pub async fn endpoint_bytes(&self, task: &str, endpoint: &str) -> Option<usize> {
         let node = self.endpoint_node(task, endpoint)?;
         let own = self.host.shown_bytes(task, node).await;
-        let (answers, _) =
-            self.membership.ask_all(&Question::EndpointBytes { task: task.to_owned(), node }).await;
-        Some(own + answers.iter().map(|(_, answer)| answer.shown_bytes).sum::<usize>())
+        Some(
+            own + self
+                .membership
+                .call_all(&GetEndpointBytes(task.to_owned(), node))
+                .await
+                .values()
+                .sum::<usize>(),
+        )
     }
 
     fn endpoint_node(&self, task: &str, endpoint: &str) -> Option<usize> {

@@ -159,7 +159,7 @@ impl Story {
 async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
     let asked = client.ask(|engine| async move {
         engine.linearizable().await.map_err(|error| error.to_string())?;
-        if engine.is_alone() {
+        if engine.is_isolated() {
             return Err("it has not rejoined".to_owned());
         }
         let catalog = engine.catalog();

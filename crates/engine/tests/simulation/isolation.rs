@@ -52,7 +52,8 @@ impl Scene {
     /// The owner of a topic, as a member knows it.
     async fn owner(&self, member: u64, topic: &'static str) -> u64 {
         let client = self.client(member);
-        let owner = client.ask(move |engine| async move { engine.catalog().topic_owner(topic) });
+        let owner =
+            client.ask(move |engine| async move { engine.catalog().owner(catalog::Duty::Topic(topic)) });
         owner.await.flatten().expect("an owner")
     }
 

@@ -88,7 +88,7 @@ impl Client {
     }
 
     pub async fn is_isolated(&self) -> bool {
-        self.ask(|engine| async move { engine.is_alone() }).await == Some(true)
+        self.ask(|engine| async move { engine.is_isolated() }).await == Some(true)
     }
 
     pub async fn until_isolated(&self) {

@@ -220,7 +220,7 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
         net.cut(other.id, member.id, true);
     };
     others.iter().for_each(cut);
-    let is_alone = async || member.ask(|engine| async move { engine.is_alone() }).await?.then_some(());
+    let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await?.then_some(());
     until_async("the time alone", is_alone).await;
     for number in 0..20 {
         until_async("a write", async || write(member, 0, number).await.ok()).await;
@@ -248,7 +248,7 @@ async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
         .await;
     cut(heard);
     let member = story.members[0].client().expect("it runs");
-    let is_alone = async || member.ask(|engine| async move { engine.is_alone() }).await == Some(true);
+    let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
     until_async("its end", async || (!story.members[0].uses_alone_dir() || is_alone().await).then_some(()))
         .await;
     net.heal();

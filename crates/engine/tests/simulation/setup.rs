@@ -98,7 +98,7 @@ impl Story {
                     engine.linearizable().await.map_err(|error| error.to_string())?;
                     let tasks: Vec<String> = engine.catalog().tasks().map(|it| it.id.to_string()).collect();
                     let is_running = tasks.iter().all(|id| engine.running_task(id).is_some());
-                    let is_current = is_running && engine.catalog().has_reconciler() && !engine.is_alone();
+                    let is_current = is_running && engine.catalog().has_reconciler() && !engine.is_isolated();
                     is_current.then_some(()).ok_or_else(|| "it is isolated or behind".to_owned())
                 });
                 asked.await.ok_or("it has ended")?

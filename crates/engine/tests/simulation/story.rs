@@ -206,7 +206,7 @@ impl Story {
                         late
                     });
                 for (topic, count) in late {
-                    let owner = catalog.topic_owner(&topic);
+                    let owner = catalog.owner(catalog::Duty::Topic(&topic));
                     lines.push(format!("{count} alerts of {topic} are not delivered by {owner:?}"));
                 }
                 for (name, topic) in catalog.topics().filter(|_| is_first) {

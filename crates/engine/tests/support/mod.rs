@@ -12,7 +12,8 @@ pub mod receivers;
 pub mod sink;
 
 use catalog::{Catalog, Command};
-use engine::{Comparison, Engine, NewTask, Options, TaskError, TrialData};
+use engine::{Engine, NewTask, Options, TaskError};
+use jobs::{Comparison, TrialData};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,8 @@ pub use test_support::{LIMIT, until};
 /// An engine on a data directory, as the server opens it.
 pub struct Member {
     pub engine: Arc<Engine>,
+    pub jobs: Arc<jobs::Jobs>,
+    pub listeners: Arc<listeners::Listeners>,
     dir: Folder,
 }
 
@@ -68,8 +71,9 @@ impl Member {
         let data_dir = DataDir::open(dir).map_err(|error| error.to_string())?;
         let opened = tokio::task::block_in_place(|| Engine::open(options, data_dir));
         let engine = opened.map_err(|error| error.to_string())?;
+        let (jobs, listeners) = (jobs::Jobs::start(&engine).await, listeners::Listeners::start(&engine));
         engine.reconcile().await;
-        Ok(Member { engine, dir: Folder(dir.to_owned()) })
+        Ok(Member { engine, jobs, listeners, dir: Folder(dir.to_owned()) })
     }
 
     /// Defines and enables a task.
@@ -120,9 +124,9 @@ impl Member {
     }
 
     /// Waits until a recording has ended.
-    pub async fn recorded(&self, id: &str) -> engine::RecordingView {
+    pub async fn recorded(&self, id: &str) -> jobs::RecordingView {
         until_async("the recording to end", async || {
-            let view = self.engine.recording(id).await.expect("a recording");
+            let view = self.jobs.recording(id).await.expect("a recording");
             if view.recording.status == catalog::JobStatus::Running { Err(view) } else { Ok(view) }
         })
         .await
@@ -136,13 +140,13 @@ impl Member {
         data: &TrialData,
     ) -> Result<Comparison, TaskError> {
         let task = self.engine.catalog().task(task).cloned().expect("a task");
-        self.engine.try_script("ann", &task, Some(&task.script), script, data).await
+        self.jobs.try_script("ann", &task, Some(&task.script), script, data).await
     }
 
     /// Waits until a replay has ended.
-    pub async fn replayed(&self, id: &str) -> engine::ReplayView {
+    pub async fn replayed(&self, id: &str) -> jobs::ReplayView {
         until_async("the replay to end", async || {
-            let view = self.engine.replay_view(id).await.expect("a replay");
+            let view = self.jobs.replay_view(id).await.expect("a replay");
             if view.replay.status == catalog::JobStatus::Running { Err(view) } else { Ok(view) }
         })
         .await

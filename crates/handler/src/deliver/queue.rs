@@ -1,10 +1,10 @@
 //! The deliveries that wait in a lane, and the choice of the next step. The runner carries it out.
 
 use super::{Report, Settings, Shared, span, wall_clock};
-use crate::backoff::backoff;
 use crate::destination::{Destination, Turn};
 use crate::{DeliveryError, Error, Handler, Handlers, Retry};
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
+use limits::Backoff;
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -366,10 +366,11 @@ impl State {
             return Some(attempts);
         }
         if let Some(more) = self.failures.checked_sub(FAILURES_MAX) {
-            let pause = backoff(more + 1, id.0, settings.backoff_min, settings.backoff_max.min(PAUSE_MAX));
+            let pause = Backoff::new(settings.backoff_min, settings.backoff_max.min(PAUSE_MAX))
+                .jittered(more + 1, id.0);
             self.paused = Some(Instant::now() + pause);
         }
-        let wait = backoff(attempts, id.0, settings.backoff_min, settings.backoff_max);
+        let wait = Backoff::new(settings.backoff_min, settings.backoff_max).jittered(attempts, id.0);
         let wait = wait.max(error.retry_after.unwrap_or_default());
         self.in_flight.remove(&id);
         self.wait(id, wait);

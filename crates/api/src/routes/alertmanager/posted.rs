@@ -1,10 +1,9 @@
 //! Takes alerts as Prometheus sends them.
 
 use super::refused;
-use crate::body;
 use crate::call::Call;
+use crate::go_json::member;
 use crate::reply::{Content, Reply};
-use crate::routes::member;
 use crate::routes::recordings::instant;
 use crate::routes::tasks::failed;
 use http::StatusCode;
@@ -24,7 +23,7 @@ const ANNOTATION_BYTES_MAX: usize = 64 << 10;
 
 /// POST /api/v2/alerts: valid alerts are taken even if others are refused.
 pub async fn take(mut call: Call) -> Reply {
-    let given = match body::json(&mut call).await {
+    let given = match call.read_json().await {
         Ok(Ok(Value::Array(given))) => given,
         Ok(_) => return refused(Reply::bad_request("the body must be a JSON list of alerts")),
         Err(reply) => return refused(reply),

@@ -2,14 +2,14 @@
 
 use super::{filters, list_pieces, refused};
 use crate::call::Call;
+use crate::go_json::member;
 use crate::json::time;
 use crate::reply::{Content, Reply};
 use crate::routes::alerts::{long_list, matchers};
-use crate::routes::member;
 use crate::routes::recordings::{instant, read};
 use crate::routes::silences::new_id;
 use crate::routes::tasks::failed;
-use crate::routes::tasks::request::text;
+use crate::task_request::text;
 use alert::labels::{self, Matcher};
 use alert::{Silence, SilenceSpec, SilenceState};
 use catalog::Catalog;

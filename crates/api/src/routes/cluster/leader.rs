@@ -1,6 +1,6 @@
 //! Transfers leadership: finds the groups that an order means, and the new leader of each.
 
-use crate::routes::member;
+use crate::go_json::member;
 use engine::Engine;
 use engine::status::{ClusterError, ClusterStatus, GroupView};
 use serde_json::Value;

@@ -1,17 +1,17 @@
 //! Carries out what the forms of the pages ask for.
 
+use super::form::{Sent, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
-use super::{Asked, CHECK, COMPLETE, LOGIN, LOGOUT, complete, is_secure, script, start, tasks};
-use crate::auth::{Session, login, may_call};
-use crate::body;
+use super::{Asked, complete, is_secure, script, start, tasks};
 use crate::call::Call;
+use crate::guard::{Session, login, may_call};
 use crate::json::compact;
+use crate::pages::{CHECK, COMPLETE, LOGIN, LOGOUT};
 use crate::query;
 use crate::reply::{Content, Reply};
-use crate::routes::tasks::request::Request as Definition;
-use crate::routes::{Answer, alerts, resolve, silences, tasks as api_tasks};
-use crate::server::Server;
-use axum::body::Body;
+use crate::routes::{alerts, resolve, silences, tasks as api_tasks};
+use crate::state::Server;
+use crate::task_request::Request as Definition;
 use catalog::{Dbrp, Status, Var};
 use console::start::Draft;
 use console::task::{New, Script};
@@ -21,22 +21,11 @@ use console::{Frame, Place};
 use engine::Engine;
 use http::header::SET_COOKIE;
 use http::request::Parts;
-use http::{Method, Request, StatusCode};
+use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
-use std::sync::Arc;
 
 const FORM_BYTES_MAX: usize = 4 << 20;
-
-/// A form that somebody has sent.
-pub struct Sent {
-    pub server: Arc<Server>,
-    pub asked: Asked,
-    pub form: Query,
-    pub client: IpAddr,
-    is_secure: bool,
-}
 
 /// POST below /console
 pub async fn act(mut call: Call) -> Reply {
@@ -44,7 +33,7 @@ pub async fn act(mut call: Call) -> Reply {
 }
 
 async fn acted(call: &mut Call) -> Result<Reply, Reply> {
-    let text = body::whole(call, FORM_BYTES_MAX).await?;
+    let text = call.read_body(FORM_BYTES_MAX).await?;
     let text = String::from_utf8_lossy(&text);
     if call.path == CHECK {
         let engine = &call.server.engine;
@@ -89,28 +78,6 @@ impl Sent {
             ["start"] => self.create_first().await,
             _ => Err(Reply::not_found()),
         }
-    }
-
-    /// Has the API answer a call, with the permission that the user needs for it. An error of the API is one here.
-    pub async fn ask(
-        &self,
-        method: Method,
-        path: &str,
-        body: Value,
-        handler: fn(Call) -> Answer,
-    ) -> Result<(), Reply> {
-        may_call(&self.server, self.asked.user.as_deref(), &method, path)?;
-        let (mut parts, ()) = Request::new(()).into_parts();
-        parts.method = method;
-        let answer = handler(Call {
-            server: self.server.clone(),
-            parts,
-            path: path.to_owned(),
-            body: Body::from(compact(&body)),
-            memory: self.server.body_memory.reserve(),
-        });
-        let reply = answer.await;
-        if reply.status.is_success() { Ok(()) } else { Err(reply) }
     }
 
     /// Creates a task that runs. If it could not, nothing is made: the API would keep it with its error.
@@ -333,17 +300,6 @@ async fn log_out(server: &Server, parts: &Parts) -> Reply {
         |()| Reply::see_other(LOGIN),
     );
     reply.header(SET_COOKIE, &Session::no_cookie())
-}
-
-/// Browsers end the lines of a form with `\r\n`.
-pub fn lines(text: &str) -> String {
-    text.replace("\r\n", "\n")
-}
-
-pub fn changed_meanwhile(what: &str) -> String {
-    format!(
-        "Someone has changed this {what} since you opened it. Your script is below: save it again to overwrite their version."
-    )
 }
 
 /// The page that a form names. Others are not ours.

@@ -3,7 +3,7 @@
 use super::{Asked, Page};
 use crate::reply::Reply;
 use crate::routes::alerts::{Alert, is_inhibited, matchers, silences_of};
-use crate::server::Server;
+use crate::state::Server;
 use alert::labels::{self, Matcher};
 use alert::{Change, Labels, Topic};
 use catalog::{Catalog, Failing, Task};

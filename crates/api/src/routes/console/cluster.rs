@@ -2,7 +2,7 @@
 
 use super::Page;
 use crate::reply::Reply;
-use crate::server::Server;
+use crate::state::Server;
 use console::Place;
 use console::cluster::{Cluster, Lane, Member, Problem, Shard};
 use engine::status::{ClusterStatus, MemberView, Severity, State};

@@ -1,10 +1,10 @@
 //! Gathers what the way to the first alert needs: the data that arrives, and who can be told.
 
 use super::{Asked, Page, script, trial};
-use crate::auth::may_call;
+use crate::guard::may_call;
 use crate::reply::Reply;
 use crate::routes::tasks::failed;
-use crate::server::Server;
+use crate::state::Server;
 use catalog::TaskKind;
 use console::Place;
 use console::start::{Draft, Measurement, Start};

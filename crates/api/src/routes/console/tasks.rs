@@ -3,7 +3,7 @@
 use super::{Asked, Page, script, trial};
 use crate::reply::Reply;
 use crate::routes::tasks::{idle_places, no_task, other_policy};
-use crate::server::Server;
+use crate::state::Server;
 use catalog::{Dbrp, Status};
 use console::Place;
 use console::graph::Node;

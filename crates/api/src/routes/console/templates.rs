@@ -1,12 +1,12 @@
 //! Shows, changes and tries templates.
 
-use super::act::{Sent, changed_meanwhile, lines};
+use super::form::{Sent, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
 use super::{Asked, Page, script};
 use crate::reply::Reply;
 use crate::routes::tasks::failed;
 use crate::routes::templates::update;
-use crate::server::Server;
+use crate::state::Server;
 use crate::var_json;
 use catalog::{Dbrp, Task, Template};
 use console::Place;

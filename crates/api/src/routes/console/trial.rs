@@ -1,14 +1,14 @@
 //! Tries a script that is not saved, with the permissions of recordings and replays.
 
-use super::act::Sent;
-use crate::auth::may_call;
-use crate::server::Server;
-use crate::server::clients::network;
+use super::form::Sent;
+use crate::clients::network;
+use crate::guard::may_call;
+use crate::state::Server;
 use catalog::{Dbrp, JobStatus, Recording, Status, Task, TaskKind, Var};
 use console::trial::{Choice, Comparison, Tried};
-use engine::TrialData;
 use http::Method;
 use jiff::tz::TimeZone;
+use jobs::TrialData;
 use model::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -84,12 +84,12 @@ impl Sent {
         let who = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
         let outcome = match may {
             Ok(()) => {
-                let tried = server.engine.try_script(&who, task, saved, script, &data).await;
+                let tried = server.jobs.try_script(&who, task, saved, script, &data).await;
                 tried.map_err(|error| error.to_string())
             }
             Err(refusal) => Err(refusal.error_text()),
         };
-        let shown = |compared: engine::Comparison| Comparison {
+        let shown = |compared: jobs::Comparison| Comparison {
             is_new: saved.is_none(),
             is_without_data: compared.is_without_data(),
             counts: compared.counts,

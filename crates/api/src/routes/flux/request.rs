@@ -2,10 +2,10 @@
 
 use super::{BASE, INVALID, LIMIT, LIMIT_MAX, NOT_FOUND, error};
 use crate::call::Call;
+use crate::go_json;
+use crate::go_json::member;
 use crate::reply::Reply;
-use crate::routes::member;
-use crate::{body, go_json};
-use engine::{FluxChange, NewFluxTask};
+use jobs::{FluxChange, NewFluxTask};
 use model::Time;
 use serde_json::Value;
 
@@ -84,7 +84,7 @@ pub fn instant(text: &str) -> Result<Option<Time>, Reply> {
 
 /// An empty body is an empty object where `may_be_empty`.
 pub async fn read(call: &mut Call, may_be_empty: bool) -> Result<Value, Reply> {
-    let bytes = body::bytes(call).await?;
+    let bytes = call.read_bytes().await?;
     if may_be_empty && bytes.is_empty() {
         return Ok(Value::Null);
     }

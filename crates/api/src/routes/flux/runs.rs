@@ -5,8 +5,9 @@ use crate::call::Call;
 use crate::json::time;
 use crate::reply::Reply;
 use catalog::FluxRun;
-use engine::{Engine, FluxFilter};
 use http::StatusCode;
+use jobs::FluxFilter;
+use jobs::Jobs;
 use serde_json::{Value, json};
 
 /// What is missing when InfluxDB does not answer.
@@ -44,8 +45,8 @@ fn view(task: u64, run: &FluxRun) -> Value {
 }
 
 /// The latest runs, and whether the history could not be read.
-async fn find(engine: &Engine, task: u64, filter: FluxFilter) -> Result<(Vec<FluxRun>, Vec<String>), Reply> {
-    let found = engine.flux_runs(task, &filter).await;
+async fn find(jobs: &Jobs, task: u64, filter: FluxFilter) -> Result<(Vec<FluxRun>, Vec<String>), Reply> {
+    let found = jobs.flux_runs(task, &filter).await;
     let (runs, missing) = found.map_err(|why| failed("failed to find runs", &why))?;
     if let Some(why) = &missing {
         tracing::warn!(why, "cannot read the history of runs of Flux tasks");
@@ -70,8 +71,8 @@ pub fn filter(call: &Call) -> Result<FluxFilter, Reply> {
 }
 
 /// GET /api/v2/tasks/ID/runs
-pub async fn list(engine: &Engine, task: u64, filter: FluxFilter) -> Result<Reply, Reply> {
-    let (runs, missing) = find(engine, task, filter).await?;
+pub async fn list(jobs: &Jobs, task: u64, filter: FluxFilter) -> Result<Reply, Reply> {
+    let (runs, missing) = find(jobs, task, filter).await?;
     let own = format!("{BASE}/{task:016x}");
     let links = json!({"self": format!("{own}/runs"), "task": own});
     let runs: Vec<Value> = runs.iter().map(|run| view(task, run)).collect();
@@ -79,25 +80,25 @@ pub async fn list(engine: &Engine, task: u64, filter: FluxFilter) -> Result<Repl
 }
 
 /// GET /api/v2/tasks/ID/logs
-pub async fn logs(engine: &Engine, task: u64) -> Result<Reply, Reply> {
+pub async fn logs(jobs: &Jobs, task: u64) -> Result<Reply, Reply> {
     let filter = FluxFilter { limit: super::LIMIT, ..FluxFilter::default() };
-    let (runs, missing) = find(engine, task, filter).await?;
+    let (runs, missing) = find(jobs, task, filter).await?;
     Ok(Reply::json(&json!({"events": runs.iter().flat_map(log).collect::<Value>()})).missing(&missing))
 }
 
-async fn find_one(engine: &Engine, task: u64, run: u64) -> Result<FluxRun, Reply> {
-    let found = engine.flux_run(task, run).await;
+async fn find_one(jobs: &Jobs, task: u64, run: u64) -> Result<FluxRun, Reply> {
+    let found = jobs.flux_run(task, run).await;
     found.map_err(|why| failed("failed to find run", &why))
 }
 
 /// GET /api/v2/tasks/ID/runs/RUN
-pub async fn show(engine: &Engine, task: u64, run: u64) -> Result<Reply, Reply> {
-    Ok(Reply::json(&view(task, &find_one(engine, task, run).await?)))
+pub async fn show(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
+    Ok(Reply::json(&view(task, &find_one(jobs, task, run).await?)))
 }
 
 /// GET /api/v2/tasks/ID/runs/RUN/logs
-pub async fn logs_of(engine: &Engine, task: u64, run: u64) -> Result<Reply, Reply> {
-    let run = find_one(engine, task, run).await?;
+pub async fn logs_of(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
+    let run = find_one(jobs, task, run).await?;
     Ok(Reply::json(&json!({"events": log(&run).collect::<Value>()})))
 }
 
@@ -105,15 +106,15 @@ pub async fn logs_of(engine: &Engine, task: u64, run: u64) -> Result<Reply, Repl
 pub async fn begin(call: &mut Call, task: u64) -> Result<Reply, Reply> {
     let body = request::read(call, true).await?;
     let at = request::instant(&request::text(&body, "scheduledFor")?.unwrap_or_default())?;
-    let engine = call.server.engine.clone();
-    let begun = engine.run_flux_task(task, at.unwrap_or_else(engine::clock::wall)).await;
+    let jobs = call.server.jobs.clone();
+    let begun = jobs.run_flux_task(task, at.unwrap_or_else(engine::clock::wall)).await;
     let run = begun.map_err(|why| failed("failed to force run", &why))?;
     Ok(Reply { status: StatusCode::CREATED, ..Reply::json(&view(task, &run)) })
 }
 
 /// POST /api/v2/tasks/ID/runs/RUN/retry
-pub async fn retry(engine: &Engine, task: u64, run: u64) -> Result<Reply, Reply> {
-    let begun = engine.retry_flux_run(task, run).await;
+pub async fn retry(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
+    let begun = jobs.retry_flux_run(task, run).await;
     let run = begun.map_err(|why| failed("failed to retry run", &why))?;
     Ok(Reply::json(&view(task, &run)))
 }

@@ -37,7 +37,7 @@ const FIGURES: [(&str, Kind, &str, Figure); 8] = [
     }),
 ];
 
-pub fn write(text: &mut Text, engine: &Engine) {
+pub fn write(text: &mut Text, engine: &Engine, ports: &[listeners::PortView]) {
     let views = engine.influx_views();
     for (name, kind, help, figure) in FIGURES {
         text.family(name, kind, help);
@@ -45,9 +45,8 @@ pub fn write(text: &mut Text, engine: &Engine) {
             text.sample(&[("influxdb", &view.name)], figure(view));
         }
     }
-    let ports = engine.udp_ports();
     text.family("farad_udp_points_total", Kind::Counter, "Points received from UDP subscriptions.");
-    for port in &ports {
+    for port in ports {
         let labels = [
             ("influxdb", &*port.influxdb),
             ("database", &port.database),
@@ -60,7 +59,7 @@ pub fn write(text: &mut Text, engine: &Engine) {
         Kind::Counter,
         "Datagrams of UDP subscriptions that were dropped, by reason.",
     );
-    for port in &ports {
+    for port in ports {
         for (reason, datagrams) in port.lost {
             let labels = [
                 ("influxdb", &*port.influxdb),

@@ -1,6 +1,8 @@
 //! What each route does, takes and answers. A route whose pattern ends in a slash may have several operations.
 
-use super::types::*;
+use crate::routes::cluster::{Cluster, Members, Shards};
+use api_types::*;
+use engine::status::MemberView;
 use http::Method;
 use schemars::generate::SchemaGenerator;
 use schemars::{JsonSchema, Schema};

@@ -1,6 +1,5 @@
 //! Gives a topic the alerts that another server had, so that tasks go on from their levels.
 
-use crate::body;
 use crate::call::Call;
 use crate::reply::Reply;
 use engine::TaskError;
@@ -54,7 +53,7 @@ impl Event {
 
 pub async fn restore(mut call: Call, topic: &str) -> Result<Reply, Reply> {
     let invalid = |why: String| Reply::bad_request(&format!("invalid events: {why}"));
-    let given = body::json(&mut call).await?.and_then(serde_json::from_value::<Given>);
+    let given = call.read_json().await?.and_then(serde_json::from_value::<Given>);
     let events = given.map_err(|error| invalid(error.to_string()))?.events;
     let states = events.into_iter().map(Event::read).collect::<Result<_, _>>().map_err(invalid)?;
     match call.server.engine.restore_events(topic, states).await {

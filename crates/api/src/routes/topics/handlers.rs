@@ -1,25 +1,16 @@
 //! Defines, changes and deletes the handlers of topics.
 
 use super::{PREFIX, show_handler};
-use crate::body;
 use crate::call::Call;
 use crate::go_json;
-use crate::json_patch::{Patch, kind};
+use crate::handler_request::{Asked, check_names, read, specs};
+use crate::json_patch::Patch;
 use crate::reply::Reply;
-use crate::routes::member;
 use crate::task_json::with_warnings;
 use alert::HandlerSpec;
 use engine::{Engine, TaskError};
 use http::StatusCode;
-use serde_json::{Map, Value, json};
-
-/// A handler, and the topic beside it, which only patches and files look at.
-pub struct Asked {
-    pub spec: HandlerSpec,
-    pub topic: String,
-    /// Warnings about keys that have no effect.
-    pub ignored: Vec<String>,
-}
+use serde_json::json;
 
 /// POST /alerts/topics/T/handlers
 pub async fn create(call: Call) -> Reply {
@@ -28,7 +19,7 @@ pub async fn create(call: Call) -> Reply {
 
 async fn created(mut call: Call) -> Result<Reply, Reply> {
     let (topic, _) = names(&call);
-    let body = body::bytes(&mut call).await?;
+    let body = call.read_bytes().await?;
     let invalid = |why: String| Reply::bad_request(&format!("invalid handler json: {why}"));
     let asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
     check(&topic, &asked.spec)?;
@@ -45,7 +36,7 @@ pub async fn replace(call: Call) -> Reply {
 async fn replaced(mut call: Call) -> Result<Reply, Reply> {
     let (topic, id) = names(&call);
     let before = known(&call.server.engine, &topic, &id)?;
-    let body = body::bytes(&mut call).await?;
+    let body = call.read_bytes().await?;
     let invalid = |why: String| Reply::bad_request(&format!("failed to unmarshal JSON: {why}"));
     let mut asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
     handler::restore_secrets(&mut asked.spec, &before);
@@ -60,7 +51,7 @@ pub async fn patch(call: Call) -> Reply {
 async fn patched(mut call: Call) -> Result<Reply, Reply> {
     let (topic, id) = names(&call);
     let before = known(&call.server.engine, &topic, &id)?;
-    let body = body::bytes(&mut call).await?;
+    let body = call.read_bytes().await?;
     let patch = go_json::read(&body).and_then(Patch::read);
     let patch = patch.map_err(|why| Reply::bad_request(&format!("invalid patch json: {why}")))?;
     let HandlerSpec { id: _, kind, options, matching } = &before;
@@ -111,27 +102,12 @@ fn names(call: &Call) -> (String, String) {
 
 pub fn known(engine: &Engine, topic: &str, id: &str) -> Result<HandlerSpec, Reply> {
     let catalog = engine.catalog();
-    let found = super::specs(&catalog, topic).find(|spec| *spec.id == *id).cloned();
+    let found = specs(&catalog, topic).find(|spec| *spec.id == *id).cloned();
     found.ok_or_else(|| super::unknown_handler(id))
 }
 
 fn check(topic: &str, spec: &HandlerSpec) -> Result<(), Reply> {
     check_names(topic, spec).map_err(|why| Reply::bad_request(&why))
-}
-
-/// Makes the checks that Kapacitor makes first.
-pub fn check_names(topic: &str, spec: &HandlerSpec) -> Result<(), String> {
-    let invalid = |why: String| format!("invalid handler spec: {why}");
-    if alert::check_topic_name(topic).is_err() {
-        // Kapacitor's error names the handler, not the topic.
-        let wrong = alert::Error::TopicName(spec.id.to_string());
-        return Err(invalid(wrong.to_string()));
-    }
-    alert::check_handler_id(&spec.id).map_err(|error| invalid(error.to_string()))?;
-    if spec.kind.is_empty() {
-        return Err(invalid(alert::Error::NoKind.to_string()));
-    }
-    Ok(())
 }
 
 fn failed(what: &str, error: &TaskError) -> Reply {
@@ -141,39 +117,4 @@ fn failed(what: &str, error: &TaskError) -> Reply {
         _ => StatusCode::BAD_REQUEST,
     };
     Reply::error(status, &format!("failed to {what} handler: {error}"))
-}
-
-/// The members of a handler. Answers have `link`, and clients send it back.
-const MEMBERS: [&str; 6] = ["link", "id", "topic", "kind", "options", "match"];
-
-/// Reads a handler. Unknown members are ignored unless they look misspelt, and null counts as missing.
-pub fn read(value: &Value) -> Result<Asked, String> {
-    if !value.is_object() && !value.is_null() {
-        return Err(format!(
-            "json: cannot unmarshal {} into Go value of type alert.HandlerSpec",
-            kind(value)
-        ));
-    }
-    let names = value.as_object().into_iter().flatten().map(|(name, _)| name);
-    let mut unknown = names.filter(|name| MEMBERS.iter().all(|known| !known.eq_ignore_ascii_case(name)));
-    if let Some((name, known)) = unknown.find_map(|name| Some((name, tick::did_you_mean(name, MEMBERS)?))) {
-        return Err(format!("unknown member {name:?}; did you mean {known:?}?"));
-    }
-    let wrong = |name: &str, found: &Value, wanted: &str| {
-        let found = kind(found);
-        format!("json: cannot unmarshal {found} into Go struct field HandlerSpec.{name} of type {wanted}")
-    };
-    let text = |name: &str| match member(value, name) {
-        None | Some(Value::Null) => Ok(String::new()),
-        Some(Value::String(text)) => Ok(text.clone()),
-        Some(other) => Err(wrong(name, other, "string")),
-    };
-    let options = match member(value, "options") {
-        None | Some(Value::Null) => Map::new(),
-        Some(Value::Object(options)) => options.clone(),
-        Some(other) => return Err(wrong("options", other, "map[string]interface {}")),
-    };
-    let spec = HandlerSpec::new(&text("id")?, &text("kind")?, options);
-    let ignored = value.as_object().map(handler::definition::ignored_keys).unwrap_or_default();
-    Ok(Asked { spec: HandlerSpec { matching: text("match")?, ..spec }, topic: text("topic")?, ignored })
 }

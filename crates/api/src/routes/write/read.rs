@@ -5,8 +5,8 @@ use crate::body;
 use crate::body::cpu::CpuSlice;
 use axum::body::Body;
 use bytes::Bytes;
-use engine::incoming::{Reservation, write_bytes};
 use flate2::write::MultiGzDecoder;
+use limits::budget::{Reservation, write_bytes};
 use std::io::{self, Write};
 use std::time::Duration;
 

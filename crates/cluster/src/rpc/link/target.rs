@@ -53,7 +53,7 @@ pub struct Target {
     member: Option<MemberId>,
     address: Address,
     slots: [Mutex<Slot>; 3],
-    backoff: Mutex<Backoff>,
+    backoff: Mutex<DialFailures>,
     pub counters: Counters,
 }
 
@@ -112,7 +112,7 @@ impl Target {
 
     /// Forgets failed dials.
     pub fn retry_now(&self) {
-        *self.backoff.lock() = Backoff::default();
+        *self.backoff.lock() = DialFailures::default();
     }
 
     /// Returns an open connection, and dials if there is none. Soon after a failed dial it does not
@@ -161,7 +161,7 @@ impl Target {
             Ok(Dialed { channel, open }) => {
                 let connection = Arc::new(Connection { channel, open, since: now });
                 *slot = Slot::Open(connection.clone());
-                *self.backoff.lock() = Backoff::default();
+                *self.backoff.lock() = DialFailures::default();
                 Ok(connection)
             }
             Err(DialError { error, is_cheap }) => {
@@ -222,7 +222,8 @@ impl Target {
 }
 
 #[derive(Debug, Default)]
-struct Backoff {
+struct DialFailures {
+    count: u32,
     last: Option<Failed>,
 }
 
@@ -233,10 +234,11 @@ struct Failed {
     error: CarryError,
 }
 
-impl Backoff {
+impl DialFailures {
     fn failed(&mut self, now: Instant, is_cheap: bool, error: CarryError) {
-        let longer = self.last.as_ref().map_or(WAIT_MIN, |last| last.wait * 2);
-        let wait = longer.min(if is_cheap { WAIT_MAX_CHEAP } else { WAIT_MAX });
+        self.count = self.count.saturating_add(1);
+        let max = if is_cheap { WAIT_MAX_CHEAP } else { WAIT_MAX };
+        let wait = limits::Backoff::new(WAIT_MIN, max).after(self.count);
         self.last = Some(Failed { at: now, wait, error });
     }
 
@@ -257,7 +259,7 @@ mod tests {
         for (is_cheap, expected) in
             [(true, [50, 100, 150, 150, 150, 150]), (false, [50, 100, 200, 400, 800, 1000])]
         {
-            let (mut backoff, now) = (Backoff::default(), Instant::now());
+            let (mut backoff, now) = (DialFailures::default(), Instant::now());
             assert!(backoff.wait(now).is_none());
             for expected in expected.map(Duration::from_millis) {
                 backoff.failed(now, is_cheap, CarryError::Refused("for a test".to_owned()));

@@ -1,6 +1,6 @@
 //! Counters of the peer port. Refused peers are also logged, at a limited rate for each reason.
 
-use crate::LogBackoff;
+use limits::LogThrottle;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
@@ -42,7 +42,7 @@ pub struct Counters {
     pub requests: AtomicU64,
     pub panics: AtomicU64,
     rejected: [AtomicU64; 5],
-    logged: Mutex<[LogBackoff; 5]>,
+    logged: Mutex<[LogThrottle; 5]>,
 }
 
 impl Counters {

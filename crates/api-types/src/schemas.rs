@@ -1,0 +1,375 @@
+//! Types that only describe the API: requests, which the server parses as Go does, and responses that no client here
+//! reads in this form. `Option` marks a field that may be missing or null.
+
+use crate::objects::{Dbrp, Link, Task, TaskStats, Template, Var};
+use crate::values::*;
+use schemars::JsonSchema;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+/// Declares objects whose members are written with `-` between words.
+macro_rules! objects {
+    ($($(#[$about:meta])* $name:ident { $($(#[$detail:meta])* $member:ident: $kind:ty,)* })*) => {
+        $(
+            $(#[$about])*
+            #[derive(JsonSchema)]
+            #[schemars(rename_all = "kebab-case")]
+            pub struct $name { $($(#[$detail])* pub $member: $kind,)* }
+        )*
+    };
+}
+
+objects! {
+    /// The parameters in queries.
+    Parameters {
+        /// Only ids that match, such as `cpu*`
+        pattern: String,
+        /// Members of the objects in a list; `id` and `link` are always there
+        fields: Vec<String>,
+        /// Objects to leave out at the beginning
+        offset: u32,
+        /// Longest list
+        limit: u32,
+        /// How the script is written
+        script_format: ScriptFormat,
+        /// Where the graph shows statistics
+        dot_view: DotView,
+        /// Shows the task as this replay runs it
+        replay_id: String,
+        /// Forgets the state of all nodes
+        reset: bool,
+        /// `linearizable` knows all that was agreed on before the request
+        consistency: Consistency,
+        /// Database
+        db: String,
+        /// Retention policy
+        rp: String,
+        /// Unit of the times
+        precision: Precision,
+        /// DATABASE or DATABASE/POLICY
+        bucket: String,
+        /// Statements that create databases
+        q: String,
+        /// Matchers that alerts must fulfil, such as `host=db1`
+        r#match: Vec<String>,
+        /// The ID of an alert
+        id: String,
+        /// Lowest level
+        min_level: Level,
+        /// Only changes within this time, such as `1d`
+        last: String,
+        /// Only changes from this time on
+        start: Time,
+        /// Only changes before this time
+        stop: Time,
+        /// Matchers that alerts or silences must have
+        filter: Vec<String>,
+        /// Pattern for the names of topics
+        receiver: String,
+        /// With alerts that are not suppressed, or silences that are in effect
+        active: bool,
+        /// With silences that have not started
+        pending: bool,
+        /// With silences that have ended
+        expired: bool,
+        /// With alerts that are silenced
+        silenced: bool,
+        /// With alerts that are inhibited
+        inhibited: bool,
+        /// Length of the profile
+        seconds: u32,
+        /// Only lines of this task
+        task: String,
+        /// Only lines of this node
+        node: String,
+        /// Only lines of this service
+        service: String,
+        /// Only lines of this level; `info+` for this level and above
+        lvl: String,
+        /// Only Flux tasks or runs with greater ids
+        after: String,
+        /// Only runs for later times
+        #[schemars(rename = "afterTime")]
+        after_time: Time,
+        /// Only runs for earlier times
+        #[schemars(rename = "beforeTime")]
+        before_time: Time,
+        /// Only Flux tasks of this user
+        user: String,
+        /// Only Flux tasks with this status
+        status: FluxTaskStatus,
+        /// Only Flux tasks with this name
+        name: String,
+    }
+
+    Error { error: String, message: String, }
+    LogLevel { level: ServerLogLevel, }
+    Health { name: String, status: HealthStatus, reasons: Option<Vec<String>>, version: Option<String>, influxdb: Option<Vec<Value>>, }
+
+    Tasks { tasks: Vec<Partial<Task>>, }
+    /// A task to be defined or changed. It has a script or a template.
+    NewTask {
+        #[schemars(example = &"cpu")]
+        id: Option<String>,
+        template_id: Option<String>,
+        r#type: Option<TaskKind>,
+        dbrps: Option<Vec<Dbrp>>,
+        #[schemars(example = "stream|from()|window().period(1s).every(1s)|count('v')|httpOut('last')")]
+        script: Option<String>,
+        vars: Option<BTreeMap<String, Var>>,
+        status: Option<TaskStatus>,
+    }
+    Rows { series: Option<Vec<Option<Row>>>, }
+    Row { name: Option<String>, tags: Option<BTreeMap<String, String>>, columns: Option<Vec<String>>, values: Option<Vec<Vec<Value>>>, }
+
+    Templates { templates: Vec<Partial<Template>>, }
+    NewTemplate {
+        id: Option<String>,
+        #[schemars(example = "var m = 'cpu'\nstream|from().measurement(m)|httpOut('last')")]
+        script: Option<String>,
+    }
+
+    Recording { link: Link, id: String, r#type: TaskKind, size: u64, date: Time, error: String, status: JobStatus, progress: f64, }
+    Recordings { recordings: Vec<Partial<Recording>>, }
+    /// Has either `stop`, to record what comes, or `past`, to record what the running task has received.
+    StreamRecording {
+        id: Option<String>,
+        task: String,
+        stop: Option<Time>,
+        #[schemars(example = "10m")]
+        past: Option<String>,
+    }
+    BatchRecording { id: Option<String>, task: String, start: Time, stop: Option<Time>, }
+    QueryRecording { id: Option<String>, r#type: TaskKind, query: String, cluster: Option<String>, }
+    Replay {
+        link: Link,
+        id: String,
+        recording: String,
+        task: String,
+        recording_time: bool,
+        clock: Clock,
+        execute: bool,
+        date: Time,
+        error: String,
+        status: JobStatus,
+        progress: f64,
+        stats: TaskStats,
+        /// What the task sent, or would have sent.
+        effects: Map<String, Value>,
+    }
+    Replays { replays: Vec<Partial<Replay>>, }
+    NewReplay { id: Option<String>, task: String, recording: String, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
+    BatchReplay { id: Option<String>, task: String, start: Time, stop: Option<Time>, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
+    QueryReplay { id: Option<String>, task: String, query: String, cluster: Option<String>, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
+
+    Acknowledgement { matchers: Vec<String>, author: Option<String>, comment: Option<String>, undo: Option<bool>, }
+    Selected { alerts: Vec<Value>, }
+    /// It needs an end or a duration, such as `2h`.
+    NewSilence {
+        id: Option<String>,
+        #[schemars(example = ["host=db1"])]
+        matchers: Vec<String>,
+        start: Option<Time>,
+        end: Option<Time>,
+        #[schemars(example = "2h")]
+        duration: Option<String>,
+        every: Option<String>,
+        until: Option<Time>,
+        author: Option<String>,
+        comment: Option<String>,
+    }
+    NewEvents { events: Vec<NewEvent>, }
+    NewEvent { id: String, state: NewEventState, }
+    NewEventState {
+        message: Option<String>,
+        details: Option<String>,
+        time: Time,
+        /// In nanoseconds.
+        duration: Option<i64>,
+        level: Level,
+    }
+    /// The number of events that the topic did not know.
+    Restored { restored: u64, }
+    NewHandler {
+        #[schemars(example = &"tell")]
+        id: String,
+        #[schemars(example = &"publish")]
+        kind: String,
+        #[schemars(example = serde_json::json!({"topics": ["all"]}))]
+        options: Option<Map<String, Value>>,
+        /// A lambda expression; all events if it is empty.
+        #[schemars(example = "level() >= WARNING")]
+        r#match: Option<String>,
+    }
+    NewTopicHandler {
+        topic: String,
+        id: String,
+        #[schemars(example = &"publish")]
+        kind: String,
+        options: Option<Map<String, Value>>,
+        r#match: Option<String>,
+    }
+    NewDefinitions {
+        templates: Option<Vec<NewTemplate>>,
+        tasks: Option<Vec<NewTask>>,
+        handlers: Option<Vec<NewTopicHandler>>,
+    }
+    Refusals { refused: Vec<Refusal>, warnings: Vec<Warning>, }
+    Refusal { kind: DefinitionKind, id: String, error: String, }
+    Warning { kind: DefinitionKind, id: String, warning: String, }
+    /// A step of RFC 6902.
+    PatchStep { op: PatchOperation, path: String, from: Option<String>, value: Option<Value>, }
+
+    User { link: Link, name: String, r#type: UserKind, permissions: Vec<Permission>, }
+    Users { users: Vec<Partial<User>>, }
+    NewUser { name: String, password: String, r#type: Option<UserKind>, permissions: Option<Vec<Permission>>, }
+    UserChange { password: Option<String>, r#type: Option<UserKind>, permissions: Option<Vec<Permission>>, }
+
+    ConfigSections { link: Link, sections: BTreeMap<String, ConfigSection>, }
+    ConfigSection { link: Link, elements: Vec<ConfigElement>, }
+    ConfigElement {
+        link: Link,
+        options: Map<String, Value>,
+        /// Secrets, of which `options` says only whether they are set.
+        redacted: Option<Vec<String>>,
+    }
+    ConfigChange { set: Option<Map<String, Value>>, delete: Option<Vec<String>>, add: Option<Map<String, Value>>, remove: Option<Vec<String>>, }
+
+    Store { link: Link, name: String, }
+    Stores { link: Link, storage: Vec<Store>, }
+    StoreAction { action: Rebuild, }
+
+    NewMember {
+        /// host:port of its RPC.
+        address: String,
+    }
+    Transfer {
+        /// `control`, `shards`, `all` or `shard-N`.
+        group: String,
+        from: Option<String>,
+        to: Option<String>,
+    }
+}
+
+/// Declares objects as InfluxDB 2.x writes them.
+macro_rules! platform_objects {
+    ($($(#[$about:meta])* $name:ident { $($(#[$detail:meta])* $member:ident: $kind:ty,)* })*) => {
+        $(
+            $(#[$about])*
+            #[derive(JsonSchema)]
+            #[schemars(rename_all = "camelCase")]
+            pub struct $name { $($(#[$detail])* pub $member: $kind,)* }
+        )*
+    };
+}
+
+platform_objects! {
+    PlatformError { code: Option<String>, message: String, }
+    FluxTask {
+        links: BTreeMap<String, String>,
+        /// There are none.
+        labels: Option<Vec<Value>>,
+        id: String,
+        /// The user who has defined it.
+        #[schemars(rename = "ownerID")]
+        owner_id: String,
+        #[schemars(rename = "orgID")]
+        org_id: String,
+        name: String,
+        description: Option<String>,
+        status: FluxTaskStatus,
+        flux: String,
+        every: Option<String>,
+        cron: Option<String>,
+        offset: Option<String>,
+        latest_completed: Time,
+        last_run_status: Option<FluxRunStatus>,
+        last_run_error: Option<String>,
+        created_at: Time,
+        updated_at: Option<Time>,
+    }
+    FluxTasks { links: BTreeMap<String, String>, tasks: Vec<FluxTask>, }
+    NewFluxTask {
+        #[schemars(example = "option task = {name: \"cpu\", every: 1h}\nfrom(bucket: \"telegraf/autogen\") |> range(start: -1h) |> mean()")]
+        flux: String,
+        description: Option<String>,
+        status: Option<FluxTaskStatus>,
+    }
+    /// Options are changed in the script.
+    FluxTaskChange {
+        flux: Option<String>,
+        description: Option<String>,
+        status: Option<FluxTaskStatus>,
+        name: Option<String>,
+        #[schemars(example = "1h")]
+        every: Option<String>,
+        #[schemars(example = "0 3 * * *")]
+        cron: Option<String>,
+        #[schemars(example = "5m")]
+        offset: Option<String>,
+        concurrency: Option<u32>,
+        retry: Option<u32>,
+    }
+    FluxLog {
+        #[schemars(rename = "runID")]
+        run_id: String,
+        time: Time,
+        message: String,
+    }
+    FluxLogs { events: Vec<FluxLog>, }
+    FluxRun {
+        links: BTreeMap<String, String>,
+        id: String,
+        #[schemars(rename = "taskID")]
+        task_id: String,
+        status: FluxRunStatus,
+        scheduled_for: Time,
+        started_at: Option<Time>,
+        finished_at: Option<Time>,
+        requested_at: Option<Time>,
+        log: Option<Vec<FluxLog>>,
+    }
+    FluxRuns { links: BTreeMap<String, String>, runs: Vec<FluxRun>, }
+    NewFluxRun {
+        /// Now, if it is left out.
+        scheduled_for: Option<Time>,
+    }
+}
+
+/// An alert as Prometheus sends it.
+#[derive(JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub struct PrometheusAlert {
+    pub labels: BTreeMap<String, String>,
+    pub annotations: Option<BTreeMap<String, String>>,
+    pub starts_at: Option<Time>,
+    pub ends_at: Option<Time>,
+    #[schemars(rename = "generatorURL")]
+    pub generator_url: Option<String>,
+}
+
+#[derive(JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub struct AlertmanagerSilence {
+    pub id: Option<String>,
+    pub matchers: Vec<AlertmanagerMatcher>,
+    pub starts_at: Option<Time>,
+    pub ends_at: Time,
+    pub created_by: Option<String>,
+    pub comment: Option<String>,
+}
+
+#[derive(JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub struct AlertmanagerMatcher {
+    pub name: String,
+    pub value: String,
+    pub is_regex: Option<bool>,
+    pub is_equal: Option<bool>,
+}
+
+#[derive(JsonSchema)]
+pub struct SilenceId {
+    #[schemars(rename = "silenceID")]
+    pub id: String,
+}

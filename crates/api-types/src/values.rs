@@ -1,0 +1,73 @@
+//! Schemas of times, enumerations and partial objects.
+
+use schemars::generate::SchemaGenerator;
+use schemars::{JsonSchema, Schema, json_schema};
+use std::borrow::Cow;
+use std::marker::PhantomData;
+
+/// Objects with only those members that a request asked for.
+pub struct Partial<T>(PhantomData<T>);
+
+impl<T: JsonSchema> JsonSchema for Partial<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("Partial{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut schema = T::json_schema(generator);
+        schema.remove("required");
+        schema
+    }
+}
+
+/// A time in RFC 3339.
+pub struct Time;
+
+impl JsonSchema for Time {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "Time".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({"type": "string", "format": "date-time"})
+    }
+}
+
+/// Declares sets of words.
+macro_rules! words {
+    ($($name:ident $case:literal { $($word:ident)* })*) => {
+        $(
+            #[derive(JsonSchema)]
+            #[schemars(rename_all = $case)]
+            pub enum $name { $($word,)* }
+        )*
+    };
+}
+
+words! {
+    Level "UPPERCASE" { Ok Info Warning Critical }
+    TaskKind "lowercase" { Stream Batch }
+    TaskStatus "lowercase" { Enabled Disabled }
+    FluxTaskStatus "lowercase" { Active Inactive }
+    FluxRunStatus "lowercase" { Scheduled Started Success Failed Canceled }
+    DefinitionKind "lowercase" { Template Task Handler }
+    JobStatus "lowercase" { Running Finished Failed }
+    Clock "lowercase" { Fast Real }
+    SilenceState "lowercase" { Active Pending Expired }
+    HoldReason "lowercase" { Acknowledged Inhibited Silenced Stopped }
+    Withheld "kebab-case" { Held Rejoining QueueFull Due }
+    UserKind "lowercase" { Normal Admin }
+    Permission "snake_case" { None Api ConfigApi WritePoints ReadApi All }
+    ServerLogLevel "UPPERCASE" { Debug Info Error }
+    ScriptFormat "lowercase" { Formatted Raw }
+    DotView "lowercase" { Attributes Labels }
+    Consistency "lowercase" { Local Linearizable }
+    Precision "lowercase" { N U Ms S M H }
+    Rebuild "lowercase" { Rebuild }
+    HealthStatus "lowercase" { Pass Warn Fail }
+    PatchOperation "lowercase" { Add Remove Replace Move Copy Test }
+}

@@ -1,0 +1,72 @@
+//! The `consistency` parameter of requests. `local`, the default, answers from what this member knows.
+//! `linearizable` first waits until it has applied everything that was committed before the request.
+
+use super::cluster::refusal;
+use crate::call::{Call, one_of};
+use crate::path::BASE;
+use crate::reply::Reply;
+use engine::Engine;
+use engine::status::ClusterError;
+use http::Method;
+
+/// Routes below these answer from replicated state.
+const AGREED: [&str; 7] = ["tasks", "templates", "recordings", "replays", "alerts", "cluster", "api"];
+
+/// Changes below these are refused or taken by the catalog of this member. It must have what another one has just confirmed.
+const DEFINED: [&str; 4] = ["tasks", "templates", "alerts", "users"];
+
+/// Reads the parameter. The error is the answer to an unknown value. Other routes ignore the parameter, and changes of
+/// definitions always wait.
+pub fn linearizable(call: &Call) -> Result<bool, Reply> {
+    if call.parts.method != Method::GET {
+        return Ok(first(&call.path).is_some_and(|first| DEFINED.contains(&first)));
+    }
+    if call.query().is_empty() || !agreed(&call.path) {
+        return Ok(false);
+    }
+    Ok(one_of(call, "consistency", &["local", "linearizable"])? == "linearizable")
+}
+
+/// Waits until this member has applied everything committed so far. The error is the answer.
+pub async fn reached(engine: &Engine) -> Result<(), Reply> {
+    match engine.linearizable().await {
+        // A standalone server has nothing to wait for.
+        Ok(()) | Err(ClusterError::NotClustered) => Ok(()),
+        Err(error) => Err(refusal(&error)),
+    }
+}
+
+pub fn agreed(path: &str) -> bool {
+    first(path).is_some_and(|first| AGREED.contains(&first))
+}
+
+/// The path shows tasks or alerts, which go on in a member that is alone.
+pub fn is_of_alerts(path: &str) -> bool {
+    matches!(first(path), Some("tasks" | "alerts")) || path.starts_with("/api/v2/alerts")
+}
+
+/// The first part of a path below that of the API.
+fn first(path: &str) -> Option<&str> {
+    path.strip_prefix(BASE)?.strip_prefix('/')?.split('/').next()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths() {
+        for (path, expected) in [
+            ("/kapacitor/v1/tasks", true),
+            ("/kapacitor/v1/tasks/t/x", true),
+            ("/kapacitor/v1/alerts/topics", true),
+            ("/kapacitor/v1/replays", true),
+            ("/kapacitor/v1/cluster", true),
+            ("/kapacitor/v1/tasksx", false),
+            ("/kapacitor/v1/ping", false),
+            ("/metrics", false),
+        ] {
+            assert_eq!(agreed(path), expected, "{path}");
+        }
+    }
+}

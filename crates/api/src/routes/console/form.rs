@@ -1,0 +1,59 @@
+//! A submitted console form, and the API calls that are made on its behalf.
+
+use super::Asked;
+use crate::call::Call;
+use crate::guard::may_call;
+use crate::json::compact;
+use crate::reply::Reply;
+use crate::routes::Answer;
+use crate::state::Server;
+use axum::body::Body;
+use console::url::Query;
+use http::{Method, Request};
+use serde_json::Value;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// A form that somebody has sent.
+pub struct Sent {
+    pub server: Arc<Server>,
+    pub asked: Asked,
+    pub form: Query,
+    pub client: IpAddr,
+    pub is_secure: bool,
+}
+
+impl Sent {
+    /// Has the API answer a call, with the permission that the user needs for it. An error of the API is one here.
+    pub async fn ask(
+        &self,
+        method: Method,
+        path: &str,
+        body: Value,
+        handler: fn(Call) -> Answer,
+    ) -> Result<(), Reply> {
+        may_call(&self.server, self.asked.user.as_deref(), &method, path)?;
+        let (mut parts, ()) = Request::new(()).into_parts();
+        parts.method = method;
+        let answer = handler(Call {
+            server: self.server.clone(),
+            parts,
+            path: path.to_owned(),
+            body: Body::from(compact(&body)),
+            memory: self.server.body_memory.reserve(),
+        });
+        let reply = answer.await;
+        if reply.status.is_success() { Ok(()) } else { Err(reply) }
+    }
+}
+
+/// Browsers end the lines of a form with `\r\n`.
+pub fn lines(text: &str) -> String {
+    text.replace("\r\n", "\n")
+}
+
+pub fn changed_meanwhile(what: &str) -> String {
+    format!(
+        "Someone has changed this {what} since you opened it. Your script is below: save it again to overwrite their version."
+    )
+}

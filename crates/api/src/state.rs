@@ -1,0 +1,122 @@
+//! The state that the routes and the connections of a server share.
+
+use crate::auth::Passwords;
+use crate::body::cpu::CpuLimiter;
+use crate::clients::Clients;
+use crate::health::Health;
+use crate::live::LivePages;
+use crate::reply::memory::AnswerMemory;
+use crate::settings::{Log, Settings};
+use engine::Engine;
+use http::HeaderValue;
+use jobs::Jobs;
+use limits::MemoryBudget;
+use listeners::Listeners;
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// Request headers may take the memory for request bodies divided by this number.
+const HEADS_PART: u64 = 8;
+
+/// The parts of the server that the API exposes.
+#[derive(Clone)]
+pub struct Backend {
+    pub engine: Arc<Engine>,
+    pub jobs: Arc<Jobs>,
+    pub listeners: Arc<Listeners>,
+}
+
+impl Backend {
+    /// Starts the jobs and listeners of an engine.
+    pub async fn start(engine: &Arc<Engine>) -> Backend {
+        Backend {
+            engine: engine.clone(),
+            jobs: Jobs::start(engine).await,
+            listeners: Listeners::start(engine),
+        }
+    }
+}
+
+/// The engine that answers a request, and what all requests share.
+pub struct Server {
+    pub engine: Arc<Engine>,
+    pub jobs: Arc<Jobs>,
+    pub shared: Arc<Shared>,
+}
+
+pub struct Shared {
+    pub listeners: Arc<Listeners>,
+    pub settings: Settings,
+    pub log: Arc<dyn Log>,
+    pub health: Health,
+    pub body_memory: Arc<MemoryBudget>,
+    pub answer_memory: AnswerMemory,
+    pub cpu: CpuLimiter,
+    pub passwords: Passwords,
+    /// For work that takes a few milliseconds and cannot be cut into steps.
+    pub short_cpu: CpuLimiter,
+    pub clients: Clients,
+    /// Pages of the console that are open.
+    pub live_pages: LivePages,
+    /// Clients speak TLS with this server.
+    pub has_tls: bool,
+    pub version: HeaderValue,
+    /// The part of request ids that identifies this process.
+    pub node: [u8; 6],
+}
+
+impl Deref for Server {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.shared
+    }
+}
+
+impl Server {
+    pub fn new(
+        Backend { engine, jobs, listeners }: Backend,
+        settings: Settings,
+        log: Arc<dyn Log>,
+        has_tls: bool,
+    ) -> Server {
+        let version = HeaderValue::from_str(&settings.version).unwrap_or(HeaderValue::from_static("unknown"));
+        let random = uuid::Uuid::new_v4().into_bytes();
+        let node = [random[0] | 1, random[1], random[2], random[3], random[4], random[5]];
+        let body_memory = engine.options().incoming_memory.clone();
+        let answer_memory = AnswerMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
+        let live_pages = LivePages::new(settings.timeouts.page_refresh);
+        let passwords = Passwords::new(settings.auth.bcrypt_cost, settings.auth.cache_expiration);
+        let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADS_PART);
+        let cpu = CpuLimiter::for_scripts(engine.options().memory.total());
+        let shared = Arc::new(Shared {
+            listeners,
+            settings,
+            log,
+            health: Health::default(),
+            body_memory,
+            answer_memory,
+            cpu,
+            passwords,
+            short_cpu: CpuLimiter::default(),
+            clients,
+            live_pages,
+            has_tls,
+            version,
+            node,
+        });
+        Server { engine, jobs, shared }
+    }
+
+    /// While this member is alone, what it knows of tasks and alerts is in an engine of its own.
+    pub fn for_reading(self: Arc<Server>) -> Arc<Server> {
+        match self.engine.alone() {
+            Some(engine) => Arc::new(Server {
+                jobs: self.jobs.seen_from(engine.clone()),
+                engine,
+                shared: self.shared.clone(),
+            }),
+            None => self,
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Assigns the work that exactly one member does for the whole cluster.
+
+use crate::{Catalog, Member, MemberId, MemberStatus};
+use std::borrow::Cow;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+#[derive(Clone, Copy, Debug)]
+pub enum Duty<'a> {
+    /// Making the deliveries of a topic, and running its timers.
+    Topic(&'a str),
+    /// Proposing [`Command::Reconcile`](crate::Command::Reconcile).
+    Reconciler,
+    /// Starting the runs of the Flux task with this id.
+    FluxTask(u64),
+    /// Maintaining the subscriptions at the InfluxDB with this name.
+    Subscriptions(&'a str),
+    ScrapeTarget(&'a str),
+}
+
+impl Duty<'_> {
+    /// Members of different releases must agree on owners during an upgrade, so these hashes must never change.
+    fn rank(self, member: &Member) -> u64 {
+        let name: Cow<'_, str> = match self {
+            Duty::Topic(topic) => topic.into(),
+            Duty::Reconciler => "silences".into(),
+            Duty::FluxTask(id) => format!("flux:{id}").into(),
+            Duty::Subscriptions(influxdb) => format!("subscriptions:{influxdb}").into(),
+            Duty::ScrapeTarget(target) => return xxh3_64(format!("{} {target}", member.uuid).as_bytes()),
+        };
+        xxh3_64_with_seed(name.as_bytes(), member.id)
+    }
+}
+
+impl Catalog {
+    /// The live member that ranks highest for a duty (rendezvous hashing), so that a member that joins or leaves moves only
+    /// its own duties. If no member is live, all count. A witness owns nothing. `None` on a single server.
+    pub fn owner(&self, duty: Duty<'_>) -> Option<MemberId> {
+        let candidates = self.members.values().filter(|member| !member.is_witness());
+        let rank = |member: &&Member| (member.status == MemberStatus::Alive, duty.rank(member), member.id);
+        candidates.max_by_key(rank).map(|member| member.id)
+    }
+
+    /// A single server owns every duty.
+    pub fn is_owner(&self, member: MemberId, duty: Duty<'_>) -> bool {
+        self.owner(duty).map_or(self.members.is_empty(), |owner| owner == member)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Members 1 to 3 and the witness 4, of which these are alive.
+    fn cluster(alive: &[MemberId]) -> Catalog {
+        let member = |id: MemberId| Member {
+            id,
+            uuid: ["a", "b", "c", "w"][id as usize - 1].to_owned(),
+            name: format!("m{id}").into(),
+            gossip: String::new(),
+            rpc: String::new(),
+            api: String::new(),
+            roles: vec![if id == 4 { crate::WITNESS } else { "worker" }.to_owned()],
+            version: String::new(),
+            joined: 0,
+            status: if alive.contains(&id) { MemberStatus::Alive } else { MemberStatus::Down },
+            status_since: 0,
+        };
+        let mut catalog = Catalog::new();
+        catalog.members.extend((1..=4).map(|id| (id, member(id))));
+        catalog
+    }
+
+    #[test]
+    fn each_scrape_target_has_one_owner() {
+        let mut shares = [0; 3];
+        for number in 0..300 {
+            let target = format!("web{number}:9100");
+            let owner =
+                |alive: &[MemberId]| cluster(alive).owner(Duty::ScrapeTarget(&target)).expect("an owner");
+            let (before, after) = (owner(&[1, 2, 3]), owner(&[1, 2]));
+            shares[before as usize - 1] += 1;
+            assert_eq!(owner(&[1, 2, 3, 4]), before, "a witness gets no target");
+            assert!(
+                after != 3 && (before == after || before == 3),
+                "{target} moved from {before} to {after}"
+            );
+        }
+        assert!(shares.iter().all(|share| (70..130).contains(share)), "{shares:?}");
+        assert!(
+            Catalog::new().is_owner(0, Duty::ScrapeTarget("web01:9100")),
+            "a single server scrapes everything"
+        );
+    }
+}

@@ -1,0 +1,224 @@
+//! The InfluxDBs of the configuration.
+
+use crate::lanes::Unwritten;
+use influx::{Answer, Cluster, Error, Reachable, Room, Write};
+use limits::MemoryBudget;
+use limits::{MemoryPlan, Share};
+use pipeline::node::Influx;
+use status::InfluxView;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, UNIX_EPOCH};
+use tokio::sync::Semaphore;
+
+/// Queries that one InfluxDB gets at the same time.
+pub const QUERIES_MAX: usize = 10;
+
+/// Memory that the answer to a query takes before it counts against the budget of all.
+const ANSWER_BYTES_FREE: usize = 4 << 20;
+
+/// The same as a part of the budget, if that is less. Tens of answers may be read at once.
+const ANSWER_PART_FREE: usize = 64;
+
+/// The InfluxDBs of the configuration.
+pub struct Clusters {
+    by_name: BTreeMap<String, Named>,
+    default: String,
+    /// Memory for the answers of all InfluxDBs until they are logged or written.
+    pub answers: Arc<MemoryBudget>,
+}
+
+pub struct Named {
+    pub cluster: Cluster,
+    pub queries: Semaphore,
+    answers: Arc<MemoryBudget>,
+    /// `None` if InfluxDB is not to send anything.
+    pub subscriptions: Option<Subscriptions>,
+    /// Subscriptions that this member keeps there.
+    pub subscribed: AtomicUsize,
+    pub queries_failed: AtomicU64,
+    points_written: AtomicU64,
+    points_dropped: AtomicU64,
+}
+
+/// The UDP settings of an `[[influxdb]]` table.
+#[derive(Clone, Debug, Default)]
+pub struct UdpSettings {
+    /// The host or address to listen on. Empty for all.
+    pub bind: String,
+    /// Datagrams that may wait at each port.
+    pub datagrams_max: usize,
+    /// Bytes of the system's receive buffer. 0 leaves it as it is.
+    pub read_buffer: usize,
+}
+
+impl std::fmt::Debug for Clusters {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.by_name.keys()).finish()
+    }
+}
+
+impl Default for Clusters {
+    fn default() -> Clusters {
+        Clusters::new(String::new())
+    }
+}
+
+/// The budget for the answers of all InfluxDBs. It stays the same when the configuration changes.
+fn answers_of_process() -> Arc<MemoryBudget> {
+    static ANSWERS: OnceLock<Arc<MemoryBudget>> = OnceLock::new();
+    ANSWERS.get_or_init(|| MemoryBudget::of(MemoryPlan::of_process(), Share::InfluxResponses, 0)).clone()
+}
+
+/// Room for an answer, whose first `free` bytes do not count.
+pub fn room(answers: &Arc<MemoryBudget>, free: usize) -> Room {
+    let mut share = answers.reserve();
+    let free = free.min(share.bytes_max() / ANSWER_PART_FREE);
+    Box::new(move |bytes| match share.take_share(bytes.saturating_sub(free)) {
+        true => Ok(()),
+        false => Err(format!(
+            "there is no memory for the response from InfluxDB: {} MB are shared by all concurrent \
+             responses; query less data, or give the server more memory (an eighth of it is for responses)",
+            share.bytes_max() >> 20
+        )),
+    })
+}
+
+impl Clusters {
+    /// `default` is the name of the one for scripts that name none.
+    pub fn new(default: String) -> Clusters {
+        Clusters { by_name: BTreeMap::new(), default, answers: answers_of_process() }
+    }
+
+    pub fn add(&mut self, name: String, cluster: Cluster, subscriptions: Option<Subscriptions>) {
+        let queries = Semaphore::new(QUERIES_MAX);
+        let named = Named {
+            cluster,
+            queries,
+            answers: self.answers.clone(),
+            subscriptions,
+            subscribed: AtomicUsize::default(),
+            queries_failed: AtomicU64::default(),
+            points_written: AtomicU64::default(),
+            points_dropped: AtomicU64::default(),
+        };
+        self.by_name.insert(name, named);
+    }
+
+    pub fn get(&self, name: &str) -> Option<&Named> {
+        self.by_name.get(name)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &Named)> {
+        self.by_name.iter()
+    }
+
+    /// The state of each InfluxDB as this member sees it. `unwritten` has the points that wait by name in the scripts.
+    pub fn views(&self, unwritten: &BTreeMap<String, Unwritten>) -> Vec<InfluxView> {
+        let view = |(name, named): (&String, &Named)| {
+            let mut view = InfluxView {
+                name: name.clone(),
+                points_written: named.points_written.load(Relaxed),
+                points_dropped: named.points_dropped.load(Relaxed),
+                queries_failed: named.queries_failed.load(Relaxed),
+                subscriptions: named.subscribed.load(Relaxed) as u64,
+                ..InfluxView::default()
+            };
+            if let Some(Reachable { answers, since }) = named.cluster.reachable() {
+                view.answers = Some(answers);
+                let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
+                view.since = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
+            }
+            let is_own = |script: &str| script == name || (script.is_empty() && *name == self.default);
+            for (_, waiting) in unwritten.iter().filter(|(script, _)| is_own(script)) {
+                view.points_waiting += waiting.points;
+                view.bytes_waiting += waiting.bytes;
+                view.waiting_seconds = view.waiting_seconds.max(waiting.tried_for.as_secs());
+            }
+            view
+        };
+        self.by_name.iter().map(view).collect()
+    }
+
+    /// Makes a query for a recording. The outer error says that there is no such InfluxDB.
+    pub async fn ask(&self, cluster: &str, what: &Influx) -> Result<Result<Answer, Error>, String> {
+        let named = self.find(cluster)?;
+        let _permit = named.queries.acquire().await.map_err(|error| error.to_string())?;
+        Ok(named.ask(what).await)
+    }
+
+    pub fn find(&self, name: &str) -> Result<&Named, String> {
+        let name = if name.is_empty() { &self.default } else { name };
+        self.by_name.get(name).ok_or_else(|| match self.by_name.is_empty() {
+            true => "no InfluxDB is configured: add an [[influxdb]] section to the configuration".to_owned(),
+            false => {
+                format!("no InfluxDB is called {name:?}: the names are those of the [[influxdb]] sections")
+            }
+        })
+    }
+}
+
+impl Named {
+    pub async fn ask(&self, what: &Influx) -> Result<Answer, Error> {
+        Ok(self.limited(replay::past::ask(&self.cluster, what).await?))
+    }
+
+    /// Limits the memory of an answer.
+    pub fn limited(&self, answer: Answer) -> Answer {
+        answer.with_room(room(&self.answers, ANSWER_BYTES_FREE))
+    }
+
+    /// Writes once.
+    pub async fn write(&self, what: &Influx) -> Result<(), Error> {
+        match what {
+            Influx::Write { db, rp, consistency, precision, lines, .. } => {
+                let to = Write { database: db, retention_policy: rp, consistency, precision };
+                self.cluster.write(to, lines.clone().into()).await
+            }
+            Influx::CreateDatabase { db, rp } => self.cluster.create_database(db, rp).await,
+            Influx::Dropped { .. } => Ok(()),
+            Influx::Select { .. } | Influx::Flux { .. } => Err(Error::Query("this is no write".to_owned())),
+        }
+    }
+
+    /// Counts the points of a write that is done. InfluxDB may have taken some and refused others. Returns the number
+    /// that it refused.
+    pub fn count_write(&self, what: &Influx, outcome: &Result<(), Error>) -> u64 {
+        let Influx::Write { points, .. } = what else { return 0 };
+        let dropped = match outcome {
+            Ok(()) => 0,
+            Err(Error::Refused { dropped: Some(dropped), .. }) => *points.min(dropped),
+            Err(_) => *points,
+        };
+        self.points_written.fetch_add(points - dropped, Relaxed);
+        self.count_dropped(dropped);
+        dropped
+    }
+
+    pub fn count_dropped(&self, points: u64) {
+        self.points_dropped.fetch_add(points, Relaxed);
+    }
+}
+
+/// The subscription settings of an `[[influxdb]]` table.
+#[derive(Clone, Debug)]
+pub struct Subscriptions {
+    /// Databases with their retention policies. All, if none is named.
+    pub included: BTreeMap<String, Vec<String>>,
+    pub excluded: BTreeMap<String, Vec<String>>,
+    /// `http`, `https` or `udp`.
+    pub protocol: String,
+    /// Only for `udp`.
+    pub udp: UdpSettings,
+    /// This server's address for InfluxDB, as `host:port`. With `udp` only the host counts.
+    pub address: String,
+    /// The API asks for credentials, so that the URL of each destination needs a token.
+    pub with_tokens: bool,
+    /// Stands before `/write` in the URL of the destinations.
+    pub path: String,
+    /// Each member keeps a subscription of its own.
+    pub of_each_member: bool,
+    /// Time between two looks at the databases.
+    pub interval: Duration,
+}

@@ -1,0 +1,222 @@
+//! Requests of tasks to InfluxDB: queries, and writes that are tried until InfluxDB takes or refuses them.
+
+pub mod merge;
+pub mod parts;
+
+use crate::Effects;
+use crate::clusters::{Clusters, Named, QUERIES_MAX};
+use futures::future::join_all;
+use influx::{Answer, Error};
+use limits::Backoff;
+use parts::Parts;
+use pipeline::node::{Call, Influx};
+use pipeline::nodes::influxdb_out::{Refused, answer_bytes};
+use pipeline::nodes::query::answer::{End, Part};
+use replay::past::of_series;
+use shard::entry::POINTS_BYTES_MAX;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// Queries that are due together are spread over this time.
+const JITTER: Duration = Duration::from_millis(500);
+
+/// Rows in one entry of the log, and their memory.
+const PART_ROWS: usize = 50_000;
+const PART_BYTES: usize = 4 << 20;
+
+/// First and longest wait before a write is tried again.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
+
+/// Longest time for which InfluxDB is left alone because it asked for that.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+
+const WATCH_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The answer to a request that was not made.
+pub fn refusal(what: &Influx, why: &str) -> Vec<u8> {
+    match what {
+        Influx::Select { .. } | Influx::Flux { .. } => failed(why),
+        Influx::Write { .. } | Influx::CreateDatabase { .. } | Influx::Dropped { .. } => {
+            answer_bytes(&Err(Refused::all(why.to_owned())))
+        }
+    }
+}
+
+fn failed(why: impl ToString) -> Vec<u8> {
+    Part { first: true, series: Vec::new(), end: End::Failed(why.to_string()) }.encode()
+}
+
+/// An entry that is too large for the log would never get there.
+fn encode(part: &Part) -> Result<Vec<u8>, Error> {
+    let bytes = part.encode();
+    match bytes.len() <= POINTS_BYTES_MAX {
+        true => Ok(bytes),
+        false => Err(Error::Answer(format!("one row has more than {} MB", POINTS_BYTES_MAX >> 20))),
+    }
+}
+
+/// Asks an InfluxDB regularly whether it is there, so that operators see it before a task needs it.
+pub async fn watch(effects: Weak<Effects>, clusters: Weak<Clusters>, name: String) {
+    while let Some(clusters) = effects.upgrade().and_then(|effects| effects.current_influx(&clusters)) {
+        let Some(named) = clusters.get(&name) else { return };
+        // The client notes the outcome.
+        let _ = named.cluster.ping().await;
+        drop(clusters);
+        tokio::time::sleep(WATCH_INTERVAL).await;
+    }
+}
+
+impl Effects {
+    /// `calls` are from [`merge::take_next`], and `what` is the request of the first.
+    pub(super) async fn call_influx(&self, calls: &[Arc<Call>], cluster: &str, what: &Influx) {
+        let call = &calls[0];
+        let clusters = self.influx.load_full();
+        match what {
+            Influx::Select { .. } | Influx::Flux { .. } => match clusters.find(cluster) {
+                Ok(named) => self.query(call, named, what).await,
+                Err(why) => drop(self.answer(call, true, refusal(what, &why)).await),
+            },
+            Influx::Write { .. } | Influx::CreateDatabase { .. } => self.write(calls, cluster).await,
+            // Only counted, when it was asked for.
+            Influx::Dropped { .. } => {}
+        }
+    }
+
+    async fn query(&self, call: &Call, named: &Named, what: &Influx) {
+        if named.queries.available_permits() < QUERIES_MAX {
+            tokio::time::sleep(JITTER.mul_f64(rand::random())).await;
+        }
+        // It is never closed.
+        let Ok(_permit) = named.queries.acquire().await else { return };
+        let read = match named.ask(what).await {
+            Ok(answer) => self.pass_on(call, answer).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = read {
+            named.queries_failed.fetch_add(1, Relaxed);
+            self.answer(call, true, failed(error)).await;
+        }
+    }
+
+    /// Logs the rows of an answer while they arrive.
+    async fn pass_on(&self, call: &Call, mut answer: Answer) -> Result<(), Error> {
+        let mut part = Part { first: true, series: Vec::new(), end: End::More };
+        let (mut rows, mut bytes, mut continues) = (0, 0, false);
+        while let Some(series) = answer.next().await? {
+            rows += series.times.len();
+            bytes += series.bytes();
+            let partial = series.partial;
+            part.series.push(of_series(series, continues));
+            continues = partial;
+            if rows >= PART_ROWS || bytes >= PART_BYTES {
+                // Whoever runs the shard may be slower than InfluxDB.
+                self.outlet.wait_for_room().await;
+                if !self.answer(call, false, encode(&part)?).await {
+                    return Ok(());
+                }
+                part = Part { first: false, series: Vec::new(), end: End::More };
+                (rows, bytes) = (0, 0);
+                answer.release();
+            }
+        }
+        part.end = End::Done;
+        self.answer(call, true, encode(&part)?).await;
+        Ok(())
+    }
+
+    async fn write(&self, calls: &[Arc<Call>], cluster: &str) {
+        let term = |call: &Call| self.term(call.identity.shard);
+        let mut pending: Vec<(Arc<Call>, u64)> =
+            calls.iter().map(|call| (call.clone(), term(call))).collect();
+        while !pending.is_empty() {
+            let calls: Vec<Arc<Call>> = pending.iter().map(|(call, _)| call.clone()).collect();
+            let has_moved = || pending.iter().any(|(call, before)| term(call) != *before);
+            let written = match merge::request(&calls).await {
+                Ok(what) => self.write_merged(&calls, cluster, &what, has_moved).await,
+                Err(why) => Written::Done(Err(Refused::all(why))),
+            };
+            match written {
+                Written::Done(outcome) => {
+                    let outcomes = calls.iter().zip(merge::outcomes(&calls, outcome));
+                    join_all(outcomes.map(|(call, outcome)| self.answer(call, true, answer_bytes(&outcome))))
+                        .await;
+                    return;
+                }
+                // The new leader of a shard repeats that shard's writes. The others remain this member's job.
+                Written::ShardMoved => pending.retain(|(call, before)| term(call) == *before),
+                Written::Postponed => return,
+            }
+        }
+    }
+
+    /// Retries the request for `calls` until InfluxDB accepts or rejects it.
+    async fn write_merged(
+        &self,
+        calls: &[Arc<Call>],
+        cluster: &str,
+        what: &Influx,
+        has_moved: impl Fn() -> bool,
+    ) -> Written {
+        let call = &calls[0];
+        let mut backoff = RETRY;
+        let mut parts = Parts::new(what, calls.len());
+        while let Some(part) = parts.current() {
+            // Its settings may have changed since the last attempt.
+            let clusters = self.influx.load_full();
+            let named = match clusters.find(cluster) {
+                Ok(named) => named,
+                Err(why) if matches!(what, Influx::Write { .. }) => {
+                    // They stay with their node. The next process may know the name again.
+                    tracing::error!(
+                        task = &*call.task,
+                        node = &*call.node,
+                        why,
+                        "points are queued for an unknown InfluxDB"
+                    );
+                    return Written::Postponed;
+                }
+                Err(why) => return Written::Done(Err(Refused::all(why))),
+            };
+            match named.write(part).await {
+                Err(error) if may_be_taken(what, &error) => {
+                    tracing::warn!(
+                        task = &*call.task,
+                        node = &*call.node,
+                        %error,
+                        "InfluxDB does not accept the task's writes; retrying"
+                    );
+                    tokio::time::sleep(
+                        backoff.fail().max(error.retry_after().unwrap_or_default().min(RETRY_AFTER_MAX)),
+                    )
+                    .await;
+                    if self.home().is_none_or(|home| home.is_stopping()) {
+                        return Written::Postponed;
+                    }
+                    if has_moved() {
+                        return Written::ShardMoved;
+                    }
+                }
+                outcome => parts.settle(named, &outcome),
+            }
+        }
+        Written::Done(parts.outcome())
+    }
+}
+
+/// How the attempts at a write ended.
+enum Written {
+    Done(Result<(), Refused>),
+    /// The shard of one of the calls was started or stopped on this member in the meantime.
+    ShardMoved,
+    /// The points stay in their node's state, for the next process.
+    Postponed,
+}
+
+/// The same request may succeed later.
+fn may_be_taken(what: &Influx, error: &Error) -> bool {
+    match what {
+        Influx::Write { .. } => !error.is_about_points(),
+        _ => error.is_temporary(),
+    }
+}

@@ -1,0 +1,214 @@
+//! Side effects of tasks: HTTP calls ([`calls`]), numbers of replicas ([`scale`]), agents of user-defined functions
+//! ([`agents`]), points written back to the server itself ([`loopback`]) and sources that are read ([`source`]). Only the
+//! member that runs a shard carries them out. It does so off the shard's thread, so that neither a slow endpoint nor a
+//! slow shard stops another one.
+
+pub mod agents;
+mod calls;
+pub mod clusters;
+mod home;
+pub mod influx;
+mod lanes;
+mod loopback;
+pub mod outlet;
+mod posts;
+pub mod scale;
+pub mod source;
+mod unwritten;
+
+pub use home::{Home, NotWritten, ServerRequest};
+
+use agents::Agents;
+use arc_swap::ArcSwap;
+use clusters::Clusters;
+use handler::http::Clients;
+use lanes::Lanes;
+use limits::LogThrottle;
+use model::Event;
+use outlet::Outlet;
+use parking_lot::Mutex;
+use pipeline::node::{Call, Log, LogLevel, Request, Write};
+use scale::Scalers;
+use shard::backlog::Backlog;
+use shard::world::{Checkpoint, World};
+use status::InfluxView;
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
+use unwritten::Loop;
+
+/// Lines about errors of points that go to the server's log in one second. More are counted.
+const LINES_MAX: u32 = 400;
+
+pub struct Effects {
+    own: Weak<Effects>,
+    home: Home,
+    runtime: Handle,
+    clients: Clients,
+    calls: Lanes,
+    pub influx: ArcSwap<Clusters>,
+    pub scalers: ArcSwap<Scalers>,
+    pub agents: Agents,
+    /// Number of times that each shard has begun or ended here.
+    terms: Vec<AtomicU64>,
+    /// One for each shard.
+    loops: Vec<Loop>,
+    /// Points that wait to be written back. Clients' writes wait while there are too many.
+    backlog: Backlog,
+    outlet: Outlet,
+    error_lines: Mutex<LogThrottle>,
+    reads_sources: bool,
+    /// Contents of sources, kept as long as their task runs.
+    sources: Mutex<Vec<source::Read>>,
+}
+
+impl Effects {
+    /// Clients' writes wait while more than `bytes_max` bytes wait to be written back. To be called within a tokio
+    /// runtime.
+    pub fn new(
+        shards: u32,
+        bytes_max: usize,
+        (home, outlet): (Home, Outlet),
+        reads_sources: bool,
+        influx: Clusters,
+        agents: Agents,
+        scalers: Scalers,
+    ) -> Arc<Effects> {
+        Arc::new_cyclic(|own| Effects {
+            own: own.clone(),
+            home,
+            runtime: Handle::current(),
+            clients: Clients::default(),
+            calls: Lanes::new(bytes_max),
+            influx: ArcSwap::from_pointee(influx),
+            scalers: ArcSwap::from_pointee(scalers),
+            agents,
+            terms: (0..shards).map(|_| AtomicU64::default()).collect(),
+            loops: (0..shards).map(|_| Loop::default()).collect(),
+            backlog: Backlog::new(bytes_max, 0),
+            outlet,
+            error_lines: Mutex::new(LogThrottle::new(LINES_MAX, Duration::from_secs(1))),
+            reads_sources,
+            sources: Mutex::default(),
+        })
+    }
+
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Arc<Effects>) -> F) {
+        if let Some(own) = self.own.upgrade() {
+            self.runtime.spawn(work(own));
+        }
+    }
+
+    /// Changes when a shard begins or ends here.
+    fn term(&self, shard: u32) -> u64 {
+        self.terms[shard as usize].load(Relaxed)
+    }
+
+    /// `None` once the server has stopped.
+    fn home(&self) -> Option<&Home> {
+        (!self.home.requests.is_closed()).then_some(&self.home)
+    }
+
+    /// Waits until not too much waits to be written back.
+    pub async fn wait_for_room(&self) {
+        self.backlog.wait_for_room().await;
+    }
+
+    /// The InfluxDBs, while they are those of the configuration in force.
+    pub fn current_influx(&self, clusters: &Weak<Clusters>) -> Option<Arc<Clusters>> {
+        Some(self.influx.load_full()).filter(|now| std::ptr::eq(Arc::as_ptr(now), clusters.as_ptr()))
+    }
+
+    /// Each InfluxDB as this member sees it.
+    pub fn influx_views(&self) -> Vec<InfluxView> {
+        self.influx.load().views(&self.calls.unwritten())
+    }
+
+    /// Bytes of points that wait to be written back.
+    pub fn loopback_bytes(&self) -> usize {
+        self.backlog.bytes()
+    }
+
+    /// Writes a line of a task to the server's log. `task_master` is `main`, or the id of a replay.
+    pub fn log_of(&self, task_master: &str, line: &Log) {
+        // Only errors are throttled: a `log` node must write every line.
+        if line.points > 0 {
+            let Some(lines) = self.error_lines.lock().due(Instant::now()) else { return };
+            if lines > 0 {
+                tracing::warn!(lines, "log lines about errors of tasks suppressed: too many per second");
+            }
+        }
+        let (task, node) = (&*line.task, &*line.node);
+        let (message, pairs) = line.parts();
+        // The order of Kapacitor's lines, which people filter and parse.
+        macro_rules! line {
+            ($level:ident) => {
+                tracing::$level!(service = "kapacitor", task_master, task, node, pairs, "{message}")
+            };
+        }
+        match line.level {
+            LogLevel::Debug => line!(debug),
+            LogLevel::Info => line!(info),
+            LogLevel::Warn => line!(warn),
+            LogLevel::Error => line!(error),
+        }
+    }
+
+    /// Counts an error of a node that is not its own fault, and logs it as Kapacitor does.
+    fn complain(&self, call: &Call, message: String, pairs: String) {
+        let Some(home) = self.home() else { return };
+        let (task, node) = (call.task.clone(), call.node.clone());
+        if let Some(running) = home.running(&task)
+            && let Some(at) = running.names.iter().position(|name| *name == node)
+        {
+            running.stats(at).error(1, &message, shard::clock::wall());
+        }
+        if !call.quiet {
+            self.log(&Log { level: LogLevel::Error, task, node, message, pairs, points: 1 });
+        }
+    }
+}
+
+impl World for Effects {
+    fn publish(&self, events: Vec<(Event, u64)>) {
+        self.outlet.events(events);
+    }
+
+    fn save(&self, checkpoint: Checkpoint) {
+        self.outlet.checkpoint(checkpoint);
+    }
+
+    fn call(&self, calls: Vec<Arc<Call>>) {
+        self.make_calls(calls);
+    }
+
+    fn write(&self, shard: u32, write: Arc<Write>) {
+        self.add_write(shard, write);
+    }
+
+    fn written(&self, shard: u32) -> u64 {
+        self.loops[shard as usize].written.load(Relaxed)
+    }
+
+    fn log(&self, line: &Log) {
+        self.log_of("main", line);
+    }
+
+    fn begin(&self, shard: u32, writes: &VecDeque<Arc<Write>>, calls: Vec<Arc<Call>>) {
+        self.end(shard);
+        writes.iter().for_each(|write| self.add_write(shard, write.clone()));
+        let is_agent = |call: &Arc<Call>| matches!(call.request, Request::Agent { .. });
+        let (agents, calls) = calls.into_iter().partition(is_agent);
+        self.make_calls(calls);
+        agents.into_iter().for_each(|start| self.lose_agent(start));
+    }
+
+    fn end(&self, shard: u32) {
+        self.terms[shard as usize].fetch_add(1, Relaxed);
+        self.calls.forget(shard);
+        self.agents.forget(shard);
+        self.loops[shard as usize].forget(&self.backlog);
+    }
+}

@@ -1,0 +1,66 @@
+//! Posts of `httpPost` nodes.
+
+use crate::Effects;
+use handler::http::{Post, Posted, post};
+use pipeline::logfmt::pair;
+use pipeline::node::{Call, Request};
+use pipeline::nodes::http_post::{TIMEOUT, answer_bytes};
+use std::time::Duration;
+
+/// Kapacitor's words for a failed post in the log.
+pub const FAILED: &str = "failed to POST data";
+
+/// The answer to a post that got none.
+pub fn no_answer() -> Vec<u8> {
+    answer_bytes(0, &[])
+}
+
+impl Effects {
+    pub(super) async fn post(&self, call: &Call) {
+        let status = self.status_of(call).await;
+        self.answer(call, true, answer_bytes(status, &[])).await;
+    }
+
+    /// Posts, and returns the status of the response; 0 if there was none.
+    async fn status_of(&self, call: &Call) -> u16 {
+        let (status, failure) = self.try_post(call).await;
+        if let Some((message, pairs)) = failure {
+            self.complain(call, message, pairs);
+        }
+        status
+    }
+
+    /// Posts once. Returns the status of the response, which is 0 if there was none, and what went wrong: the message
+    /// for the log and its pairs.
+    pub async fn try_post(&self, call: &Call) -> (u16, Option<(String, String)>) {
+        let Request::Post { url, headers, basic, body, timeout, capture } = &call.request else {
+            return (0, None);
+        };
+        let limit = u64::try_from(if *timeout > 0 { *timeout } else { TIMEOUT }).unwrap_or_default();
+        let mut headers = headers.clone();
+        let identity = call.identity;
+        let key = format!("{}-{}-{}", identity.shard, identity.index, identity.sequence);
+        headers.push(("Idempotency-Key".into(), key));
+        let request = Post {
+            url,
+            headers: &headers,
+            basic: basic.as_ref(),
+            body: body.clone(),
+            timeout: Duration::from_nanos(limit),
+            capture: *capture,
+        };
+        match post(&self.clients, request).await {
+            Ok(Posted { status, .. }) if (200..300).contains(&status) => (status, None),
+            Ok(Posted { status, body }) => {
+                let why = match capture {
+                    true => String::from_utf8_lossy(&body).into_owned(),
+                    false => "unknown error, use .captureResponse() to capture the HTTP response".to_owned(),
+                };
+                let mut pairs = String::new();
+                pair(&mut pairs, "code", &status.to_string());
+                (status, Some((format!("POST returned non 2xx status code: {why}"), pairs)))
+            }
+            Err(why) => (0, Some((format!("{FAILED}: {why}"), String::new()))),
+        }
+    }
+}

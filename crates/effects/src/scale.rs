@@ -1,0 +1,75 @@
+//! Calls of autoscale nodes.
+
+use crate::Effects;
+use pipeline::node::Call;
+use pipeline::nodes::autoscale::{Platform, Resource, answer_bytes};
+use scaler::Scaler;
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The clusters in which resources can be scaled, by platform and the id of their table.
+#[derive(Default)]
+pub struct Scalers {
+    tables: BTreeMap<(Platform, String), Scaler>,
+    /// Why nothing may be scaled.
+    refusal: Option<&'static str>,
+}
+
+impl fmt::Debug for Scalers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.tables.keys()).finish()
+    }
+}
+
+impl Scalers {
+    /// Scales nothing, for this reason.
+    pub fn refusing(why: &'static str) -> Scalers {
+        Scalers { refusal: Some(why), ..Scalers::default() }
+    }
+
+    pub fn add(&mut self, platform: Platform, id: String, scaler: Scaler) {
+        self.tables.insert((platform, id), scaler);
+    }
+
+    /// An empty id also means the only table.
+    pub fn find(&self, platform: Platform, id: &str) -> Result<&Scaler, String> {
+        if let Some(why) = self.refusal {
+            return Err(why.to_owned());
+        }
+        let table = platform.table();
+        let all: Vec<_> = self.tables.iter().filter(|((of, _), _)| *of == platform).collect();
+        let named = all.iter().find(|((_, known), _)| known == id);
+        match (named, &all[..]) {
+            (Some((_, scaler)), _) => Ok(scaler),
+            (None, []) => Err(format!(
+                "no {table} is configured: add a [[{table}]] section with enabled = true to the configuration"
+            )),
+            (None, [(_, scaler)]) if id.is_empty() => Ok(scaler),
+            _ => Err(format!("cluster {id:?} is not the id of any [[{table}]] section")),
+        }
+    }
+}
+
+/// The answer to a call that was not made.
+pub fn refusal(why: &str) -> Vec<u8> {
+    answer_bytes(&Err(why.to_owned()))
+}
+
+impl Effects {
+    pub(super) async fn scale(&self, call: &Call, resource: &Resource, change: Option<(i64, i64)>) {
+        let Resource { platform, cluster, namespace, kind, name } = resource;
+        let scaled = scaler::Resource { namespace, kind, name };
+        let scalers = self.scalers.load_full();
+        let outcome = match scalers.find(*platform, cluster) {
+            Ok(scaler) => scaler.scale(scaled, change).await,
+            Err(why) => Err(why),
+        };
+        if let (Ok(now), Some((old, new))) = (&outcome, change)
+            && *now == new
+        {
+            let (task, node) = (&*call.task, &*call.node);
+            tracing::info!(task, node, %resource, old, new, "set the number of replicas");
+        }
+        self.answer(call, true, answer_bytes(&outcome)).await;
+    }
+}

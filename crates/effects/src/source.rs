@@ -1,0 +1,84 @@
+//! Reading what a sideload node's source holds: a folder of YAML and JSON files, or one JSON object
+//! from an HTTP server. All errors are sentences for whoever enables the task or asks for a reload.
+
+use crate::Effects;
+use pipeline::nodes::sideload::{Content, Sideload, Source};
+use pipeline::task::Task;
+use shard::entry::Sources;
+use std::path::Path;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::OnceCell;
+
+/// Bytes that a source may take up in a shard's log: half of what a group takes.
+const CONTENT_MAX: usize = 16 << 20;
+
+/// Time-out of a request to an HTTP source.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A task with what was read for it.
+pub type Read = (Weak<Task>, Arc<OnceCell<Sources>>);
+
+impl Effects {
+    /// Gives all sources of a task. They are read once, so that its shards here begin with the same. The error is that
+    /// of the first that cannot be read; the next call tries again.
+    pub async fn read_sources(&self, task: &Arc<Task>) -> Result<Sources, String> {
+        if task.sideloads.is_empty() {
+            return Ok(Sources::new());
+        }
+        let sources = {
+            let mut known = self.sources.lock();
+            known.retain(|(of, _)| of.strong_count() > 0);
+            let own = Arc::downgrade(task);
+            let at = known.iter().position(|(of, _)| of.ptr_eq(&own)).unwrap_or(known.len());
+            if at == known.len() {
+                known.push((own, Arc::default()));
+            }
+            known[at].1.clone()
+        };
+        sources.get_or_try_init(|| self.read_all(task)).await.cloned()
+    }
+
+    /// Shards where a task begins later read its sources again.
+    pub fn forget_sources(&self) {
+        self.sources.lock().clear();
+    }
+
+    async fn read_all(&self, task: &Task) -> Result<Sources, String> {
+        let mut sources = Sources::new();
+        for sideload in &task.sideloads {
+            sources.insert(sideload.node.to_string(), Arc::new(self.read(sideload).await?));
+        }
+        Ok(sources)
+    }
+
+    pub async fn read(&self, sideload: &Sideload) -> Result<Content, String> {
+        if !self.reads_sources {
+            return Err("'sideload' is disabled: this server was started with -disable-handlers".to_owned());
+        }
+        let content = match &sideload.source {
+            Source::Folder(path) => {
+                let (path, node) = (path.clone(), sideload.clone());
+                let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &node));
+                read.await.map_err(|error| error.to_string())??
+            }
+            Source::Http { url, basic } => {
+                let failed = |why| format!("Error fetching sideload data from {url} :: {why}");
+                let limit = usize::try_from(sideload::BYTES_MAX).unwrap_or(usize::MAX);
+                let got = handler::http::get(&self.clients, url, basic.as_ref(), TIMEOUT, limit);
+                let body = got.await.map_err(failed)?;
+                sideload::response(&body, sideload).map_err(|why| {
+                    failed(format!("failed to load body to update sideload cache for source {url:?}: {why}"))
+                })?
+            }
+        };
+        let bytes = content.encode().len();
+        if bytes > CONTENT_MAX {
+            return Err(format!(
+                "the values that sideload node {} wants of its source take {bytes} bytes, at most {CONTENT_MAX} are possible: ask for fewer fields and tags, or make the source smaller",
+                sideload.node
+            ));
+        }
+        Ok(content)
+    }
+}

@@ -1,0 +1,38 @@
+//! Samples of the data for the console, gathered from all members: the latest results of a node, the measurements that
+//! arrive, and trends.
+
+use crate::engine::Engine;
+use member::host::queries::{GetArrivals, GetRecent, GetTrends};
+use member::samples::{Measurement, Place};
+use member::trends::Trend;
+use pipeline::endpoint::Shown;
+use std::collections::BTreeMap;
+
+impl Engine {
+    /// The latest results of a node, the oldest first. All results are kept for a while from now on.
+    pub async fn recent(&self, task: &str, node: usize) -> Vec<Shown> {
+        let mut all = self.host.recent(task, node);
+        all.extend(self.membership.call_all(&GetRecent(task.to_owned(), node)).await.values().flatten());
+        all.sort_by_key(|result| result.since);
+        all
+    }
+
+    /// The measurements that were written to any member.
+    pub async fn arrivals(&self) -> BTreeMap<Place, Measurement> {
+        let mut all: BTreeMap<Place, Measurement> = self.host.arrivals.all().into_iter().collect();
+        for (place, other) in self.membership.call_all(&GetArrivals).await.values().flatten() {
+            let known = all.entry(place).or_default();
+            known.tags.extend(other.tags);
+            known.fields.extend(other.fields);
+        }
+        all
+    }
+
+    pub async fn trends(&self, tasks: &[String]) -> BTreeMap<String, Trend> {
+        let mut all = self.host.trends.of(tasks);
+        for (id, trend) in self.membership.call_all(&GetTrends(tasks.to_vec())).await.values().flatten() {
+            all.entry(id).or_default().add(&trend);
+        }
+        all
+    }
+}

@@ -1,0 +1,67 @@
+//! Warnings about tasks and handlers that need a service which is missing or disabled.
+
+use crate::engine::Engine;
+use alert::HandlerSpec;
+use handler::Unusable;
+use member::host::unusable::HANDLERS_MAX;
+use model::Name;
+use pipeline::nodes::http_post::HttpPost;
+use pipeline::task::Task;
+use replay::specs;
+use std::any::Any;
+use std::collections::BTreeSet;
+
+impl Engine {
+    /// Says what a task cannot send to the receivers in its script, as this server is configured.
+    pub fn task_warnings(&self, task: &Task) -> Vec<String> {
+        let posts = self.missing_endpoints(task).into_iter();
+        let posts = posts.map(|(node, why)| format!("{node} posts nothing: {why}"));
+        let specs = task.alerts.iter().flat_map(specs);
+        let alerts: BTreeSet<String> = specs.flat_map(|spec| self.handler_warnings(&spec)).collect();
+        posts.chain(alerts).collect()
+    }
+
+    /// The running tasks that post to endpoints which the configuration lacks.
+    pub fn posts_to_nowhere(&self) -> Vec<String> {
+        let tasks = self.host.router.tasks();
+        let lacking = tasks.iter().flat_map(|task| {
+            self.missing_endpoints(task)
+                .into_iter()
+                .map(|(node, why)| format!("{node} of task {} posts nothing: {why}", task.id))
+        });
+        lacking.take(HANDLERS_MAX).collect()
+    }
+
+    /// The nodes that post to endpoints which the configuration lacks, and why they cannot.
+    pub(crate) fn missing_endpoints(&self, task: &Task) -> Vec<(Name, String)> {
+        let server = self.host.configuration.server.load();
+        let nodes = task.graph.nodes.iter().zip(&task.names);
+        let missing = nodes.filter_map(|(node, name)| {
+            let definition: &dyn Any = &*node.definition;
+            let post: &HttpPost = definition.downcast_ref()?;
+            Some((name.clone(), post.missing_endpoint(&server)?))
+        });
+        missing.collect()
+    }
+
+    /// Says that a handler cannot send anything as this server is configured, and what its definition probably does not mean.
+    pub fn handler_warnings(&self, spec: &HandlerSpec) -> Vec<String> {
+        let unusable = self.deliverer.unusable(spec).map(|(_, Unusable { why, is_off })| {
+            let fate = if is_off { "are dropped" } else { "stay queued for a day" };
+            format!("alerts for {} {fate}: {why}", spec.kind)
+        });
+        let deprecated = handler::deprecation(spec, &self.configuration().borrow()).map(str::to_owned);
+        unusable.into_iter().chain(deprecated).chain(handler::definition::warnings(spec)).collect()
+    }
+
+    /// The warnings about the handlers of the topics that a task's script names.
+    pub fn topic_handler_warnings(&self, task: &Task) -> Vec<String> {
+        let topics: BTreeSet<&str> = task.alerts.iter().filter_map(|alert| alert.named.as_deref()).collect();
+        let handlers = self.host.handlers().into_iter().filter(|(topic, _)| topics.contains(&**topic));
+        let warnings = handlers.flat_map(|(topic, spec)| {
+            let found = self.handler_warnings(&spec).into_iter();
+            found.map(move |warning| format!("handler {topic}/{}: {warning}", spec.id))
+        });
+        warnings.take(HANDLERS_MAX).collect()
+    }
+}

@@ -1,0 +1,244 @@
+//! The history of runs in a bucket of InfluxDB, as Kapacitor writes it: one point for each run that has ended.
+
+use catalog::{FluxLog, FluxRun, FluxStatus};
+use config::Config;
+use effects::clusters::Named;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use influx::{Bucket, Cluster, Error, Flux, Series, Write, quote_name, quote_text};
+use member::host::Host;
+use model::{Name, TagSet, Time, Value};
+use serde_json::json;
+use std::io::Write as _;
+use std::time::Duration;
+use template::number::format_time_rfc3339nano;
+use tokio::sync::Semaphore;
+
+/// Runs that are read at a time.
+pub const RUNS_MAX: usize = 5000;
+
+/// Days that are read.
+const DAYS: u32 = 14;
+
+const READ_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Seconds between the attempts to write a run.
+const RETRIES: [u64; 3] = [1, 5, 20];
+
+/// Runs that are written at the same time, or wait for the next attempt.
+static WRITES: Semaphore = Semaphore::const_new(1000);
+
+/// The name for Kapacitor's setting that turns the history off.
+const NONE: &str = "none";
+
+/// Go's zero time, for runs that nobody asked for.
+const NEVER: &str = "0001-01-01T00:00:00Z";
+
+/// The place of the history. InfluxDB 1.x has a database and maybe a retention policy, 2.x a bucket in an organisation.
+struct Place {
+    bucket: String,
+    org: String,
+    org_id: String,
+    measurement: String,
+}
+
+impl Place {
+    /// `None` if there is to be no history.
+    fn of(config: &Config) -> Option<Place> {
+        let settings = &config.fluxtask;
+        (settings.task_run_influxdb != NONE).then(|| Place {
+            bucket: match &*settings.task_run_bucket {
+                "" => "kapacitor_fluxtask_logs".to_owned(),
+                given => given.to_owned(),
+            },
+            org: settings.task_run_org.clone(),
+            org_id: settings.task_run_orgid.clone(),
+            measurement: settings.task_run_measurement.clone(),
+        })
+    }
+
+    fn in_org(&self) -> Option<Bucket<'_>> {
+        let Place { bucket, org, org_id, .. } = self;
+        (!org.is_empty() || !org_id.is_empty()).then_some(Bucket { name: bucket, org, org_id })
+    }
+
+    fn database(&self) -> (&str, &str) {
+        self.bucket.split_once('/').unwrap_or((&self.bucket, ""))
+    }
+
+    async fn write(&self, cluster: &Cluster, lines: &[u8]) -> Result<(), Error> {
+        let written = self.try_write(cluster, lines).await;
+        if !matches!(written, Err(Error::Refused { status: 404, .. })) {
+            return written;
+        }
+        match self.in_org() {
+            Some(bucket) => cluster.create_bucket(bucket).await?,
+            None => cluster.create_database(self.database().0, self.database().1).await?,
+        }
+        self.try_write(cluster, lines).await
+    }
+
+    async fn try_write(&self, cluster: &Cluster, lines: &[u8]) -> Result<(), Error> {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        let compressed = encoder.write_all(lines).and_then(|()| encoder.finish());
+        let compressed = compressed.map_err(|error| Error::Settings(error.to_string()))?.into();
+        match self.in_org() {
+            Some(bucket) => cluster.write_bucket(bucket, compressed).await,
+            None => {
+                let (database, retention_policy) = self.database();
+                let to = Write { database, retention_policy, precision: "ns", ..Write::default() };
+                cluster.write(to, compressed).await
+            }
+        }
+    }
+
+    /// Runs of a task, the latest first. InfluxDB 1.x need not know Flux for that.
+    async fn read(
+        &self,
+        named: &Named,
+        task: u64,
+        run: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<FluxRun>, Error> {
+        let (cluster, task) = (&named.cluster, format!("{task:016x}"));
+        let answer = match self.in_org() {
+            Some(Bucket { org, org_id, .. }) => {
+                let (bucket, measurement) = (flux::quote(&self.bucket), flux::quote(&self.measurement));
+                let run = run.map(|run| format!("|> filter(fn: (r) => r.runID == \"{run:016x}\")"));
+                let query = format!(
+                    "from(bucket: {bucket}) |> range(start: -{DAYS}d) \
+                     |> filter(fn: (r) => r._measurement == {measurement} and r.taskID == \"{task}\") \
+                     |> pivot(rowKey: [\"_time\"], columnKey: [\"_field\"], valueColumn: \"_value\") {} \
+                     |> group() |> sort(columns: [\"_time\"], desc: true) |> limit(n: {limit})",
+                    run.unwrap_or_default()
+                );
+                cluster.flux(Flux { query: &query, org, org_id, now: shard::clock::wall() }).await?
+            }
+            None => {
+                let (database, policy) = self.database();
+                let policy =
+                    if policy.is_empty() { String::new() } else { format!("{}.", quote_name(policy)) };
+                let (measurement, task) = (quote_name(&self.measurement), quote_text(&task));
+                let run = run.map(|run| format!(" AND runID = '{run:016x}'")).unwrap_or_default();
+                let query = format!(
+                    "SELECT * FROM {policy}{measurement} WHERE taskID = {task}{run} AND time > now() - {DAYS}d \
+                     ORDER BY time DESC LIMIT {limit}"
+                );
+                cluster.query(&query, database).await?
+            }
+        };
+        let (mut answer, mut runs) = (named.limited(answer), Vec::new());
+        while runs.len() < limit
+            && let Some(series) = answer.next().await?
+        {
+            runs.extend((0..series.times.len()).filter_map(|row| read_row(&series, row)));
+        }
+        Ok(runs)
+    }
+}
+
+fn text_of(time: Option<Time>) -> String {
+    let Some(time) = time else { return NEVER.to_owned() };
+    let mut text = String::new();
+    format_time_rfc3339nano(&mut text, time);
+    text
+}
+
+fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, String> {
+    let id = format!("{:016x}", run.id);
+    let log = run
+        .log
+        .iter()
+        .map(|log| json!({"runID": id, "time": text_of(Some(log.time)), "message": log.message}));
+    let fields = [
+        ("runID", id.clone()),
+        ("startedAt", text_of(run.started)),
+        ("finishedAt", text_of(run.finished)),
+        ("scheduledFor", text_of(Some(run.scheduled_for))),
+        ("requestedAt", text_of(run.requested)),
+        ("logs", log.collect::<serde_json::Value>().to_string()),
+    ];
+    let fields = fields.map(|(name, text)| (Name::from(name), Value::str(&text)));
+    let tags = TagSet::new([("status", run.status.name()), ("taskID", &format!("{task:016x}"))]);
+    let mut line = Vec::new();
+    let time = run.started.or(run.finished).unwrap_or(run.scheduled_for);
+    let fields = fields.iter().map(|(name, value)| (name, value.clone()));
+    pipeline::lines::put(&mut line, measurement, &tags, fields, time)?;
+    Ok(line)
+}
+
+/// `None` if it is no run of Kapacitor's.
+fn read_row(series: &Series, row: usize) -> Option<FluxRun> {
+    let text = |name: &str| match series.fields.iter().find(|(field, _)| field == name) {
+        Some((_, column)) => match column.get(row)? {
+            Value::Str(text) => Some(text.to_string()),
+            _ => None,
+        },
+        None => series.tags.get(name).map(str::to_owned),
+    };
+    let time_in = |text: &str| Time::try_from(text.parse::<jiff::Timestamp>().ok()?.as_nanosecond()).ok();
+    let time = |name: &str| time_in(&text(name)?);
+    let status = text("status")?;
+    let log: Vec<serde_json::Value> =
+        serde_json::from_str(&text("logs").unwrap_or_default()).unwrap_or_default();
+    let log = log.iter().filter_map(|log| {
+        let message = log["message"].as_str()?.to_owned();
+        Some(FluxLog { time: time_in(log["time"].as_str()?)?, message })
+    });
+    Some(FluxRun {
+        id: u64::from_str_radix(&text("runID")?, 16).ok()?,
+        status: FluxStatus::ALL.into_iter().find(|known| known.name() == status)?,
+        member: None,
+        scheduled_for: time("scheduledFor")?,
+        requested: time("requestedAt"),
+        started: time("startedAt"),
+        finished: time("finishedAt"),
+        log: log.collect(),
+    })
+}
+
+/// Writes a run that has ended. Gives up when InfluxDB is away for half a minute: the catalog has the latest runs.
+pub async fn record(host: &Host, task: u64, run: &FluxRun) {
+    let Ok(_permit) = WRITES.try_acquire() else {
+        tracing::warn!("InfluxDB is too slow for the history of runs of Flux tasks; some are missing there");
+        return;
+    };
+    for wait in RETRIES.into_iter().map(Some).chain([None]) {
+        let config = host.configuration.current.borrow().clone();
+        let Some(place) = Place::of(&config) else { return };
+        let clusters = host.effects.influx.load_full();
+        let written = async {
+            let named = clusters.find(&config.fluxtask.task_run_influxdb)?;
+            let line = line(&place.measurement, task, run)?;
+            place.write(&named.cluster, &line).await.map_err(|error| error.to_string())
+        };
+        let Err(why) = written.await else { return };
+        let bucket = &place.bucket;
+        tracing::warn!(bucket, why, "cannot write the run of a Flux task to its history");
+        match wait {
+            Some(wait) => tokio::time::sleep(Duration::from_secs(wait)).await,
+            None => return,
+        }
+    }
+}
+
+/// Runs of a task that have ended in the last days, the latest first.
+pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Result<Vec<FluxRun>, String> {
+    let config = host.configuration.current.borrow().clone();
+    let Some(place) = Place::of(&config) else { return Ok(Vec::new()) };
+    let clusters = host.effects.influx.load_full();
+    let named = clusters.find(&config.fluxtask.task_run_influxdb)?;
+    let found = async {
+        // Many lists at once must not take all the memory.
+        let _permit = named.queries.acquire().await;
+        place.read(named, task, run, limit).await
+    };
+    match tokio::time::timeout(READ_TIME_MAX, found).await {
+        Ok(Ok(runs)) => Ok(runs),
+        // Nothing was written yet.
+        Ok(Err(Error::Refused { status: 404, .. })) => Ok(Vec::new()),
+        Ok(Err(Error::Query(why))) if why.contains("database not found") => Ok(Vec::new()),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(format!("InfluxDB took longer than {READ_TIME_MAX:?}")),
+    }
+}

@@ -1,0 +1,354 @@
+//! Has one member carry out each run of a Flux task. The owner of a task begins its runs when they are due, and those that
+//! somebody has asked for. A run that a member leaves unfinished, because it is stopped or gone, is carried out again.
+
+use super::attempt::{attempt, influxdb};
+use super::history::record;
+use super::{new_id, wall};
+use catalog::{Catalog, Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask, MemberId, MemberStatus};
+use jiff::tz::TimeZone;
+use limits::Backoff;
+use member::error::ChangeError;
+use member::host::Host;
+use member::membership::Membership;
+use model::Time;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::{AbortHandle, JoinSet};
+
+/// Runs that a member carries out at the same time. An InfluxDB gets no more of them than stay free for others, so that one
+/// that hangs stops only its own tasks.
+const RUNS_MAX: usize = 100;
+
+/// Longest sleep: somebody may set the clock.
+const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Wait after the members could not agree on a run.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// First and longest wait between two attempts of a run.
+const ATTEMPT_WAIT: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
+
+/// Characters of a line in the log of a run.
+const MESSAGE_CHARS_MAX: usize = 1000;
+
+/// A run that this member is to carry out.
+struct Start {
+    task: Arc<FluxTask>,
+    run: FluxRun,
+    /// Status and member of the run until now; `None` if it is new.
+    before: Option<(FluxStatus, Option<MemberId>)>,
+    succeeded: Option<Time>,
+    influxdb: Arc<str>,
+}
+
+/// A run that this member carries out.
+#[derive(Clone)]
+struct Going {
+    handle: AbortHandle,
+    influxdb: Arc<str>,
+}
+
+/// When and where a task is due.
+struct Due {
+    /// What that follows from: the revision of the task, and its last time on the schedule.
+    reason: (u64, Time),
+    at: Time,
+    influxdb: Arc<str>,
+}
+
+struct Runner {
+    host: Arc<Host>,
+    membership: Arc<dyn Membership>,
+    going: JoinSet<()>,
+    /// By run.
+    handles: BTreeMap<u64, Going>,
+    /// By task.
+    due: BTreeMap<u64, Due>,
+}
+
+/// Works until the engine stops.
+pub async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
+    if host.configuration.current.borrow().fluxtask.enabled {
+        let (going, handles, due) = (JoinSet::new(), BTreeMap::new(), BTreeMap::new());
+        Runner { host, membership, going, handles, due }.work().await;
+    }
+}
+
+impl Runner {
+    async fn work(&mut self) {
+        while !self.host.is_stopping() {
+            let wait = self.look().await;
+            tokio::select! {
+                () = self.host.replicated.flux_changed.notified() => {}
+                // Its place is free.
+                Some(_) = self.going.join_next() => {}
+                () = tokio::time::sleep(wait) => {}
+            }
+        }
+        // What has begun may come to its end.
+        while self.going.join_next().await.is_some() {}
+    }
+
+    /// Begins what is due. Returns the time until the next look.
+    async fn look(&mut self) -> Duration {
+        while self.going.try_join_next().is_some() {}
+        self.handles.retain(|_, going| !going.handle.is_finished());
+        let (starts, mut wait) = self.plan(wall());
+        for start in starts {
+            let own = self.handles.values().filter(|going| going.influxdb == start.influxdb).count();
+            if own >= RUNS_MAX.saturating_sub(self.handles.len()) {
+                continue;
+            }
+            wait = match self.start(start).await {
+                Ok(()) => Duration::ZERO,
+                // Another member was faster, or there is no majority.
+                Err(_) => RETRY,
+            };
+        }
+        wait
+    }
+
+    /// At most one run for each task, and the time until the next is due. Ends runs that were canceled.
+    fn plan(&mut self, now: Time) -> (Vec<Start>, Duration) {
+        let (replicated, config) =
+            (self.host.replicated.clone(), self.host.configuration.current.borrow().clone());
+        let catalog = replicated.catalog.read_recursive();
+        let mut wanted = self.handles.clone();
+        let (mut starts, mut wait) = (Vec::new(), LOOK_INTERVAL);
+        let mut known = std::mem::take(&mut self.due);
+        for (task, runs) in catalog.flux_tasks() {
+            let is_canceled =
+                |run: &&FluxRun| run.status == FluxStatus::Canceled || run.member != Some(replicated.me);
+            runs.runs.values().filter(|run| !is_canceled(run)).for_each(|run| drop(wanted.remove(&run.id)));
+            let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
+            let is_free = |run: &FluxRun| match run.member {
+                Some(member) if member == replicated.me => !self.handles.contains_key(&run.id),
+                Some(member) => owned && !is_alive(&catalog, member),
+                None => owned,
+            };
+            let reason = (task.revision, runs.scheduled);
+            let due = known.remove(&task.id).filter(|due| due.reason == reason);
+            let due = due.unwrap_or_else(|| Due {
+                reason,
+                at: due_at(task, runs),
+                influxdb: influxdb(&config.fluxtask, &task.flux),
+            });
+            match next(task, runs, owned.then_some(due.at), is_free, now) {
+                Next::Start(run, before) => {
+                    let (task, succeeded, influxdb) = (task.clone(), runs.succeeded, due.influxdb.clone());
+                    starts.push(Start { task, run, before, succeeded, influxdb });
+                }
+                Next::At(due) => {
+                    let until =
+                        Duration::from_nanos(u64::try_from(due.saturating_sub(now)).unwrap_or_default());
+                    wait = wait.min(until);
+                }
+                Next::Nothing => {}
+            }
+            self.due.insert(task.id, due);
+        }
+        // Nobody waits for them any more.
+        wanted.into_values().for_each(|going| going.handle.abort());
+        (starts, wait)
+    }
+
+    async fn start(&mut self, start: Start) -> Result<(), ChangeError> {
+        let Start { task, run, before, succeeded, influxdb } = start;
+        let run = FluxRun {
+            status: FluxStatus::Started,
+            member: Some(self.host.replicated.me),
+            started: Some(wall()),
+            ..run
+        };
+        let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
+        self.membership.change(command).await?;
+        let (host, membership, id) = (self.host.clone(), self.membership.clone(), run.id);
+        let handle =
+            self.going.spawn(async move { carry_out(host, membership, &task, run, succeeded).await });
+        self.handles.insert(id, Going { handle, influxdb });
+        Ok(())
+    }
+}
+
+fn is_alive(catalog: &Catalog, member: MemberId) -> bool {
+    catalog.member(member).is_some_and(|member| member.status == MemberStatus::Alive)
+}
+
+enum Next {
+    Start(FluxRun, Option<(FluxStatus, Option<MemberId>)>),
+    /// A run is due at this time.
+    At(Time),
+    Nothing,
+}
+
+/// When the next run on the schedule is to begin. `Time::MAX` if there is none.
+fn due_at(task: &FluxTask, runs: &FluxRuns) -> Time {
+    // It was read when the task was defined.
+    let schedule = flux::schedule(&task.every, &task.cron);
+    let next = schedule.map_or(Time::MAX, |schedule| schedule.after(runs.scheduled, &TimeZone::UTC));
+    next.saturating_add(task.offset)
+}
+
+/// What comes next for a task. `due` is the time of its next run on the schedule, if this member owns it; `is_free` tells of
+/// an open run whether this member is to carry it out.
+fn next(
+    task: &FluxTask,
+    runs: &FluxRuns,
+    due: Option<Time>,
+    is_free: impl Fn(&FluxRun) -> bool,
+    now: Time,
+) -> Next {
+    let (free, others): (Vec<&FluxRun>, Vec<&FluxRun>) = runs.open().partition(|run| is_free(run));
+    let going = others.iter().filter(|run| run.status == FluxStatus::Started).count();
+    if going >= task.concurrency as usize {
+        return Next::Nothing;
+    }
+    if let Some(run) = free.first() {
+        return Next::Start(FluxRun::clone(run), Some((run.status, run.member)));
+    }
+    let Some(due) = due.filter(|_| task.active) else { return Next::Nothing };
+    if due > now {
+        return Next::At(due);
+    }
+    let Ok(schedule) = flux::schedule(&task.every, &task.cron) else { return Next::Nothing };
+    let (first, last) = (due.saturating_sub(task.offset), now.saturating_sub(task.offset));
+    let due = schedule.due(first, last, &TimeZone::UTC, true);
+    if due.missed > 0 {
+        let (task, missed) = (&task.name, due.missed);
+        tracing::warn!(task, missed, "too many runs of a Flux task were missed: the oldest are skipped");
+    }
+    let Some(&scheduled_for) = due.runs.first() else { return Next::Nothing };
+    let run = FluxRun {
+        id: new_id(now),
+        status: FluxStatus::Scheduled,
+        member: None,
+        scheduled_for,
+        requested: None,
+        started: None,
+        finished: None,
+        log: Vec::new(),
+    };
+    Next::Start(run, None)
+}
+
+/// Runs the script, and tells the other members and the history how it has ended.
+async fn carry_out(
+    host: Arc<Host>,
+    membership: Arc<dyn Membership>,
+    task: &FluxTask,
+    mut run: FluxRun,
+    succeeded: Option<Time>,
+) {
+    let mut log = vec![entry(format!("Started task from script: {}", tick::quote(&task.flux)))];
+    let (mut made, mut backoff) = (1, ATTEMPT_WAIT);
+    let ended = loop {
+        match attempt(&host, task, &run, succeeded).await {
+            Err(failure) if failure.is_temporary && made < task.retry => {
+                log.push(entry(format!("Attempt {made} of {} failed: {}", task.retry, failure.why)));
+                tokio::time::sleep(backoff.fail()).await;
+                made += 1;
+            }
+            ended => break ended,
+        }
+    };
+    run.status = if ended.is_ok() { FluxStatus::Success } else { FluxStatus::Failed };
+    log.push(entry(format!("Completed({})", run.status.name())));
+    if let Err(failure) = ended {
+        let (task, why) = (&task.name, &failure.why);
+        tracing::warn!(task, why, "a run of a Flux task failed");
+        log.push(entry(failure.why));
+    }
+    (run.finished, run.log) = (Some(wall()), log);
+    let before = Some((FluxStatus::Started, run.member));
+    let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
+    // It is refused if the run was canceled, or belongs to another member by now.
+    if membership.propose_until_applied(command).await.is_ok() {
+        let (writer, id) = (host.clone(), task.id);
+        // The task may go on while InfluxDB does not take it.
+        host.spawn(async move { record(&writer, id, &run).await });
+    }
+}
+
+fn entry(mut message: String) -> FluxLog {
+    if let Some((end, _)) = message.char_indices().nth(MESSAGE_CHARS_MAX) {
+        message.truncate(end);
+        message.push('…');
+    }
+    FluxLog { time: wall(), message }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: i64 = 1_000_000_000;
+
+    fn task(concurrency: u32, offset: i64) -> FluxTask {
+        FluxTask {
+            id: 1,
+            revision: 1,
+            owner: String::new(),
+            description: String::new(),
+            active: true,
+            flux: String::new(),
+            name: "a".into(),
+            every: "10s".into(),
+            cron: String::new(),
+            offset: offset * SECOND,
+            concurrency,
+            retry: 1,
+            created: 0,
+            updated: None,
+        }
+    }
+
+    /// The time for which a run begins now, in seconds, or when the next one is due.
+    fn begins(task: &FluxTask, runs: &FluxRuns, owned: bool, now: i64) -> Result<i64, Option<i64>> {
+        let due = owned.then(|| due_at(task, runs));
+        match next(task, runs, due, |run| run.member.is_none() && owned, now * SECOND) {
+            Next::Start(run, _) => Ok(run.scheduled_for / SECOND),
+            Next::At(due) => Err(Some(due / SECOND)),
+            Next::Nothing => Err(None),
+        }
+    }
+
+    #[test]
+    fn runs_begin_when_they_are_due() {
+        let runs = FluxRuns { scheduled: 20 * SECOND, ..FluxRuns::default() };
+        assert_eq!(begins(&task(1, 0), &runs, true, 29), Err(Some(30)));
+        assert_eq!(begins(&task(1, 0), &runs, true, 30), Ok(30));
+        assert_eq!(begins(&task(1, 0), &runs, false, 30), Err(None), "another member has the task");
+        assert_eq!(begins(&task(1, 5), &runs, true, 34), Err(Some(35)));
+        assert_eq!(begins(&task(1, -5), &runs, true, 25), Ok(30));
+        assert_eq!(begins(&task(1, 0), &runs, true, 75), Ok(30), "missed runs are made up for");
+        assert_eq!(begins(&task(1, 0), &runs, true, 20_025), Ok(10_030), "but no more than a thousand");
+        let inactive = FluxTask { active: false, ..task(1, 0) };
+        assert_eq!(begins(&inactive, &runs, true, 30), Err(None));
+    }
+
+    #[test]
+    fn open_runs_come_first_and_count() {
+        let open = |id, member, status| FluxRun {
+            id,
+            status,
+            member,
+            scheduled_for: id as i64 * SECOND,
+            requested: None,
+            started: None,
+            finished: None,
+            log: Vec::new(),
+        };
+        let runs = |list: Vec<FluxRun>| FluxRuns {
+            scheduled: 20 * SECOND,
+            runs: list.into_iter().map(|run| (run.id, run)).collect(),
+            ..FluxRuns::default()
+        };
+        let queued = open(7, None, FluxStatus::Scheduled);
+        let going = open(8, Some(2), FluxStatus::Started);
+        assert_eq!(begins(&task(1, 0), &runs(vec![queued.clone()]), true, 60), Ok(7));
+        assert_eq!(begins(&task(1, 0), &runs(vec![queued.clone(), going.clone()]), true, 60), Err(None));
+        assert_eq!(begins(&task(2, 0), &runs(vec![queued, going.clone()]), true, 60), Ok(7));
+        assert_eq!(begins(&task(2, 0), &runs(vec![going]), true, 60), Ok(30));
+    }
+}

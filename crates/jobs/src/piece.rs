@@ -1,0 +1,188 @@
+//! Reads the points that a task has received from the log of a shard, at its leader. The log has those that a checkpoint
+//! holds already for as long as their segments are on disk.
+
+use crate::points::in_order;
+use catalog::Selector;
+use cluster::raft::{Content, read_committed};
+use member::host::Host;
+use model::codec::Decoder;
+use model::{Entry, Name, Time};
+use parking_lot::Mutex;
+use pipeline::lines;
+use pipeline::task::Task;
+use serde::{Deserialize, Serialize};
+use shard::directory::Directory;
+use shard::entry::{Chain, HEADER, Header, clock_of, group, kind};
+use std::sync::Arc;
+
+/// Bytes of the lines in a piece. The last one may exceed it.
+const LINES_BYTES_MAX: usize = 1 << 20;
+
+/// Bytes of log that are read for a piece.
+const READ_BYTES_MAX: usize = 32 << 20;
+
+/// Points, and the running task that has received them.
+pub type Received<T = Name> = (Selector, T);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PieceRequest {
+    /// The first that selects a measurement counts for it.
+    pub received: Vec<Received>,
+    pub shard: u32,
+    /// Older points are left out, by the clock of their entry.
+    pub since: Time,
+    /// `None` for the begin of the log.
+    pub from: Option<Cursor>,
+}
+
+/// The next point to read.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Cursor {
+    index: u64,
+    /// One past the last entry. Later ones came after the request.
+    end: u64,
+    /// Ordinal within the entry.
+    ordinal: u32,
+    /// The last proposal that counts. `None` if the entry before was not read.
+    chain: Option<Chain>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Piece {
+    /// In the order of the log.
+    pub points: Vec<PastPoint>,
+    /// `None` at the end of the log.
+    pub next: Option<Cursor>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PastPoint {
+    clock: Time,
+    /// Line number within the write.
+    ordinal: u32,
+    pub db: Name,
+    pub rp: Name,
+    pub line: Vec<u8>,
+}
+
+impl PastPoint {
+    /// Orders the points of all shards as they came.
+    pub fn place(&self) -> (Time, u32) {
+        (self.clock, self.ordinal)
+    }
+}
+
+/// Reads the next points that tasks have received in a shard that this member leads.
+pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, String> {
+    let PieceRequest { received, shard, since, from } = request;
+    let received = received.iter().map(|(selector, task)| {
+        let task = host.router.task(task).ok_or_else(|| format!("task {task} is not running"))?;
+        Ok((selector.clone(), task))
+    });
+    let received = received.collect::<Result<_, String>>()?;
+    let led = host.replica(*shard).and_then(|replica| {
+        let directory = replica.intake.with(|open| open.sequencer.directory.clone())?;
+        Some((directory, replica.feed.committed() + 1))
+    });
+    let (directory, end) = led.ok_or("this member does not lead the shard")?;
+    let place = (*shard, host.options.shards);
+    let mut reading = Reading { received, place, since: *since, directory, points: Vec::new(), bytes: 0 };
+    let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
+    let (mut decoder, mut read) = (Decoder::new(), 0);
+    for record in host.recovery.log.read_purged(group(*shard), cursor.index..cursor.end) {
+        let record = match record {
+            Ok(record) => record,
+            // It was removed just now: the next piece begins behind it.
+            Err(store::Error::Purged { .. }) => return Ok(reading.piece(Some(cursor))),
+            Err(error) => return Err(error.to_string()),
+        };
+        if record.index != cursor.index {
+            cursor = Cursor { index: record.index, ordinal: 0, chain: None, ..cursor };
+        }
+        read += record.bytes.len();
+        let mut chain = cursor.chain;
+        if let Some(entry) = reading.decode(record, &mut chain, &mut decoder)
+            && let Some(ordinal) = reading.take(&entry, cursor.ordinal)
+        {
+            return Ok(reading.piece(Some(Cursor { ordinal, ..cursor })));
+        }
+        cursor = Cursor { index: cursor.index + 1, ordinal: 0, chain, ..cursor };
+        if read >= READ_BYTES_MAX {
+            return Ok(reading.piece(Some(cursor)));
+        }
+    }
+    Ok(reading.piece(None))
+}
+
+/// A piece that is being read.
+struct Reading {
+    received: Vec<Received<Arc<Task>>>,
+    /// The shard, and the number of shards.
+    place: (u32, u32),
+    since: Time,
+    directory: Arc<Mutex<Directory>>,
+    points: Vec<PastPoint>,
+    /// Bytes of their lines.
+    bytes: usize,
+}
+
+impl Reading {
+    fn piece(self, next: Option<Cursor>) -> Piece {
+        Piece { points: self.points, next }
+    }
+
+    /// Decodes an entry with points. Returns `None` for others, for old ones and for those that no task got.
+    fn decode(
+        &self,
+        record: store::Entry,
+        chain: &mut Option<Chain>,
+        decoder: &mut Decoder,
+    ) -> Option<Entry> {
+        let Content::Proposal(proposal) = read_committed(record).ok()?.content else { return None };
+        if proposal.kind != kind::POINTS {
+            return None;
+        }
+        let link = Header::read(&proposal.bytes)?.chain;
+        let follows = match chain {
+            Some(chain) => chain.take(link),
+            None => chain.replace(link).is_none(),
+        };
+        if !follows || clock_of(&proposal) < self.since {
+            return None;
+        }
+        let known = self.directory.lock().len();
+        decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()
+    }
+
+    /// Takes the points of an entry that their task got in this shard, from the ordinal `from` on. Returns the ordinal to go on
+    /// with if there is no room for all.
+    fn take(&mut self, entry: &Entry, from: u32) -> Option<u32> {
+        let (shard, shards) = self.place;
+        for (ordinal, run, row) in in_order(&entry.runs) {
+            let run = &entry.runs[run];
+            if ordinal < from {
+                continue;
+            }
+            let received = self.received.iter().find(|(selector, _)| selector.selects(&run.origin));
+            let Some((_, task)) = received else { continue };
+            let tags = self.directory.lock().table().get(run.series[row]).tags.clone();
+            // Other tasks may have brought the same point to other shards.
+            if task.placement.shard(&tags, shards) != shard {
+                continue;
+            }
+            if self.bytes >= LINES_BYTES_MAX {
+                return Some(ordinal);
+            }
+            let fields = run.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
+            let mut line = Vec::new();
+            if lines::put(&mut line, &run.origin.name, &tags, fields, run.times[row]).is_ok() {
+                // The newline.
+                line.pop();
+                self.bytes += line.len();
+                let (db, rp) = (run.origin.db.clone(), run.origin.rp.clone());
+                self.points.push(PastPoint { clock: entry.clock, ordinal, db, rp, line });
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,240 @@
+//! Recordings of the past: the points that running tasks have received in the last minutes, from the logs of the shards.
+//!
+//! The member with the file asks the leader of each shard for a piece of its log at a time ([`piece`]), and merges the
+//! points in the order in which they came.
+
+use super::RecordingView;
+use super::disk_space::Room;
+use super::stream::selectors;
+use crate::Jobs;
+use crate::messages::Order;
+use crate::piece::{PastPoint, Piece, PieceRequest, Received};
+use crate::registry;
+use crate::registry::Job;
+use catalog::{Selector, TaskKind};
+use cluster::MemberId;
+use engine::TaskError;
+use model::{Name, Time};
+use recording::{Folder, StreamWriter};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Longest wait for the answer of a member.
+const PIECE_LIMIT: Duration = Duration::from_secs(10);
+
+/// Longest wait for a shard to have a leader that answers.
+const LEADER_LIMIT: Duration = Duration::from_secs(30);
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Begins the remark on a recording without points.
+pub const EMPTY: &str = "it is empty";
+
+const SECOND: Time = 1_000_000_000;
+
+/// The points of one shard that are not in the file yet.
+struct Source {
+    points: VecDeque<PastPoint>,
+    /// Asks for those that follow. `None` after the last piece.
+    next: Option<PieceRequest>,
+}
+
+impl Jobs {
+    /// Records the points that a running task has received in the last `past`.
+    pub async fn record_past(
+        &self,
+        id: String,
+        task: &str,
+        past: Duration,
+    ) -> Result<RecordingView, TaskError> {
+        self.know_latest().await?;
+        let received = self.received_by(task)?;
+        let (folder, id, running) = self.begin_recording(id, TaskKind::Stream).await?;
+        if let Some(jobs) = self.weak.upgrade() {
+            tokio::spawn(jobs.write_past(folder, id.clone(), running, received, past));
+        }
+        self.begun_recording(&id).await
+    }
+
+    /// The points that a running task has received.
+    fn received_by(&self, task: &str) -> Result<Vec<Received>, TaskError> {
+        self.stored_stream_task(task)?;
+        let running = self.engine.host.router.task(task).ok_or_else(|| {
+            TaskError::Invalid(format!(
+                "task {task} is not running, so the server has no past points of it: enable it first, or record live data"
+            ))
+        })?;
+        Ok(selectors(&running).map(|selector| (selector, running.id.clone())).collect())
+    }
+
+    /// The points of `wanted` that running tasks have received. Each measurement comes from the task that was started first.
+    pub(crate) fn received(&self, wanted: &[Selector]) -> Vec<Received> {
+        let mut tasks = self.engine.host.router.tasks().to_vec();
+        let catalog = self.engine.catalog();
+        tasks.sort_by_key(|task| catalog.run(&task.id).map(|run| run.revision));
+        drop(catalog);
+        let mut received: Vec<Received> = Vec::new();
+        for task in &tasks {
+            for selector in selectors(task) {
+                for common in wanted.iter().filter_map(|wanted| wanted.common(&selector)) {
+                    if !received.iter().any(|(known, _)| known.common(&common).as_ref() == Some(&common)) {
+                        received.push((common, task.id.clone()));
+                    }
+                }
+            }
+        }
+        received
+    }
+
+    async fn write_past(
+        self: Arc<Self>,
+        folder: Folder,
+        id: Name,
+        running: registry::Running,
+        received: Vec<Received>,
+        past: Duration,
+    ) {
+        let merged = async {
+            // The semaphore is never closed.
+            let _turn = self.local.merges.acquire().await;
+            self.merge_past(&folder, &id, &received, past, &running.job).await
+        };
+        let recorded = tokio::select! {
+            recorded = merged => recorded,
+            () = running.job.stopped() => return,
+        };
+        self.end_recording(&id, recorded).await;
+    }
+
+    /// Writes the file in `folder`. Returns its size, and how far back it goes if that is much less than `past`. The caller holds
+    /// one of the turns, [`super::own::Recordings::merges`].
+    pub(crate) async fn merge_past(
+        &self,
+        folder: &Folder,
+        id: &str,
+        received: &[Received],
+        past: Duration,
+        job: &Job,
+    ) -> Result<(u64, String), String> {
+        let own = &self.local;
+        let all = self.recordings_folder().await.map_err(|error| error.to_string())?;
+        let mut room = Room::new(all, &own.path, own.bytes_max)?;
+        let mut writer = folder.record_stream(id).map_err(|error| error.to_string())?;
+        let past = Time::try_from(past.as_nanos()).unwrap_or(Time::MAX);
+        let now = shard::clock::wall();
+        let since = now.saturating_sub(past);
+        let source = |shard| Source {
+            points: VecDeque::new(),
+            next: Some(PieceRequest { received: received.to_vec(), shard, since, from: None }),
+        };
+        let mut sources: Vec<Source> = (0..self.engine.host.options.shards).map(source).collect();
+        let mut first = None;
+        loop {
+            futures::future::try_join_all(sources.iter_mut().map(|source| self.refill(source))).await?;
+            let Some(next) =
+                sources.iter().filter_map(|source| source.points.front()).map(PastPoint::place).min()
+            else {
+                break;
+            };
+            first.get_or_insert(next.0);
+            job.set_done(next.0.saturating_sub(since) as f64 / past.max(1) as f64);
+            tokio::task::block_in_place(|| write_merged(&mut sources, &mut writer))?;
+            job.set_bytes(writer.bytes());
+            room.check(writer.bytes())?;
+        }
+        let bytes = writer.finish().map_err(|error| error.to_string())?.bytes;
+        Ok((bytes, reach(first, since, now)))
+    }
+
+    /// Gets points of a shard, unless some are left or there are no more.
+    async fn refill(&self, source: &mut Source) -> Result<(), String> {
+        while source.points.is_empty()
+            && let Some(request) = &mut source.next
+        {
+            let piece = self.ask_leader(request).await?;
+            source.points = piece.points.into();
+            match piece.next {
+                None => source.next = None,
+                next => request.from = next,
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks the leader of a shard for a piece of its log, whoever that is by now.
+    async fn ask_leader(&self, request: &PieceRequest) -> Result<Piece, String> {
+        let begun = Instant::now();
+        loop {
+            let mut why = String::new();
+            for member in self.replicas_of(request.shard) {
+                match self.order(member, Order::Past(request.clone()), PIECE_LIMIT).await {
+                    Ok(reply) => return Ok(reply.past),
+                    Err(error) => why = format!("{}: {error}", self.member_name(member)),
+                }
+            }
+            if begun.elapsed() > LEADER_LIMIT {
+                return Err(format!(
+                    "no member can provide the points of shard {}: {why}; try again",
+                    request.shard
+                ));
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// The members that may lead a shard, the most likely one first.
+    fn replicas_of(&self, shard: u32) -> Vec<MemberId> {
+        let catalog = self.engine.catalog();
+        let Some(place) = catalog.place(shard) else { return vec![self.engine.host.replicated.me] };
+        let others = place.replicas.iter().filter(|member| **member != place.leader);
+        std::iter::once(place.leader).chain(others.copied()).collect()
+    }
+}
+
+/// Writes points in their order until a shard has to be asked for more.
+fn write_merged(sources: &mut [Source], writer: &mut StreamWriter) -> Result<(), String> {
+    loop {
+        let next = sources.iter_mut().filter(|source| !source.points.is_empty());
+        let Some(source) = next.min_by_key(|source| source.points.front().map(PastPoint::place)) else {
+            return Ok(());
+        };
+        let Some(point) = source.points.pop_front() else { return Ok(()) };
+        match writer.write(&point.db, &point.rp, &point.line) {
+            Ok(()) | Err(recording::Error::BadPoint { .. }) => {}
+            Err(error) => return Err(error.to_string()),
+        }
+        if source.points.is_empty() && source.next.is_some() {
+            return Ok(());
+        }
+    }
+}
+
+/// Says how far back the points go, unless that is about as far as it was asked for.
+fn reach(first: Option<Time>, since: Time, now: Time) -> String {
+    let asked = now - since;
+    match first.map(|first| now - first) {
+        None => format!("{EMPTY}: the server has no points that the task received in this time"),
+        Some(there) if there >= asked - asked / 10 => String::new(),
+        Some(there) => format!(
+            "it goes back {} only: the server has no earlier points of the task",
+            gofmt::duration((there / SECOND).max(1) * SECOND)
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recording_says_how_far_back_it_goes() {
+        let now = 10_000 * SECOND;
+        let of = |first: Option<Time>| reach(first.map(|ago| now - ago * SECOND), now - 600 * SECOND, now);
+        assert_eq!(of(Some(600)), "");
+        assert_eq!(of(Some(541)), "");
+        assert_eq!(of(Some(200)), "it goes back 3m20s only: the server has no earlier points of the task");
+        assert!(of(None).starts_with("it is empty"));
+    }
+}

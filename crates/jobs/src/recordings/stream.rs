@@ -1,0 +1,213 @@
+//! Stream recordings: what clients write to all members, until a certain time.
+
+use super::disk_space::Room;
+use super::{RecordingView, new_id, unavailable};
+use crate::Jobs;
+use crate::local::ToFile;
+use crate::messages::Order;
+use crate::registry::{Job, Running};
+use catalog::{Command, JobStatus, Recording, Selector, TaskKind};
+use engine::TaskError;
+use member::tap::TAPS_MAX;
+use member::wire::Settled;
+use model::{Name, Time};
+use pipeline::task::Task;
+use recording::StreamWriter;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+
+/// Messages with points that wait for the disk, of 1 MB each.
+const POINTS_MAX: usize = 16;
+
+/// Longest wait for the last points of the other members.
+const LAST_POINTS_LIMIT: Duration = Duration::from_secs(20);
+
+type Written = JoinHandle<Result<u64, String>>;
+
+impl Jobs {
+    /// Records the points that a task reads, whether it runs or not, until `stop`.
+    pub async fn record_stream(
+        &self,
+        id: String,
+        task: &str,
+        stop: Time,
+    ) -> Result<RecordingView, TaskError> {
+        self.know_latest().await?;
+        let folder = self.recordings_folder().await?;
+        let id = new_id(id);
+        let reads = self.selectors(&*self.stored_stream_task(task)?).await?;
+        self.check_taps()?;
+        let running = self.local.recordings.begin(&id, "recordings")?;
+        let own = &self.local;
+        let room = Room::new(folder, &own.path, own.bytes_max).map_err(TaskError::Unavailable)?;
+        let writer = folder.record_stream(&id).map_err(unavailable)?;
+        let (sender, points) = mpsc::channel(POINTS_MAX);
+        let id: Name = id.as_str().into();
+        let begun = shard::clock::wall();
+        let recording = Recording {
+            id: id.clone(),
+            kind: TaskKind::Stream,
+            member: self.engine.host.replicated.me,
+            date: begun,
+            size: 0,
+            status: JobStatus::Running,
+            error: String::new(),
+            reads,
+        };
+        own.writers.lock().insert(id.clone(), sender);
+        let applied = self.engine.propose(Command::BeginRecording { recording }).await;
+        let applied = applied.inspect_err(|_| drop(own.writers.lock().remove(&id)))?;
+        // From now on all members send what they get.
+        self.engine.membership.settle(applied.index, Settled::InForce).await;
+        let job = running.job.clone();
+        let written = tokio::task::spawn_blocking(move || write(writer, points, room, &job));
+        tokio::spawn(end(self.weak.clone(), id.clone(), running, written, (begun, stop)));
+        self.begun_recording(&id).await
+    }
+
+    /// A recording that has just begun, or has ended already.
+    pub(super) async fn begun_recording(&self, id: &str) -> Result<RecordingView, TaskError> {
+        let deleted = || TaskError::Invalid(format!("recording {id} was deleted meanwhile"));
+        self.recording(id).await.ok_or_else(deleted)
+    }
+
+    pub(super) fn stored_stream_task(&self, task: &str) -> Result<Arc<catalog::Task>, TaskError> {
+        let stored = self.engine.stored_task(task)?;
+        if stored.kind == TaskKind::Stream {
+            return Ok(stored);
+        }
+        Err(TaskError::Invalid(format!(
+            "task {task} is a batch task: record what its queries return, with kapacitor record batch"
+        )))
+    }
+
+    /// The points that a task reads, whether it is stored or not.
+    pub(crate) async fn selectors(&self, task: &catalog::Task) -> Result<Vec<Selector>, TaskError> {
+        let (built, _) = self.engine.build_alone(task, "main").await?;
+        let reads: Vec<Selector> = selectors(&built).collect();
+        if reads.is_empty() {
+            return Err(TaskError::Invalid(format!(
+                "task {} reads no points: its from nodes name none of its databases and retention policies",
+                task.id
+            )));
+        }
+        Ok(reads)
+    }
+
+    fn check_taps(&self) -> Result<(), TaskError> {
+        if self.engine.host.router.taps().len() < TAPS_MAX {
+            return Ok(());
+        }
+        Err(TaskError::Unavailable(format!(
+            "{TAPS_MAX} stream recordings are already running: wait until one has ended, or delete one"
+        )))
+    }
+
+    /// Waits for the points that all members have got so far. Returns a sentence about missing ones.
+    async fn last_points(&self, id: &Name) -> String {
+        let me = self.engine.host.replicated.me;
+        let mut members = vec![me];
+        members.extend(self.engine.catalog().members().map(|member| member.id).filter(|id| *id != me));
+        let asked = members.into_iter().map(|member| async move {
+            let order = Order::EndTap { recording: id.clone() };
+            (member, self.order(member, order, LAST_POINTS_LIMIT).await)
+        });
+        let (mut missed, mut silent) = (0, Vec::new());
+        for (member, reply) in futures::future::join_all(asked).await {
+            match reply {
+                Ok(reply) => missed += reply.missed,
+                Err(_) => silent.push(self.member_name(member)),
+            }
+        }
+        match (missed, silent.is_empty()) {
+            (0, true) => String::new(),
+            (0, false) => format!("points may be missing: {} did not respond at the end", silent.join(", ")),
+            (missed, _) => {
+                format!("{missed} points are missing: the recording did not keep up with the writes")
+            }
+        }
+    }
+}
+
+pub(super) fn selectors(task: &Task) -> impl Iterator<Item = Selector> {
+    task.selections().map(|(db, rp, measurement)| Selector {
+        db: db.clone(),
+        rp: rp.clone(),
+        measurement: measurement.cloned(),
+    })
+}
+
+/// Waits for the end of a recording, and gathers the last points. Does not keep the engine meanwhile.
+async fn end(
+    jobs: Weak<Jobs>,
+    id: Name,
+    running: Running,
+    mut written: Written,
+    (begun, stop): (Time, Time),
+) {
+    let job = &running.job;
+    let failed = tokio::select! {
+        () = wait(job, begun, stop) => None,
+        () = job.stopped() => None,
+        failed = &mut written => Some(failed),
+    };
+    let Some(jobs) = jobs.upgrade() else { return };
+    let writers = &jobs.local.writers;
+    if job.is_stopped() {
+        // It was deleted, or the server stops. The next start knows that.
+        writers.lock().remove(&id);
+        return;
+    }
+    let missing = if failed.is_none() { jobs.last_points(&id).await } else { String::new() };
+    let writer = writers.lock().remove(&id);
+    if let Some(writer) = writer {
+        // Whoever does not listen has failed, and says why.
+        let _ = writer.send(ToFile::End).await;
+    }
+    let ended = match failed {
+        Some(failed) => failed,
+        None => written.await,
+    };
+    let ended = ended.unwrap_or_else(|error| Err(format!("a bug in Farad, please report it: {error}")));
+    jobs.end_recording(&id, ended.map(|size| (size, missing))).await;
+}
+
+/// Waits until `stop`, and tells the job how much of the time is over.
+async fn wait(job: &Job, begun: Time, stop: Time) {
+    const STEP: Duration = Duration::from_millis(200);
+    loop {
+        let now = shard::clock::wall();
+        if now >= stop {
+            return;
+        }
+        job.set_done((now - begun) as f64 / (stop - begun).max(1) as f64);
+        tokio::time::sleep(STEP.min(Duration::from_nanos((stop - now).unsigned_abs()))).await;
+    }
+}
+
+/// Writes points until the end of the recording. Returns the size of the file.
+fn write(
+    mut writer: StreamWriter,
+    mut received: mpsc::Receiver<ToFile>,
+    mut room: Room,
+    job: &Job,
+) -> Result<u64, String> {
+    loop {
+        let points = match received.blocking_recv() {
+            Some(ToFile::Points(points)) => points,
+            Some(ToFile::End) => break,
+            None => return Err("it was stopped".to_owned()),
+        };
+        for line in points.lines() {
+            match writer.write(&points.db, &points.rp, line) {
+                Ok(()) | Err(recording::Error::BadPoint { .. }) => {}
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+        job.set_bytes(writer.bytes());
+        room.check(writer.bytes())?;
+    }
+    writer.finish().map(|summary| summary.bytes).map_err(|error| error.to_string())
+}

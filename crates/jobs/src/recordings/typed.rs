@@ -1,0 +1,45 @@
+//! Queries whose results have the types that the fields were written with, so that they can stand in for a stream.
+
+use effects::clusters::Named;
+use model::{Column, Name, Value};
+use pipeline::nodes::query::answer::Series;
+use replay::past;
+use std::collections::BTreeMap;
+
+/// Runs a query that reads one database and retention policy. Rows without a value are left out.
+pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Result<Vec<Series>, String> {
+    let select = influxql::parse(text).map_err(|error| error.to_string())?;
+    let ask = || async { influx.cluster.query_exact(text, "").await.map(|answer| influx.limited(answer)) };
+    let mut all = past::answer(ask).await?;
+    let mut integer_fields = BTreeMap::new();
+    for series in &mut all {
+        if !integer_fields.contains_key(&series.name) {
+            let fields = influx.cluster.integer_fields(db, rp, &series.name).await.unwrap_or_else(|error| {
+                let measurement = &*series.name;
+                tracing::warn!(measurement, %error, "cannot read the field types; integers are recorded as floats");
+                Default::default()
+            });
+            integer_fields.insert(series.name.clone(), fields);
+        }
+        for (name, column) in &mut series.fields {
+            // A float anywhere in the column, as `fill(0.5)` makes, decides for all of it.
+            let has_float = (0..column.len()).any(|row| column.kind_at(row) == Some(model::Kind::Float));
+            if has_float || !select.is_integer(name, &integer_fields[&series.name]) {
+                *column = integers_to_floats(column);
+            }
+        }
+    }
+    Ok(all)
+}
+
+fn integers_to_floats(column: &Column) -> Column {
+    let mut converted = Column::default();
+    for row in 0..column.len() {
+        match column.get(row) {
+            Some(Value::Int(integer)) => converted.push_float(integer as f64),
+            Some(value) => converted.push(value),
+            None => converted.push_missing(),
+        }
+    }
+    converted
+}

@@ -1,0 +1,360 @@
+//! Replays: a task runs over recorded data, apart from the tasks that run here. The catalog says which there are. The
+//! member that has the recording runs them.
+
+pub(crate) mod outcome;
+mod trial;
+mod world;
+
+pub use outcome::Outcome;
+pub use replay::{Effect, Report};
+
+use crate::Jobs;
+use crate::messages::{Order, ReplayedTask};
+use crate::recordings::queries::{Questions, check_query};
+use crate::recordings::{PROGRESS_LIMIT, new_id, unavailable};
+use crate::registry::{Job, Progress, Running};
+use crate::requests::{NewReplay, ReplayData};
+use alert::Topics;
+use catalog::{Command, Dbrp, JobEnd, JobStatus, Recording, Replay, TaskKind};
+use engine::TaskError;
+use engine::tasks::TaskView;
+use member::task_stats::TaskStats;
+use model::Name;
+use pipeline::Shard;
+use pipeline::nodes::query::Query;
+use pipeline::task::{Restored, Task};
+use recording::{Folder, Kind, QueryReader, StreamReader};
+use replay::{Player, Recorder, Times, play_batches, play_stream};
+use shard::definition::{Definition, compile_script};
+use shard::entry::Sources;
+use std::any::Any;
+use std::sync::Arc;
+use timeline::Timeline;
+use world::Effects;
+
+/// A replay as it is now.
+#[derive(Clone, Debug)]
+pub struct ReplayView {
+    pub replay: Arc<Replay>,
+    pub progress: Progress,
+    /// Why it failed, or what keeps us from knowing how far it is.
+    pub error: String,
+}
+
+impl ReplayView {
+    /// The effects of the task. `None` while it runs.
+    pub fn outcome(&self) -> Option<Outcome> {
+        Outcome::decode(&self.replay.outcome)
+    }
+}
+
+/// A task that is ready to be replayed.
+struct Prepared {
+    task: Arc<Task>,
+    definition: Definition,
+    sources: Sources,
+    topics: Topics,
+    data: Data,
+    /// Gets the alerts, if somebody wants them.
+    timeline: Option<Timeline>,
+}
+
+/// The outcome of a replay, with its alerts if they were asked for.
+type Played = (Outcome, Option<Timeline>);
+
+enum Data {
+    /// It can be read to its end, also if somebody deletes it.
+    Open(File),
+    /// The answers of InfluxDB, which are written to a file for the time of the replay.
+    Questions(Questions),
+}
+
+enum File {
+    Stream(Box<StreamReader>),
+    Batch(Vec<QueryReader>),
+}
+
+impl File {
+    fn open(file: &recording::Recording) -> recording::Result<File> {
+        tokio::task::block_in_place(|| match file.kind {
+            Kind::Stream => StreamReader::open(&file.path).map(|reader| File::Stream(Box::new(reader))),
+            Kind::Batch => QueryReader::open_all(&file.path).map(File::Batch),
+        })
+    }
+}
+
+impl Jobs {
+    /// Runs a task over data.
+    pub async fn replay(&self, mut new: NewReplay) -> Result<ReplayView, TaskError> {
+        new.id = new_id(new.id);
+        self.know_latest().await?;
+        let member = match &new.data {
+            ReplayData::Recording(id) => self.finished_recording(id)?.member,
+            _ => self.engine.host.replicated.me,
+        };
+        let id = new.id.clone();
+        self.at_file(member, Order::Replay(new)).await?;
+        let deleted = || TaskError::Invalid(format!("replay {id} was deleted meanwhile"));
+        self.replay_view(&id).await.ok_or_else(deleted)
+    }
+
+    fn finished_recording(&self, id: &str) -> Result<Arc<Recording>, TaskError> {
+        let recording = self.engine.catalog().recording(id).cloned().ok_or(TaskError::NoRecording)?;
+        match recording.status {
+            JobStatus::Finished => Ok(recording),
+            JobStatus::Running => {
+                Err(TaskError::Invalid(format!("recording {id} is not finished yet: wait until it is")))
+            }
+            JobStatus::Failed => {
+                Err(TaskError::Invalid(format!("recording {id} failed and has no data: {}", recording.error)))
+            }
+        }
+    }
+
+    /// The newest first.
+    pub async fn replays(&self) -> Vec<ReplayView> {
+        let mut replays: Vec<Arc<Replay>> = self.engine.catalog().replays().cloned().collect();
+        replays.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
+        let running = replays.iter().filter(|replay| replay.status == JobStatus::Running);
+        let known = self.progress(running.map(|replay| replay.member).collect()).await;
+        let view = |replay: Arc<Replay>| {
+            let (progress, error) = match replay.status {
+                JobStatus::Running => known.of(replay.member, |reply| reply.replays.get(&replay.id)),
+                _ => (Progress { done: 1.0, bytes: 0 }, replay.error.clone()),
+            };
+            ReplayView { replay, progress, error }
+        };
+        replays.into_iter().map(view).collect()
+    }
+
+    pub async fn replay_view(&self, id: &str) -> Option<ReplayView> {
+        if self.engine.catalog().replay(id).is_none() {
+            // It may have begun at another member a moment ago.
+            let _ = self.know_latest().await;
+        }
+        self.replays().await.into_iter().find(|view| *view.replay.id == *id)
+    }
+
+    /// A task as a replay runs it at the moment, on whatever member. `None` if no such replay runs.
+    pub async fn replayed_task(&self, task: &str, replay: &str) -> Result<Option<TaskView>, TaskError> {
+        let known = self.engine.catalog().replay(replay).cloned();
+        let runs = |replay: &Arc<Replay>| replay.status == JobStatus::Running && *replay.task == *task;
+        let Some(known) = known.filter(runs) else { return Ok(None) };
+        let order = Order::ReplayedTask { replay: known.id.clone() };
+        let reply = self.order(known.member, order, PROGRESS_LIMIT).await.map_err(|why| {
+            let member = self.member_name(known.member);
+            TaskError::Unavailable(format!(
+                "the replay runs on member {member}, which is not responding: {why}"
+            ))
+        })?;
+        let Some(ReplayedTask { definition, figures }) = reply.replayed else { return Ok(None) };
+        let definition = Definition::decode(&definition).map_err(TaskError::Unavailable)?;
+        let built =
+            self.engine.compile(|| self.engine.host.recovery.tasks.build_alone(&definition, replay)).await;
+        Ok(Some(TaskView::of_replay(self.engine.stored_task(task)?, built?, figures)))
+    }
+
+    pub(crate) fn own_replayed_task(&self, replay: &str) -> Option<ReplayedTask> {
+        let job = self.local.replays.get(replay)?;
+        let (task, definition) = job.task()?;
+        Some(ReplayedTask { definition: definition.clone(), figures: TaskStats::of(task, 0.0) })
+    }
+
+    /// Deletes a replay; a missing one is no error. One that still runs is stopped.
+    pub async fn delete_replay(&self, id: &str) -> Result<(), TaskError> {
+        self.know_latest().await?;
+        let Some(replay) = self.engine.catalog().replay(id).cloned() else { return Ok(()) };
+        if replay.status == JobStatus::Running {
+            return self.at_file(replay.member, Order::DeleteReplay { replay: replay.id.clone() }).await;
+        }
+        self.engine.propose(Command::DeleteReplay { id: replay.id.clone() }).await.map(drop)
+    }
+
+    pub(crate) async fn delete_own_replay(&self, id: &Name) -> Result<u64, TaskError> {
+        if let Some(job) = self.local.replays.get(id) {
+            job.stop();
+        }
+        Ok(self.engine.propose(Command::DeleteReplay { id: id.clone() }).await?.index)
+    }
+
+    /// Begins a replay on this member, which has the recording. Returns the index of the change of the catalog.
+    pub(crate) async fn begin_replay(&self, new: NewReplay) -> Result<u64, TaskError> {
+        self.know_latest().await?;
+        let folder = self.recordings_folder().await?;
+        let running = self.local.replays.begin(&new.id, "replays")?;
+        let prepared = self.prepare_replay(&new, &*self.engine.stored_task(&new.task)?, folder).await?;
+        let recording = match &new.data {
+            ReplayData::Recording(id) => id.as_str(),
+            _ => "",
+        };
+        let replay = Replay {
+            id: new.id.as_str().into(),
+            task: prepared.task.id.clone(),
+            recording: recording.into(),
+            member: self.engine.host.replicated.me,
+            recording_time: new.recording_time,
+            real_clock: new.real_clock,
+            executes: new.executes,
+            date: shard::clock::wall(),
+            status: JobStatus::Running,
+            error: String::new(),
+            outcome: Arc::default(),
+        };
+        let index = self.engine.propose(Command::BeginReplay { replay }).await?.index;
+        running.job.set_task(prepared.task.clone(), prepared.definition.encode());
+        if let Some(jobs) = self.weak.upgrade() {
+            tokio::spawn(jobs.play(new, prepared, running));
+        }
+        Ok(index)
+    }
+
+    async fn prepare_replay(
+        &self,
+        new: &NewReplay,
+        stored: &catalog::Task,
+        folder: &Folder,
+    ) -> Result<Prepared, TaskError> {
+        let data = match &new.data {
+            ReplayData::Recording(id) => {
+                let file = folder.find(id).map_err(unavailable)?;
+                check_kind(&file, stored)?;
+                Data::Open(File::open(&file).map_err(unavailable)?)
+            }
+            ReplayData::Past { start, stop } => {
+                Data::Questions(self.past_queries(stored, *start, *stop).await?)
+            }
+            ReplayData::Query { text, cluster } => {
+                check_query(text, stored.kind)?;
+                let (text, cluster) = (text.clone(), cluster.clone());
+                Data::Questions(Questions::Query { text, cluster, kind: stored.kind })
+            }
+        };
+        let stored = match stored.kind {
+            TaskKind::Batch => &self.with_queried_dbrps(stored).await,
+            TaskKind::Stream => stored,
+        };
+        let (task, definition) = self.engine.build_alone(stored, &new.id).await?;
+        let sources = self.engine.host.effects.read_sources(&task).await.map_err(TaskError::Start)?;
+        Ok(Prepared { topics: self.topics_of_replay(&task), task, definition, sources, data, timeline: None })
+    }
+
+    /// A batch task that may read whatever its queries name: a replay does not make them.
+    async fn with_queried_dbrps(&self, task: &catalog::Task) -> catalog::Task {
+        let functions = self.engine.functions_for(&task.script).await;
+        // Errors are reported when the task is built.
+        let compiled = self.engine.compile(|| compile_script(&task.script, &task.vars, &functions)).await;
+        let nodes = compiled.iter().flat_map(|(_, compiled)| &compiled.graph.nodes);
+        let queries = nodes.filter_map(|node| (&*node.definition as &dyn Any).downcast_ref::<Query>());
+        let queried = queries.flat_map(|query| query.dbrps().unwrap_or_default());
+        let mut task = task.clone();
+        for dbrp in queried.map(|(db, rp)| Dbrp { db, rp }) {
+            if !task.dbrps.contains(&dbrp) {
+                task.dbrps.push(dbrp);
+            }
+        }
+        task
+    }
+
+    /// The topics of a replay. They have the handlers of all topics and of the task, and no events: neither the state
+    /// of a live alert nor that of an earlier replay matters.
+    fn topics_of_replay(&self, task: &Task) -> Topics {
+        let mut topics = Topics::default();
+        for (name, topic) in self.engine.catalog().topics() {
+            for handler in topic.handlers().iter().filter(|handler| handler.defined) {
+                topics.entry(name).define(handler.clone());
+            }
+        }
+        for (name, handlers) in replay::topics(task) {
+            let handlers = handlers.into_iter().map(alert::Handler::load).collect();
+            topics.entry(&name.into()).set_handlers(handlers);
+        }
+        topics
+    }
+
+    async fn play(self: Arc<Self>, new: NewReplay, prepared: Prepared, running: Running) {
+        let id = Name::from(new.id.as_str());
+        let played = tokio::select! {
+            played = self.clone().play_data(new, prepared, running.job.clone()) => played,
+            () = running.job.stopped() => return,
+        };
+        if running.job.is_stopped() {
+            // It was deleted, or the server stops. The next start knows that.
+            return;
+        }
+        let date = shard::clock::wall();
+        let (end, outcome) = match played {
+            Ok((outcome, _)) => {
+                (JobEnd { status: JobStatus::Finished, error: String::new(), date }, outcome.encode())
+            }
+            Err(error) => (JobEnd { status: JobStatus::Failed, error, date }, Arc::default()),
+        };
+        // The catalog takes it whatever there is by now.
+        let _ = self.engine.membership.propose_until_applied(Command::EndReplay { id, end, outcome }).await;
+    }
+
+    /// Gets the data, and plays it off the threads that answer requests.
+    async fn play_data(
+        self: Arc<Self>,
+        new: NewReplay,
+        prepared: Prepared,
+        job: Arc<Job>,
+    ) -> Result<Played, String> {
+        let Prepared { task, sources, topics, data, timeline, .. } = prepared;
+        let mut shard = self.shard_of_replay(&task);
+        for (node, content) in sources {
+            shard.set_source(&task.id, &node, content);
+        }
+        let file = match data {
+            Data::Open(file) => file,
+            Data::Questions(questions) => {
+                let folder = self.local.live_folder()?;
+                self.ask_influx(&folder, &new.id, &questions, &job).await?;
+                let file = folder.find(&new.id).and_then(|file| File::open(&file));
+                // It is open. What cannot be removed goes with the next start.
+                let _ = folder.remove(&new.id);
+                file.map_err(|error| error.to_string())?
+            }
+        };
+        let times = if new.recording_time { Times::Recorded } else { Times::From(shard::clock::wall()) };
+        let effects = Effects::new(self.engine.clone(), &new, job, timeline);
+        let recorder = Recorder::new(effects, topics, new.executes);
+        let player = Player::new(shard, task, recorder, times);
+        let played =
+            tokio::task::spawn_blocking(move || play(file, player).map_err(|error| error.to_string()));
+        played.await.unwrap_or_else(|error| Err(format!("a bug in Farad, please report it: {error}")))
+    }
+
+    /// A shard that runs a task and nothing else.
+    fn shard_of_replay(&self, task: &Arc<Task>) -> Shard {
+        let options = &self.engine.host.options;
+        let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::system(), Some(shard::recovery::stopwatch))
+            .with_memory(options.task_memory_in(1))
+            .with_budget(options.memory_budget.clone());
+        shard.start(task.clone(), Arc::default(), Restored::default());
+        shard
+    }
+}
+
+fn check_kind(file: &recording::Recording, task: &catalog::Task) -> Result<(), TaskError> {
+    let kind = match file.kind {
+        Kind::Stream => TaskKind::Stream,
+        Kind::Batch => TaskKind::Batch,
+    };
+    if kind == task.kind {
+        return Ok(());
+    }
+    let (id, kind, task, wanted) = (&file.id, kind.name(), &task.id, task.kind.name());
+    Err(TaskError::Invalid(format!(
+        "{id} is a {kind} recording and {task} a {wanted} task: record for it with kapacitor record {wanted}"
+    )))
+}
+
+fn play(file: File, mut player: Player<Effects>) -> Result<Played, replay::Error> {
+    let task = player.task().clone();
+    match file {
+        File::Stream(reader) => play_stream(*reader, &mut player)?,
+        File::Batch(readers) => play_batches(readers, &mut player)?,
+    }
+    let recorder = player.finish()?;
+    Ok((Outcome::of(&task, recorder.report), recorder.world.timeline))
+}

@@ -1,0 +1,257 @@
+//! Tries a script before it is saved. The saved script, if there is one, and the changed one run over the same data, one after
+//! the other, and their alerts are compared. Nobody is told of them.
+
+use super::Prepared;
+use crate::Jobs;
+use crate::messages::Order;
+use crate::recordings::{EMPTY, new_id};
+use crate::registry::Job;
+use crate::requests::{Comparison, NewReplay, ReplayData, Trial, TrialData};
+use alert::Topics;
+use catalog::{Task, TaskKind};
+use engine::TaskError;
+use recording::Folder;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use timeline::{Compared, Difference, Timeline, compare};
+use tokio::time::timeout;
+
+/// Longest wait for the trials and recordings of others.
+const TURN_MAX: Duration = Duration::from_secs(20);
+
+/// Longest time for the data and both scripts together.
+const TRIAL_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// What a member with the data may take longer, so that its own answer arrives.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Changes of levels in all alerts that are returned.
+const CHANGES_MAX: usize = 2_000;
+
+/// Bytes of an alert's id that are returned.
+const ID_BYTES_MAX: usize = 300;
+
+impl Comparison {
+    /// There was no data in the time that was asked for.
+    pub fn is_without_data(&self) -> bool {
+        self.remark.starts_with(EMPTY)
+    }
+
+    fn of(old: &Timeline, new: &Timeline) -> Result<Comparison, TaskError> {
+        if old.left_out + new.left_out > 0 {
+            let text = "the levels change too often to compare the alerts: choose a shorter time";
+            return Err(TaskError::Invalid(text.to_owned()));
+        }
+        let mut alerts = compare(old, new);
+        let mut counts = BTreeMap::new();
+        alerts.iter().for_each(|one| *counts.entry(one.difference).or_default() += 1);
+        alerts.sort_by_key(|one| one.difference == Difference::Same);
+        let mut changes = 0;
+        let has_room = |one: &&Compared| {
+            changes += one.changes();
+            changes <= CHANGES_MAX
+        };
+        alerts.truncate(alerts.iter().take_while(has_room).count());
+        for one in alerts.iter_mut().filter(|one| one.id.len() > ID_BYTES_MAX) {
+            one.id = format!("{}…", alert::clip(&one.id, ID_BYTES_MAX));
+        }
+        Ok(Comparison { counts, alerts, remark: String::new() })
+    }
+}
+
+/// What tasks have received, in a file that is removed when nobody needs it any more. The next start removes what a crash
+/// leaves of it.
+struct Temporary {
+    folder: Folder,
+    id: String,
+    /// Says what is missing.
+    remark: String,
+}
+
+impl Drop for Temporary {
+    fn drop(&mut self) {
+        // What cannot be removed goes with the next start.
+        let _ = self.folder.remove(&self.id);
+    }
+}
+
+/// Stops a replay when nobody waits for it any more.
+struct StopOnDrop(Arc<Job>);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.stop();
+    }
+}
+
+impl Jobs {
+    /// Compares the alerts of a script with those of the `saved` one, or with none. `task` has the variables and the databases of
+    /// both, and need not be stored. `who` is a user or an address, and tries one script at a time. Dropping the future ends the
+    /// trial.
+    pub async fn try_script(
+        &self,
+        who: &str,
+        task: &Task,
+        saved: Option<&str>,
+        script: &str,
+        data: &TrialData,
+    ) -> Result<Comparison, TaskError> {
+        self.know_latest().await?;
+        let me = self.engine.host.replicated.me;
+        // Mistakes are told before any data is collected.
+        let check = self.engine.begin_check().await?;
+        let changed = self.engine.with_script(task, script).await?;
+        let saved = match saved {
+            Some(saved) => Some(self.engine.with_script(task, saved).await?),
+            None => None,
+        };
+        drop(check);
+        let member = match data {
+            TrialData::Recording(id) => self.finished_recording(id)?.member,
+            TrialData::Last(_) => me,
+        };
+        let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone() });
+        let limit = TURN_MAX + TRIAL_TIME_MAX + ANSWER_TIME_MAX;
+        let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| match member == me {
+            true => TaskError::Invalid(why),
+            false => TaskError::Invalid(format!("member {}: {why}", self.member_name(member))),
+        });
+        Ok(reply?.compared)
+    }
+
+    /// Runs both scripts on this member, which has the data.
+    pub(crate) async fn try_here(&self, trial: Trial) -> Result<Comparison, TaskError> {
+        let own = &self.local;
+        if own.trials.get(&trial.who).is_some() {
+            let text = "you already have a trial running: wait until it has finished";
+            return Err(TaskError::Unavailable(text.to_owned()));
+        }
+        let running = own.trials.begin(&trial.who, "trials").map_err(|_| busy())?;
+        let _turn = timeout(TURN_MAX, own.trial_turns.acquire()).await.map_err(|_| busy())?;
+        timeout(TRIAL_TIME_MAX, self.run_both(trial, &running.job)).await.unwrap_or_else(|_| {
+            let text = format!("the two scripts take more than {TRIAL_TIME_MAX:?}: choose less data");
+            Err(TaskError::Invalid(text))
+        })
+    }
+
+    async fn run_both(&self, trial: Trial, job: &Job) -> Result<Comparison, TaskError> {
+        let Trial { saved, changed, data, .. } = trial;
+        let mut recorded = None;
+        let data = match data {
+            TrialData::Recording(id) => ReplayData::Recording(id),
+            TrialData::Last(past) if changed.kind == TaskKind::Batch => {
+                let stop = shard::clock::wall();
+                let start = stop.saturating_sub(i64::try_from(past.as_nanos()).unwrap_or(i64::MAX));
+                ReplayData::Past { start, stop }
+            }
+            TrialData::Last(past) => {
+                let scripts: Vec<&Task> = saved.iter().chain([&changed]).collect();
+                let recorded = recorded.insert(self.record_for_trial(&scripts, past, job).await?);
+                ReplayData::Recording(recorded.id.clone())
+            }
+        };
+        let folder = match &recorded {
+            Some(recorded) => &recorded.folder,
+            None => self.recordings_folder().await?,
+        };
+        let replay = NewReplay {
+            id: new_id(String::new()),
+            task: changed.id.to_string(),
+            data,
+            recording_time: true,
+            real_clock: false,
+            executes: false,
+        };
+        let old = match &saved {
+            Some(saved) => self.alerts_of(&replay, saved, folder).await?,
+            None => Timeline::default(),
+        };
+        let new = self.alerts_of(&replay, &changed, folder).await?;
+        let compared = tokio::task::block_in_place(|| Comparison::of(&old, &new))?;
+        let remark = recorded.as_ref().map_or_else(String::new, |recorded| recorded.remark.clone());
+        Ok(Comparison { remark, ..compared })
+    }
+
+    async fn record_for_trial(
+        &self,
+        scripts: &[&Task],
+        past: Duration,
+        job: &Job,
+    ) -> Result<Temporary, TaskError> {
+        let mut wanted = Vec::new();
+        for script in scripts {
+            wanted.extend(self.selectors(script).await?);
+        }
+        let received = self.received(&wanted);
+        wanted.retain(|wanted| !received.iter().any(|(known, _)| wanted.common(known).is_some()));
+        let missing: BTreeSet<String> = wanted.iter().map(ToString::to_string).collect();
+        let missing = missing.into_iter().collect::<Vec<_>>().join(", ");
+        if received.is_empty() {
+            return Err(TaskError::Invalid(format!(
+                "the server only keeps points that running tasks read, and none reads {missing}: choose a recording, or \
+                 enable the script and try changes later"
+            )));
+        }
+        // The first call removes what the last process has left in the other one.
+        self.recordings_folder().await?;
+        let own = &self.local;
+        let folder = own.live_folder().map_err(TaskError::Unavailable)?;
+        let _turn = timeout(TURN_MAX, own.merges.acquire()).await.map_err(|_| busy())?;
+        let mut recorded = Temporary { folder, id: new_id(String::new()), remark: String::new() };
+        let merged = self.merge_past(&recorded.folder, &recorded.id, &received, past, job);
+        let merged = job.unless_stopped(merged).await.ok_or_else(stopped)?;
+        recorded.remark = merged.map_err(TaskError::Unavailable)?.1;
+        if !missing.is_empty() {
+            let separator = if recorded.remark.is_empty() { "" } else { "; " };
+            recorded.remark += &format!("{separator}no running task reads {missing}, so that is missing");
+        }
+        Ok(recorded)
+    }
+
+    async fn alerts_of(&self, new: &NewReplay, task: &Task, folder: &Folder) -> Result<Timeline, TaskError> {
+        let jobs = self.weak.upgrade().ok_or_else(stopped)?;
+        let running = self.local.replays.begin(&new.id, "replays")?;
+        let job = running.job.clone();
+        let _stop = StopOnDrop(job.clone());
+        let prepared = self.prepare_replay(new, task, folder).await?;
+        // Topics without handlers.
+        let prepared =
+            Prepared { topics: Topics::default(), timeline: Some(Timeline::default()), ..prepared };
+        let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
+        let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::Invalid)?;
+        Ok(alerts.unwrap_or_default())
+    }
+}
+
+fn busy() -> TaskError {
+    TaskError::Unavailable("the server is busy with other trials and recordings: try again".to_owned())
+}
+
+fn stopped() -> TaskError {
+    TaskError::Unavailable("the server is stopping".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::Level;
+
+    #[test]
+    fn what_differs_is_returned_first() {
+        let (mut old, mut new) = (Timeline::default(), Timeline::default());
+        let long = "x".repeat(ID_BYTES_MAX + 1);
+        new.change(&long, 5, Level::Warning);
+        for at in 0..CHANGES_MAX as i64 {
+            let id = format!("host{at}");
+            old.change(&id, at, Level::Critical);
+            new.change(&id, at, Level::Critical);
+        }
+        let found = Comparison::of(&old, &new).expect("there is room");
+        assert_eq!(found.counts, BTreeMap::from([(Difference::Appears, 1), (Difference::Same, CHANGES_MAX)]));
+        assert_eq!(found.alerts[0].id, format!("{}…", &long[1..]));
+        assert_eq!(found.alerts.len(), CHANGES_MAX / 2, "each has a change in both");
+        old.left_out = 1;
+        assert!(Comparison::of(&old, &new).is_err());
+    }
+}

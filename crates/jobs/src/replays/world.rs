@@ -1,0 +1,128 @@
+//! The world outside of a replay. What the task sends goes there only if the request asks for it.
+
+use crate::registry::Job;
+use crate::requests::NewReplay;
+use alert::Delivery;
+use effects::clusters::Clusters;
+use effects::influx::parts::Parts;
+use engine::Engine;
+use line::Precision;
+use model::{Event, Time};
+use pipeline::node::{Answer, Call, Log, Request, Write};
+use pipeline::nodes::influxdb_out::Refused;
+use pipeline::nodes::{http_post, influxdb_out};
+use replay::World;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use timeline::Timeline;
+use udf::ReplayAgents;
+
+pub struct Effects {
+    engine: Arc<Engine>,
+    /// Id of the replay.
+    id: String,
+    job: Arc<Job>,
+    real_clock: bool,
+    /// When the replay began, by the clock on the wall and by its own.
+    begun: Option<(Instant, Time)>,
+    agents: ReplayAgents,
+    /// Gets the alerts of a trial.
+    pub timeline: Option<Timeline>,
+}
+
+impl Effects {
+    pub fn new(engine: Arc<Engine>, new: &NewReplay, job: Arc<Job>, timeline: Option<Timeline>) -> Effects {
+        let (id, real_clock, agents) = (new.id.clone(), new.real_clock, ReplayAgents::default());
+        Effects { engine, id, job, real_clock, begun: None, agents, timeline }
+    }
+
+    fn influx(&self) -> Arc<Clusters> {
+        self.engine.host.effects.influx.load_full()
+    }
+
+    /// Sleeps, but no longer than until the job is stopped.
+    fn sleep(&self, time: Duration) {
+        let _ = self.engine.runtime.block_on(tokio::time::timeout(time, self.job.stopped()));
+    }
+}
+
+impl World for Effects {
+    fn wait_until(&mut self, clock: Time) -> bool {
+        if self.real_clock {
+            let (begun, first) = *self.begun.get_or_insert_with(|| (Instant::now(), clock));
+            let after = Duration::from_nanos(clock.saturating_sub(first).max(0).unsigned_abs());
+            let left = after.saturating_sub(begun.elapsed());
+            if !left.is_zero() {
+                self.sleep(left);
+            }
+        }
+        !self.job.is_stopped() && !self.engine.host.is_stopping()
+    }
+
+    fn progress(&mut self, done: f64) {
+        self.job.set_done(done);
+    }
+
+    fn log(&mut self, line: &Log) {
+        if self.timeline.is_none() {
+            self.engine.host.effects.log_of(&self.id, line);
+        }
+    }
+
+    fn event(&mut self, event: &Arc<Event>) {
+        if let Some(timeline) = &mut self.timeline {
+            timeline.add(event);
+        }
+    }
+
+    fn deliver(&mut self, delivery: Delivery) -> Result<(), String> {
+        self.engine.runtime.block_on(self.engine.deliverer.try_once(delivery))
+    }
+
+    fn call(&mut self, call: &Call) -> (Vec<u8>, Result<(), String>) {
+        match &call.request {
+            Request::Post { .. } => {
+                let posted = self.engine.runtime.block_on(self.engine.host.effects.try_post(call));
+                let (status, failure) = posted;
+                let failure = failure.map_or(Ok(()), |(message, pairs)| Err(format!("{message}{pairs}")));
+                (http_post::answer_bytes(status, &[]), failure)
+            }
+            Request::Influx { cluster, what } => {
+                let written = self.influx().find(cluster).map_err(Refused::all).and_then(|named| {
+                    let mut parts = Parts::new(what, 1);
+                    while let Some(part) = parts.current() {
+                        let outcome = self.engine.runtime.block_on(named.write(part));
+                        parts.settle(named, &outcome);
+                    }
+                    parts.outcome()
+                });
+                (influxdb_out::answer_bytes(&written), written.map_err(|refused| refused.why))
+            }
+            // Agents take another way, and a replay scales nothing.
+            Request::Scale { .. } | Request::Agent { .. } => (Vec::new(), Ok(())),
+        }
+    }
+
+    fn write(&mut self, write: &Write) -> Result<(), String> {
+        let written = async {
+            let mut taking = self.engine.write(&write.db, &write.rp, Precision::Nano);
+            taking.feed(&write.lines);
+            taking.finish().await
+        };
+        self.engine.runtime.block_on(written).map(drop).map_err(|error| error.to_string())
+    }
+
+    fn call_agent(&mut self, call: Call) {
+        let configured = &self.engine.host.effects.agents;
+        self.agents.call(call, |name| Some((configured.function(name)?.clone(), configured.alive())));
+    }
+
+    fn agent_answers(&mut self, input_max: usize) -> Vec<Answer> {
+        let answers = self.job.unless_stopped(self.agents.answers(input_max));
+        self.engine.runtime.block_on(answers).unwrap_or_default()
+    }
+
+    fn end_agent(&mut self, node: &str) -> Option<Answer> {
+        self.engine.runtime.block_on(self.job.unless_stopped(self.agents.end(node))).flatten()
+    }
+}

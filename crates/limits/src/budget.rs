@@ -1,0 +1,216 @@
+//! Counts the memory of short-lived buffers against a share of the plan, such as request bodies until they are written.
+
+use crate::plan::{MemoryPlan, Share};
+use crate::process::is_memory_short;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+/// Memory that a point takes until its write is complete, beside its fields.
+const POINT_BYTES: usize = 48;
+
+/// Memory that a field takes.
+const FIELD_BYTES: usize = 16;
+
+/// Interval at which a sender that waits for memory asks again.
+const RETRY: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub struct MemoryBudget {
+    used: AtomicU64,
+    /// Use beyond this is refused while memory is short.
+    reserved: u64,
+    max: u64,
+    is_memory_short: fn() -> bool,
+}
+
+/// Memory that line protocol takes until its write is complete, about: its points are held as columns.
+pub fn write_bytes(text: &[u8]) -> usize {
+    let count = |byte| memchr::memchr_iter(byte, text).count();
+    text.len().max(count(b'\n') * POINT_BYTES + count(b'=') * FIELD_BYTES)
+}
+
+impl MemoryBudget {
+    /// A budget that borrows nothing.
+    pub fn new(max: u64) -> Arc<MemoryBudget> {
+        Arc::new(MemoryBudget { used: AtomicU64::new(0), reserved: max, max, is_memory_short })
+    }
+
+    /// The budget of a share, less the bytes that another consumer counts for itself.
+    pub fn of(plan: &MemoryPlan, share: Share, less: u64) -> Arc<MemoryBudget> {
+        let [reserved, max] = [plan.reserved(share), plan.max(share)].map(|bytes| bytes.saturating_sub(less));
+        Arc::new(MemoryBudget { used: AtomicU64::new(0), reserved, max, is_memory_short })
+    }
+
+    pub fn bytes_max(&self) -> u64 {
+        self.max
+    }
+
+    /// An empty reservation for one body.
+    pub fn reserve(self: &Arc<MemoryBudget>) -> Reservation {
+        self.reserve_up_to(self.max)
+    }
+
+    /// An empty reservation for senders that are not answered, such as those of datagrams. Half of the budget stays free of
+    /// them.
+    pub fn reserve_half(self: &Arc<MemoryBudget>) -> Reservation {
+        self.reserve_up_to(self.max / 2)
+    }
+
+    fn reserve_up_to(self: &Arc<MemoryBudget>, max: u64) -> Reservation {
+        Reservation { budget: self.clone(), bytes: 0, max }
+    }
+}
+
+/// The memory of one body. Dropping it gives the memory back.
+#[derive(Debug)]
+pub struct Reservation {
+    budget: Arc<MemoryBudget>,
+    bytes: u64,
+    /// Bytes of the budget above which nothing more is reserved.
+    max: u64,
+}
+
+impl Reservation {
+    /// Reserves more. Returns false and reserves nothing when the budget is used up.
+    pub fn grow(&mut self, bytes: usize) -> bool {
+        let bytes = bytes as u64;
+        let used = self.budget.used.fetch_add(bytes, Relaxed) + bytes;
+        // A sole user may always borrow. Otherwise a large body would be refused for as long as memory is short.
+        let borrows = used > self.budget.reserved && used > self.bytes + bytes;
+        if used > self.max || borrows && (self.budget.is_memory_short)() {
+            self.budget.used.fetch_sub(bytes, Relaxed);
+            return false;
+        }
+        self.bytes += bytes;
+        true
+    }
+
+    /// Takes so many bytes in all. Returns false and reserves no more if it would have more than then stays free: so many
+    /// large bodies leave room for others.
+    pub fn take_share(&mut self, bytes: usize) -> bool {
+        self.shrink(bytes);
+        let more = bytes as u64 - self.bytes;
+        let free = self.max.saturating_sub(self.budget.used.load(Relaxed));
+        more == 0 || (bytes as u64 + more <= free && self.grow(more as usize))
+    }
+
+    /// Waits until there is room for more. What needs more than there can be gets all of it.
+    pub async fn wait(&mut self, bytes: usize) {
+        let bytes = bytes.min(self.bytes_max() - self.bytes as usize);
+        while !self.grow(bytes) {
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The most that can be reserved when nothing else is.
+    pub fn bytes_max(&self) -> usize {
+        usize::try_from(self.max).unwrap_or(usize::MAX)
+    }
+
+    /// The refusal of a body that needs so many more bytes.
+    pub fn no_room(&self, more: usize) -> NoRoom {
+        let max = self.max;
+        if self.bytes + more as u64 > max { NoRoom::Ever { max } } else { NoRoom::Now }
+    }
+
+    /// Gives memory back but for `bytes`.
+    pub fn shrink(&mut self, bytes: usize) {
+        let kept = self.bytes.min(bytes as u64);
+        self.budget.used.fetch_sub(self.bytes - kept, Relaxed);
+        self.bytes = kept;
+    }
+
+    /// Gives all memory back.
+    pub fn release(&mut self) {
+        self.shrink(0);
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+/// Why there is no memory for a body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoRoom {
+    #[error(
+        "too many concurrent requests, or too large ones: there is no memory for this body now; try again, or send smaller batches"
+    )]
+    Now,
+    /// It takes more than the whole budget.
+    #[error(
+        "the body takes more memory than the {max} bytes that this server has for all bodies: send smaller batches, or give the server more memory (up to a quarter of it is for bodies)"
+    )]
+    Ever { max: u64 },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_comes_back() {
+        let budget = MemoryBudget::new(10);
+        let mut one = budget.reserve();
+        let mut other = budget.reserve();
+        assert!(one.grow(6) && !other.grow(5) && other.grow(4) && !one.grow(1));
+        assert_eq!((one.bytes(), other.bytes()), (6, 4));
+        assert_eq!((one.no_room(4), one.no_room(5)), (NoRoom::Now, NoRoom::Ever { max: 10 }));
+        drop(one);
+        assert!(!budget.reserve_half().grow(2) && budget.reserve_half().grow(1));
+        other.shrink(1);
+        assert!(other.grow(9));
+    }
+
+    #[test]
+    fn nothing_is_borrowed_for_a_second_user_while_memory_is_short() {
+        for (is_memory_short, is_lent) in [((|| false) as fn() -> bool, true), (|| true, false)] {
+            let budget = Arc::new(MemoryBudget { used: 0.into(), reserved: 4, max: 10, is_memory_short });
+            let (mut one, mut other) = (budget.reserve(), budget.reserve());
+            assert!(one.grow(6));
+            assert_eq!(other.grow(1), is_lent);
+            one.shrink(2);
+            assert!(other.grow(1));
+        }
+    }
+
+    #[test]
+    fn shares_leave_room_for_others() {
+        let budget = MemoryBudget::new(100);
+        let mut shares = [(); 4].map(|()| budget.reserve());
+        let taken =
+            shares.each_mut().map(|share| (1..=100).take_while(|bytes| share.take_share(*bytes)).count());
+        assert_eq!(taken, [50, 25, 12, 6]);
+        assert!(shares[0].take_share(50) && shares[0].take_share(1) && !shares[0].take_share(50));
+        assert!(shares[1].take_share(27));
+    }
+
+    #[tokio::test]
+    async fn what_needs_too_much_gets_all() {
+        let budget = MemoryBudget::new(10);
+        let mut body = budget.reserve();
+        assert!(body.grow(6));
+        let mut lines = budget.reserve_half();
+        tokio::join!(lines.wait(100), async {
+            tokio::task::yield_now().await;
+            drop(body);
+        });
+        assert_eq!(lines.bytes(), 5);
+    }
+
+    #[test]
+    fn columns_may_take_more_than_their_text() {
+        for (text, bytes) in
+            [("a b=1\n", 64), ("a b=1,c=2\n", 80), (&*format!("a b=\"{}\"\n", "x".repeat(100)), 107)]
+        {
+            assert_eq!(write_bytes(text.as_bytes()), bytes, "{text}");
+        }
+    }
+}

@@ -1,0 +1,16 @@
+//! Shared mechanisms that keep a server within its resources: the memory plan and its budgets, admission of requests and
+//! connections, retry delays and log throttling.
+
+mod backoff;
+pub mod budget;
+mod connections;
+pub mod fair_queue;
+mod plan;
+pub mod process;
+mod throttle;
+
+pub use backoff::Backoff;
+pub use budget::MemoryBudget;
+pub use connections::ConnectionLimit;
+pub use plan::{MemoryPlan, Share};
+pub use throttle::LogThrottle;

@@ -1,0 +1,143 @@
+//! Receives points outside the HTTP API: on the ports of `[[udp]]`, `[[graphite]]`, `[collectd]` and `[opentsdb]`, and through
+//! InfluxDB subscriptions.
+
+#[cfg(test)]
+mod golden;
+pub mod subscriptions;
+mod tcp;
+mod udp;
+
+pub use udp::PortView;
+
+use engine::inputs::{Counts, InputView};
+use engine::{Engine, UdpSettings};
+use futures::future::BoxFuture;
+use limits::ConnectionLimit;
+use parking_lot::Mutex;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use udp::Port;
+
+/// A database and one of its retention policies.
+pub type Place = (String, String);
+
+/// Turns a datagram or a line into line protocol. Returns what the sender is to be answered, if anything, or what is wrong.
+pub type Decode = Arc<dyn Fn(&[u8], &mut Vec<u8>) -> Result<Option<&'static str>, String> + Send + Sync>;
+
+/// A connection, with TLS or without.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+/// A connection on which HTTP is spoken, and the address of the client.
+pub type HttpConnection = (Box<dyn Stream>, SocketAddr);
+
+/// Opens TLS on a connection.
+pub type OpenTls = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
+
+/// A port to listen on.
+#[derive(Clone)]
+pub struct Source {
+    /// The table of the configuration.
+    pub kind: &'static str,
+    /// `HOST:PORT`, or `:PORT` for all addresses of the machine.
+    pub address: String,
+    pub place: Place,
+    pub decode: Decode,
+}
+
+/// The open ports of a server. Dropping it closes them.
+pub struct Listeners {
+    engine: Arc<Engine>,
+    inputs: Mutex<Vec<Input>>,
+    subscription_ports: udp::Ports,
+}
+
+struct Input {
+    kind: &'static str,
+    protocol: &'static str,
+    address: String,
+    port: Port,
+}
+
+impl Listeners {
+    /// Starts maintaining the configured InfluxDB subscriptions.
+    pub fn start(engine: &Arc<Engine>) -> Arc<Listeners> {
+        let (engine, inputs) = (engine.clone(), Mutex::default());
+        let listeners = Arc::new(Listeners { engine, inputs, subscription_ports: udp::Ports::default() });
+        subscriptions::start(&listeners);
+        listeners
+    }
+
+    /// Takes datagrams. `settings.bind` is ignored.
+    pub fn listen_udp(&self, source: &Source, settings: &UdpSettings) -> Result<(), String> {
+        let bound = port_of(&source.address).and_then(|(host, number)| {
+            let settings = UdpSettings { bind: host.to_owned(), ..settings.clone() };
+            udp::bind(&settings, number).map(|socket| (number, socket))
+        });
+        let socket = bound.map_err(|error| cannot_listen(source, &error))?;
+        let port = Port::open(&self.engine, settings, &source.place, socket, Some(source.decode.clone()));
+        self.add_input(source, "udp", port);
+        Ok(())
+    }
+
+    /// Takes lines over TCP. Connections on which HTTP is spoken go to `http`.
+    pub fn listen_tcp(
+        &self,
+        source: &Source,
+        http: Option<mpsc::Sender<HttpConnection>>,
+        tls: Option<OpenTls>,
+    ) -> Result<(), String> {
+        let listener = port_of(&source.address).and_then(|(host, number)| tcp::bind(host, number));
+        let listener = listener.map_err(|error| cannot_listen(source, &error))?;
+        let counts: Arc<Counts> = Arc::default();
+        let lines = tcp::Lines {
+            engine: Arc::downgrade(&self.engine),
+            source: source.clone(),
+            counts: counts.clone(),
+            http,
+            tls,
+            connections: ConnectionLimit::new(tcp::CONNECTIONS_MAX),
+            memory: self.engine.options().incoming_memory.clone(),
+        };
+        let receiving = self.engine.runtime.spawn(tcp::accept(listener, Arc::new(lines))).abort_handle();
+        self.add_input(source, "tcp", Port { number: 0, counts, receiving });
+        Ok(())
+    }
+
+    fn add_input(&self, source: &Source, protocol: &'static str, port: Port) {
+        let (address, (database, retention_policy)) = (source.address.clone(), &source.place);
+        tracing::info!(input = source.kind, protocol, address, database, retention_policy, "listening");
+        let input = Input { kind: source.kind, protocol, address, port };
+        self.inputs.lock().push(input);
+    }
+
+    /// The counters of the configured ports, then those of API routes and scrapers.
+    pub fn inputs(&self) -> Vec<InputView> {
+        let view = |input: &Input| {
+            let dropped = if input.protocol == "udp" { udp::dropped_by_system(input.port.number) } else { 0 };
+            input.port.counts.view(input.kind, input.protocol, &input.address, dropped)
+        };
+        self.inputs.lock().iter().map(view).chain(self.engine.inputs.views()).collect()
+    }
+
+    /// The counters of the UDP ports of subscriptions.
+    pub fn udp_ports(&self) -> Vec<PortView> {
+        self.subscription_ports.views()
+    }
+}
+
+/// The host and the port of an address.
+fn port_of(address: &str) -> io::Result<(&str, u16)> {
+    let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "it is not HOST:PORT"))
+}
+
+fn cannot_listen(source: &Source, error: &io::Error) -> String {
+    let Source { kind, address, .. } = source;
+    format!("cannot listen on {address}: {error}; set bind-address of [{kind}], or disable it")
+}

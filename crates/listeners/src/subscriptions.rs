@@ -1,0 +1,275 @@
+//! Keeps subscriptions at each InfluxDB 1.x, which then sends on all points that are written to it. One member does it for
+//! the whole cluster, with all members as destinations.
+
+use crate::Listeners;
+use crate::Place;
+use catalog::Duty;
+use effects::clusters::{Clusters, Named, Subscriptions};
+use effects::influx::watch;
+use engine::SUBSCRIBER;
+use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, Wanted};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// The protocol that needs a port for each subscription.
+const UDP: &str = "udp";
+
+/// Longest wait until the member knows what is agreed on.
+const READY_MAX: Duration = Duration::from_secs(10);
+
+/// First wait after a failure. Later ones are as long as the interval in the configuration.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// Opens a UDP port for each place of an InfluxDB. The response has their URLs, empty where none could be opened.
+#[derive(Serialize, Deserialize)]
+pub struct OpenPorts {
+    pub influxdb: String,
+    pub places: Vec<Place>,
+}
+
+/// Updates the subscriptions that the member maintains. The response is the first error.
+#[derive(Serialize, Deserialize)]
+pub struct Subscribe;
+
+member::gather_calls! {
+    OpenPorts => Vec<String>, 7, 8;
+    Subscribe => Option<String>, 8, 5;
+}
+
+pub(crate) fn start(listeners: &Arc<Listeners>) {
+    let calls = &listeners.engine.host.calls;
+    calls.serve(listeners, |own, OpenPorts { influxdb, places }| async move {
+        own.open_ports(&influxdb, &places, &[])
+    });
+    calls.serve(listeners, |own, Subscribe| async move { own.subscribe_everywhere().await.err() });
+    tokio::spawn(follow(Arc::downgrade(listeners)));
+}
+
+/// Looks after the InfluxDBs of the configuration in force, until the engine is gone.
+async fn follow(listeners: Weak<Listeners>) {
+    let Some(mut changes) = listeners.upgrade().map(|listeners| listeners.engine.configuration()) else {
+        return;
+    };
+    let mut before: Option<Arc<Clusters>> = None;
+    while let Some(running) = listeners.upgrade() {
+        let effects = &running.engine.host.effects;
+        let clusters = effects.influx.load_full();
+        if before.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &clusters)) {
+            running.subscription_ports.close_outdated(&clusters);
+            for (name, _) in clusters.iter() {
+                let (name, clusters) = (name.clone(), Arc::downgrade(&clusters));
+                tokio::spawn(watch(Arc::downgrade(effects), clusters.clone(), name.clone()));
+                tokio::spawn(keep(listeners.clone(), clusters, name));
+            }
+            if let Some(before) = before.replace(clusters.clone()) {
+                running.unsubscribe(&before, &clusters).await;
+            }
+        }
+        drop(running);
+        if changes.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Keeps the subscriptions at one InfluxDB in step until the engine is gone or the configuration has other ones.
+async fn keep(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: String) {
+    let mut wait = RETRY;
+    while let Some(running) = listeners.upgrade() {
+        if running.engine.host.is_stopping() {
+            return;
+        }
+        let Some(clusters) = running.engine.host.effects.current_influx(&clusters) else { return };
+        let Some(named) = clusters.get(&cluster) else { return };
+        let Some(settings) = &named.subscriptions else { return };
+        let interval = settings.interval;
+        if running.engine.membership.ready(READY_MAX).await.is_err() {
+            // It does not know yet which cluster it belongs to, and who keeps the subscriptions there.
+            drop(running);
+            tokio::time::sleep(RETRY).await;
+            continue;
+        }
+        if settings.with_tokens
+            && let Err(error) = running.engine.make_subscription_key().await
+        {
+            tracing::warn!(%error, "cannot create the key for the tokens of subscriptions; retrying");
+            drop(running);
+            tokio::time::sleep(RETRY).await;
+            continue;
+        }
+        match running.subscribe(&cluster, named, settings, true).await {
+            Ok(()) => wait = interval,
+            Err(error) => {
+                tracing::warn!(
+                    influxdb = cluster,
+                    %error,
+                    "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
+                );
+            }
+        }
+        drop(running);
+        tokio::time::sleep(wait).await;
+        wait = interval;
+    }
+}
+
+impl Listeners {
+    /// Brings the subscriptions at all InfluxDBs up to date now, whichever member keeps them.
+    pub async fn renew_subscriptions(&self) -> Result<(), String> {
+        let own = self.subscribe_everywhere().await;
+        self.engine.membership.command_all(&Subscribe, own).await
+    }
+
+    /// Brings those up to date that this member keeps. The error names the first InfluxDB where that fails.
+    async fn subscribe_everywhere(&self) -> Result<(), String> {
+        self.engine.ready().await.map_err(|error| error.to_string())?;
+        let (mut failed, clusters) = (Ok(()), self.engine.host.effects.influx.load_full());
+        for (cluster, named) in clusters.iter() {
+            let Some(settings) = &named.subscriptions else { continue };
+            if settings.with_tokens {
+                self.engine.make_subscription_key().await.map_err(|error| error.to_string())?;
+            }
+            if let Err(error) = self.subscribe(cluster, named, settings, true).await {
+                failed = failed.and(Err(format!("cannot subscribe to the InfluxDB {cluster}: {error}")));
+            }
+        }
+        failed
+    }
+
+    /// Drops the subscriptions at InfluxDBs that are to send nothing any more.
+    async fn unsubscribe(&self, before: &Clusters, now: &Clusters) {
+        let is_kept = |name: &str| now.get(name).is_some_and(|named| named.subscriptions.is_some());
+        for (name, named) in before.iter().filter(|(name, _)| !is_kept(name)) {
+            let Some(settings) = &named.subscriptions else { continue };
+            if let Err(error) = self.subscribe(name, named, settings, false).await {
+                let advice = "drop the subscriptions there, or it keeps sending points";
+                tracing::warn!(influxdb = name, %error, advice, "cannot drop the subscriptions at InfluxDB");
+            }
+        }
+    }
+
+    /// Has InfluxDB send all points that are written to it, or none.
+    async fn subscribe(
+        &self,
+        cluster: &str,
+        named: &Named,
+        settings: &Subscriptions,
+        wanted: bool,
+    ) -> Result<(), influx::Error> {
+        let subscribers = self.subscribers(cluster, settings);
+        let is_udp = settings.protocol == UDP && wanted;
+        if subscribers.is_none() {
+            // Another member does it.
+            named.subscribed.store(0, Relaxed);
+            if !is_udp || self.subscription_ports.any(cluster) {
+                return Ok(());
+            }
+        }
+        let Some(existing) = named.cluster.subscriptions().await? else { return Ok(()) };
+        let places: Vec<Place> = existing.places(&settings.included, &settings.excluded).cloned().collect();
+        let Some((id, addresses, obsolete)) = subscribers else {
+            // InfluxDB may still send to the ports that this member had before it was started.
+            self.open_ports(cluster, &places, &existing.subscriptions);
+            return Ok(());
+        };
+        let destinations = if !wanted {
+            BTreeMap::new()
+        } else if is_udp {
+            let own = self.open_ports(cluster, &places, &existing.subscriptions);
+            self.ports_of_all(cluster, settings, places, own).await
+        } else {
+            let urls = |database: &str| {
+                let token = settings.with_tokens.then(|| self.engine.subscription_token(database)).flatten();
+                let login = token.map(|token| format!("{SUBSCRIBER}:{token}@")).unwrap_or_default();
+                let url = |address| format!("{}://{login}{address}{}", settings.protocol, settings.path);
+                addresses.iter().map(url).collect::<Vec<String>>()
+            };
+            places.into_iter().map(|place| (place.clone(), urls(&place.0))).collect()
+        };
+        let server = &self.engine.host.options.server;
+        let name = format!("{PREFIX}{}", if id.is_empty() { &server.cluster_id } else { &id });
+        let wanted = Wanted {
+            name: &name,
+            obsolete: &obsolete,
+            included: &settings.included,
+            excluded: &settings.excluded,
+            destinations: &|database, policy| {
+                destinations.get(&(database.to_owned(), policy.to_owned())).cloned().unwrap_or_default()
+            },
+        };
+        let changes = influx::changes(&existing, &wanted);
+        named.cluster.change_subscriptions(&changes).await?;
+        if named.subscribed.swap(changes.total, Relaxed) != changes.total {
+            let subscriptions = changes.total;
+            tracing::info!(influxdb = cluster, subscriptions, "subscribed to InfluxDB");
+        }
+        Ok(())
+    }
+
+    /// The URLs of the UDP ports of all members, by place. Members that do not answer are left out: what is sent to them
+    /// over UDP is lost.
+    async fn ports_of_all(
+        &self,
+        cluster: &str,
+        settings: &Subscriptions,
+        places: Vec<Place>,
+        own: Vec<String>,
+    ) -> BTreeMap<Place, Vec<String>> {
+        let mut ports = vec![own];
+        if !settings.of_each_member {
+            let call = OpenPorts { influxdb: cluster.to_owned(), places: places.clone() };
+            ports.extend(self.engine.membership.call_all(&call).await.values());
+        }
+        let of_place = |at: usize| ports.iter().filter_map(move |ports| ports.get(at));
+        let urls = |at: usize| of_place(at).filter(|url| !url.is_empty()).cloned().collect();
+        places.into_iter().enumerate().map(|(at, place)| (place, urls(at))).collect()
+    }
+
+    /// The id for the subscription, the addresses of its destinations, and the names of subscriptions to drop. `None` if
+    /// another member keeps it.
+    fn subscribers(
+        &self,
+        cluster: &str,
+        settings: &Subscriptions,
+    ) -> Option<(String, Vec<String>, Vec<String>)> {
+        let catalog = self.engine.catalog();
+        let own = &self.engine.host.options.server.server_id;
+        let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
+        let alone = catalog.members().next().is_none();
+        if alone || settings.of_each_member {
+            let id = if settings.of_each_member { own.clone() } else { String::new() };
+            return Some((id, vec![settings.address.clone()], removed.collect()));
+        }
+        if !self.engine.host.replicated.owns(&catalog, Duty::Subscriptions(cluster)) {
+            return None;
+        }
+        let id = catalog.cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
+        let of_members = catalog.members().map(|member| format!("{PREFIX}{}", member.uuid));
+        let workers = catalog.members().filter(|member| !member.is_witness());
+        let addresses = workers.map(|member| member.api.clone()).collect();
+        Some((id, addresses, removed.chain(of_members).collect()))
+    }
+
+    /// Opens a UDP port for each place of an InfluxDB, if possible the one that a subscription names already. Returns their
+    /// URLs, empty where there is none.
+    fn open_ports(&self, influxdb: &str, places: &[Place], existing: &[Subscription]) -> Vec<String> {
+        let clusters = self.engine.host.effects.influx.load_full();
+        self.subscription_ports.close_outdated(&clusters);
+        let named = clusters.get(influxdb).and_then(|named| named.subscriptions.as_ref());
+        let Some(settings) = named.filter(|settings| settings.protocol == UDP) else { return Vec::new() };
+        let host = settings.address.rsplit_once(':').map_or(&*settings.address, |(host, _)| host);
+        let prefix = format!("{UDP}://{host}:");
+        let before = |(database, policy): &Place| {
+            let here =
+                |found: &&Subscription| found.database == *database && found.retention_policy == *policy;
+            let urls = existing.iter().filter(here).flat_map(|found| &found.destinations);
+            urls.filter_map(|url| url.strip_prefix(&prefix)?.parse().ok()).next()
+        };
+        let ports =
+            self.subscription_ports.open(&self.engine, influxdb, &settings.udp, places, before).into_iter();
+        ports.map(|port| port.map(|port| format!("{prefix}{port}")).unwrap_or_default()).collect()
+    }
+}

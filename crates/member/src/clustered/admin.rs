@@ -1,0 +1,473 @@
+//! The cluster as operators see it, and what they may order.
+
+use super::Member;
+use super::gather::GetStatus;
+use super::replica::GroupReplica;
+use crate::membership::Responses;
+use crate::wire;
+use crate::wire::{Join, Joined, Order};
+use catalog::{Command, version};
+use cluster::gossip::Seen;
+use cluster::raft::{self, Group};
+use cluster::{Carrier, MemberId, Topic, carrier::kind};
+use shard::clock::wall;
+use shard::entry::group;
+use status::MemberVersion;
+use status::gather::gathered;
+use status::{
+    ClusterError, ClusterStatus, GossipView, GroupView, MemberStatus, MemberView, Role, RpcView, ShardView,
+    State,
+};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Time-out of an order to another member.
+const ORDER: Duration = Duration::from_secs(5);
+
+/// Longest wait for a member that leaves to give up its shards.
+const LEAVE: Duration = Duration::from_secs(120);
+
+/// Interval at which a leaving member is checked for remaining shards.
+const LOOK: Duration = Duration::from_millis(200);
+
+const NANOS: i64 = 1_000_000_000;
+
+impl Member {
+    /// The cluster as this member alone sees it.
+    pub fn local_status(&self) -> ClusterStatus {
+        let catalog = self.replicated().catalog.read_recursive();
+        let control = self.group_view(self.control());
+        let cluster = catalog.cluster();
+        let places: Vec<(u32, catalog::ShardPlace)> =
+            catalog.places().map(|(shard, place)| (shard, place.clone())).collect();
+        let log_bytes =
+            self.host.recovery.log.stats().segment_bytes / u64::from(self.host.options.shards.max(1));
+        let shard = |(shard, place): (u32, catalog::ShardPlace)| {
+            let replica = self.replica(shard);
+            let mut view = replica.map(|replica| self.shard_view(&replica)).unwrap_or_default();
+            view.shard = shard;
+            view.log_bytes = log_bytes;
+            view.wanted = place.replicas.iter().map(|id| self.uuid_of(*id)).collect();
+            view.preferred_leader = self.uuid_of(place.leader);
+            view
+        };
+        let members = self.member_views();
+        ClusterStatus {
+            state: if cluster.is_some() { State::Initialized } else { State::Uninitialized },
+            cluster_id: cluster.map(|cluster| cluster.id.clone()).unwrap_or_default(),
+            member_id: self.uuid.clone(),
+            member_name: self.options.name.clone(),
+            time_ms: wall() / 1_000_000,
+            control,
+            shards: places.into_iter().map(shard).collect(),
+            epoch: cluster.map_or(0, |cluster| cluster.epoch),
+            replication_factor: cluster
+                .map_or(self.options.replication, |cluster| cluster.replication)
+                .min(members.len() as u32),
+            members,
+            gossip: Some(self.gossip_view()),
+            rpc: Some(self.rpc_view()),
+            ..ClusterStatus::default()
+        }
+        .concluded()
+    }
+
+    /// The cluster as all members together see it.
+    pub async fn status(&self) -> ClusterStatus {
+        let Responses { received, missing } = self.membership().call_all(&GetStatus).await;
+        let missing = missing.into_iter().filter_map(|name| {
+            let catalog = self.replicated().catalog.read_recursive();
+            Some((catalog.member_named(&name)?.uuid.clone(), None))
+        });
+        let missing: Vec<_> = missing.collect();
+        let answers = received.into_iter().map(|(id, status)| (self.uuid_of(id), status));
+        gathered(self.local_status(), answers.chain(missing))
+    }
+
+    /// The cluster versions that the members support, including those that are still joining. Gossip takes precedence
+    /// over the catalog, because it learns first that a member has restarted with another build.
+    pub(super) fn versions(&self) -> Vec<MemberVersion> {
+        let catalog = self.replicated().catalog.read_recursive();
+        let mut members = BTreeMap::new();
+        let mut add = |name: &str, supported, reachable| {
+            members.insert(name.to_owned(), MemberVersion { name: name.to_owned(), supported, reachable });
+        };
+        for member in catalog.members() {
+            add(&member.name, member.supported_version(), false);
+        }
+        for seen in self.network().seen() {
+            if seen.alive && catalog.removed(seen.about.id).is_none() {
+                add(&seen.about.name, version::split(&seen.about.version).1, true);
+            }
+        }
+        add(&self.options.name, version::SUPPORTED, true);
+        members.into_values().collect()
+    }
+
+    fn member_views(&self) -> Vec<MemberView> {
+        let unusable_services = self.host.unusable_services();
+        let catalog = self.replicated().catalog.read_recursive();
+        let seen = self.network().seen();
+        let exposed_handlers = &self.host.options.exposed_handlers;
+        let quorum = self.control().status().confirmed_leader().is_some();
+        let own_start = wall() / NANOS - self.age().as_secs().cast_signed();
+        let mut views: Vec<MemberView> = catalog
+            .members()
+            .map(|member| {
+                let told = seen.iter().find(|seen| seen.about.id == member.id);
+                let (status, since) = match member.status {
+                    catalog::MemberStatus::Alive if member.id == self.me() => {
+                        (MemberStatus::Alive, own_start.max(member.status_since / NANOS))
+                    }
+                    catalog::MemberStatus::Down if member.id == self.me() => (MemberStatus::Alive, own_start),
+                    _ => standing(member, told, quorum),
+                };
+                MemberView {
+                    id: member.uuid.clone(),
+                    name: member.name.to_string(),
+                    gossip_address: member.gossip.clone(),
+                    rpc_address: member.rpc.clone(),
+                    api_address: member.api.clone(),
+                    roles: member.roles.clone(),
+                    status,
+                    since,
+                    version: version::split(&member.version).0.to_owned(),
+                    this: member.id == self.me(),
+                    ..MemberView::default()
+                }
+            })
+            .collect();
+        if let Some(itself) = views.iter_mut().find(|view| view.this) {
+            itself.exposed_handlers.clone_from(exposed_handlers);
+            itself.influxdb = self.host.effects.influx_views();
+            itself.unusable_services = unusable_services;
+            itself.alone.clone_from(&self.host.alone.lock());
+        }
+        let strangers = seen.iter().filter(|seen| seen.alive && catalog.member(seen.about.id).is_none());
+        views.extend(strangers.map(|seen| MemberView {
+            id: seen.about.uuid.clone(),
+            name: seen.about.name.clone(),
+            gossip_address: seen.about.gossip.clone(),
+            rpc_address: seen.about.rpc.clone(),
+            api_address: seen.about.api.clone(),
+            roles: self.options.roles.clone(),
+            status: MemberStatus::Joining,
+            since: seen.since / 1000,
+            version: version::split(&seen.about.version).0.to_owned(),
+            ..MemberView::default()
+        }));
+        if catalog.member(self.me()).is_none() {
+            let options = &self.options;
+            views.push(MemberView {
+                id: self.uuid.clone(),
+                name: options.name.clone(),
+                gossip_address: options.gossip_advertise.clone(),
+                rpc_address: options.rpc_advertise.clone(),
+                api_address: options.api_advertise.clone(),
+                roles: options.roles.clone(),
+                status: MemberStatus::Joining,
+                version: options.version.clone(),
+                exposed_handlers: exposed_handlers.clone(),
+                this: true,
+                ..MemberView::default()
+            });
+        }
+        views
+    }
+
+    fn group_view(&self, group: &Group) -> GroupView {
+        let status = group.status();
+        let last = status.last_index.unwrap_or_default();
+        let lag = |(id, matched): (&MemberId, &Option<u64>)| {
+            (self.uuid_of(*id), last.saturating_sub(matched.unwrap_or_default()))
+        };
+        GroupView {
+            term: status.term,
+            leader: status.confirmed_leader().map(|id| self.uuid_of(id)),
+            role: match status.role {
+                raft::Role::Leader => Role::Leader,
+                raft::Role::Follower => Role::Follower,
+                raft::Role::Candidate => Role::Candidate,
+                raft::Role::Learner => Role::Learner,
+                raft::Role::Stopped => Role::None,
+            },
+            voters: status.voters.iter().map(|id| self.uuid_of(*id)).collect(),
+            learners: status.learners.iter().map(|id| self.uuid_of(*id)).collect(),
+            last_index: last,
+            committed: status.commit_index.unwrap_or_default(),
+            applied: status.applied_index.unwrap_or_default(),
+            elections: status.elections,
+            fatal: status.fatal,
+            lag: status.followers.iter().map(lag).collect(),
+        }
+    }
+
+    fn shard_view(&self, replica: &GroupReplica) -> ShardView {
+        let group = self.group_view(&replica.group);
+        let (checkpoint_index, at) = replica.saved.get();
+        let queued = replica.feed.waiting();
+        ShardView {
+            behind: queued.0,
+            queue_bytes: queued.1,
+            checkpoint_index,
+            checkpoint_age_seconds: at.map_or(self.age(), |at| at.elapsed()).as_secs(),
+            series: replica.intake.series().into(),
+            group,
+            ..ShardView::default()
+        }
+    }
+
+    /// Remembers what was refused until now, so that later the status shows what came since.
+    pub(super) fn note_refusals(&self) {
+        let now = Instant::now();
+        self.gossip_refusals.note(now, self.gossip_view().rejected);
+        self.rpc_refusals.note(now, self.rpc_view().rejected);
+    }
+
+    fn gossip_view(&self) -> GossipView {
+        let stats = self.network().gossip_stats();
+        let rejected = [
+            ("wrong_key", stats.rejected_wrong_key),
+            ("wrong_cluster", stats.rejected_wrong_cluster),
+            ("malformed", stats.rejected_malformed),
+            ("other_version", stats.rejected_other_version),
+            ("too_old", stats.rejected_too_old),
+            ("twin", stats.rejected_twin),
+        ];
+        let rejected = named(rejected);
+        GossipView {
+            packets_in: stats.packets_in,
+            packets_out: stats.packets_out,
+            bytes_in: stats.bytes_in,
+            bytes_out: stats.bytes_out,
+            rejected_lately: self.gossip_refusals.lately(&rejected),
+            rejected,
+            probes_failed: stats.probes_failed,
+            resolve_failures: stats.resolve_failures,
+        }
+    }
+
+    fn rpc_view(&self) -> RpcView {
+        let stats = self.network().server_stats();
+        let rejected = [
+            ("secret", stats.rejected_secret),
+            ("certificate", stats.rejected_certificate),
+            ("cluster", stats.rejected_cluster),
+            ("version", stats.rejected_version),
+            ("other", stats.rejected_other),
+        ];
+        let rejected = named(rejected);
+        RpcView { rejected_lately: self.rpc_refusals.lately(&rejected), rejected }
+    }
+
+    /// The id of a member as it is shown.
+    fn uuid_of(&self, id: MemberId) -> String {
+        if id == self.me() {
+            return self.uuid.clone();
+        }
+        let catalog = self.replicated().catalog.read_recursive();
+        catalog.member(id).map_or_else(|| format!("{id:x}"), |member| member.uuid.clone())
+    }
+
+    /// The member that an operator means: by id, name, or the beginning of an id.
+    fn find_member(&self, text: &str) -> Result<MemberId, ClusterError> {
+        let catalog = self.replicated().catalog.read_recursive();
+        let by = |test: &dyn Fn(&catalog::Member) -> bool| {
+            let mut found = catalog.members().filter(|member| test(member)).map(|member| member.id);
+            found.next().filter(|_| found.next().is_none())
+        };
+        by(&|member| member.uuid == text || *member.name == *text)
+            .or_else(|| by(&|member| text.len() >= 4 && member.uuid.starts_with(text)))
+            .ok_or_else(|| ClusterError::NoMember(text.to_owned()))
+    }
+
+    /// Has the member at an address join this cluster.
+    pub async fn add_member(&self, address: &str) -> Result<MemberView, ClusterError> {
+        if self.cluster_id().is_none() {
+            return Err(ClusterError::Unavailable(self.waiting_for()));
+        }
+        let topic = Topic { kind: kind::JOIN, group: 0 };
+        let ask = Join::Ask { address: self.options.rpc_advertise.clone() };
+        let answer = self.network().call_address(address, topic, wire::encode(&ask), ORDER).await;
+        let answer = answer.map_err(|error| {
+            ClusterError::Unavailable(format!(
+                "{error}; is a server with [cluster] enabled and the same shared-secret running there?"
+            ))
+        })?;
+        match wire::decode(&answer).map_err(ClusterError::Unavailable)? {
+            Joined::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
+                Err(ClusterError::Invalid(format!(
+                    "the member at {address} belongs to another cluster, {cluster}"
+                )))
+            }
+            Joined::Welcome { uuid, .. } => {
+                let view = self.member_views().into_iter().find(|view| view.id == uuid);
+                let joining = MemberView {
+                    id: uuid,
+                    rpc_address: address.to_owned(),
+                    status: MemberStatus::Joining,
+                    ..MemberView::default()
+                };
+                Ok(view.unwrap_or(joining))
+            }
+            Joined::NotNow(why) => Err(ClusterError::Unavailable(why)),
+            Joined::Refused(why) => Err(ClusterError::Invalid(why)),
+        }
+    }
+
+    /// Removes a member for good. One that is there gives up its shards first.
+    pub async fn remove_member(&self, text: &str) -> Result<(), ClusterError> {
+        let id = self.find_member(text)?;
+        if self.replicated().catalog.read_recursive().members().count() == 1 {
+            return Err(ClusterError::Invalid(
+                "the last member of a cluster cannot be removed; stop it instead".into(),
+            ));
+        }
+        if self.is_seen(id) {
+            let status = catalog::MemberStatus::Leaving;
+            self.change(&Command::SetMemberStatus { id, status, now: wall() }).await?;
+            let begun = Instant::now();
+            while self.keeps_shards(id) || self.is_seen(id) && self.has_copies(id).await {
+                if begun.elapsed() >= LEAVE {
+                    return Err(ClusterError::Unavailable(format!(
+                        "{} still holds shards after {LEAVE:?}: see kapacitorctl shards; it is still leaving, run the command again",
+                        self.name_of(id)
+                    )));
+                }
+                tokio::time::sleep(LOOK).await;
+            }
+        }
+        self.change(&Command::RemoveMember { id, now: wall() }).await?;
+        self.network().forget(id);
+        Ok(())
+    }
+
+    fn keeps_shards(&self, id: MemberId) -> bool {
+        let catalog = self.replicated().catalog.read_recursive();
+        catalog.places().any(|(_, place)| place.voters.contains(&id) || place.replicas.contains(&id))
+    }
+
+    /// The member has a copy of a shard. The shard's group may count on it, also when the catalog does not know that yet.
+    async fn has_copies(&self, id: MemberId) -> bool {
+        let status = if id == self.me() {
+            Some(self.local_status())
+        } else {
+            self.membership().call(id, &GetStatus, ORDER).await.ok().flatten()
+        };
+        status.is_none_or(|status| status.shards.iter().any(|shard| shard.group.role != Role::None))
+    }
+
+    /// Hands leadership of a group over: the control group's, or a shard's.
+    pub async fn hand_over(&self, shard: Option<u32>, to: Option<&str>) -> Result<(), ClusterError> {
+        let to = to.map(|text| self.find_member(text)).transpose()?;
+        let (number, leader) = match shard {
+            None => (0, self.control_leader()),
+            Some(shard) if shard >= self.host.options.shards => {
+                return Err(ClusterError::Invalid(format!("there is no shard {shard}")));
+            }
+            Some(shard) => (group(shard), self.asked_leader(shard).await),
+        };
+        let leader = leader
+            .ok_or_else(|| ClusterError::Unavailable("the group has no leader at the moment".into()))?;
+        if to == Some(leader) {
+            return Ok(());
+        }
+        let answer = if leader == self.me() {
+            self.execute(number, to).await
+        } else {
+            let topic = Topic { kind: kind::ORDER, group: number };
+            let order = wire::encode(&Order::HandOver { to });
+            self.carrier()
+                .call(leader, topic, order, ORDER)
+                .await
+                .map(|_| ())
+                .map_err(|error| error.to_string())
+        };
+        answer.map_err(ClusterError::Unavailable)
+    }
+
+    /// The leader of a shard, according to those who keep it.
+    async fn asked_leader(&self, shard: u32) -> Option<MemberId> {
+        if let Some(replica) = self.replica(shard) {
+            return replica.group.status().leader;
+        }
+        let status = self.status().await;
+        let leader = status.shards.iter().find(|view| view.shard == shard)?.group.leader.clone()?;
+        self.find_member(&leader).ok()
+    }
+}
+
+/// The status of another member, and since when it has it in seconds since the Unix epoch. The catalog decides,
+/// except in two cases where gossip does: it misses restarts that are too short to be noticed, and without a
+/// quorum it cannot change.
+fn standing(member: &catalog::Member, told: Option<&Seen>, quorum: bool) -> (MemberStatus, i64) {
+    use catalog::MemberStatus::{Alive, Down, Leaving};
+    let replicated = member.status_since / NANOS;
+    let gone = if told.is_some_and(|seen| seen.left) { MemberStatus::Left } else { MemberStatus::Down };
+    match (member.status, told) {
+        (Leaving, _) => (MemberStatus::Left, replicated),
+        (Alive, None) => (MemberStatus::Alive, replicated),
+        (Alive, Some(seen)) if seen.alive => (MemberStatus::Alive, replicated.max(seen.about.started / 1000)),
+        (Alive, Some(seen)) => (gone, seen.since / 1000),
+        (Down, Some(seen)) if seen.alive && !quorum => (MemberStatus::Alive, seen.about.started / 1000),
+        (Down, _) => (gone, replicated),
+    }
+}
+
+fn named<const N: usize>(counts: [(&str, u64); N]) -> BTreeMap<String, u64> {
+    counts.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::MemberStatus::{Alive, Down, Leaving};
+
+    /// Agreed on at 100 s; its process started at 200 s; gossip noticed at 300 s that it is there or not.
+    fn found(
+        replicated: catalog::MemberStatus,
+        told: Option<(bool, bool)>,
+        quorum: bool,
+    ) -> (MemberStatus, i64) {
+        let member = catalog::Member { status: replicated, status_since: 100 * NANOS, ..member() };
+        let about = cluster::gossip::About { started: 200_000, ..Default::default() };
+        let seen =
+            told.map(|(alive, left)| Seen { about, cluster: String::new(), alive, left, since: 300_000 });
+        standing(&member, seen.as_ref(), quorum)
+    }
+
+    fn member() -> catalog::Member {
+        catalog::Member {
+            id: 1,
+            uuid: String::new(),
+            name: "k-1".into(),
+            gossip: String::new(),
+            rpc: String::new(),
+            api: String::new(),
+            roles: Vec::new(),
+            version: String::new(),
+            joined: 0,
+            status: Alive,
+            status_since: 0,
+        }
+    }
+
+    #[test]
+    fn members_stand_as_agreed_or_as_gossip_knows_better() {
+        let (here, silent, farewell) = (Some((true, false)), Some((false, false)), Some((false, true)));
+        for (replicated, told, quorum, expected) in [
+            (Alive, here, true, (MemberStatus::Alive, 200)),
+            (Alive, None, true, (MemberStatus::Alive, 100)),
+            (Alive, silent, false, (MemberStatus::Down, 300)),
+            (Alive, farewell, true, (MemberStatus::Left, 300)),
+            (Down, silent, true, (MemberStatus::Down, 100)),
+            (Down, None, false, (MemberStatus::Down, 100)),
+            (Down, farewell, true, (MemberStatus::Left, 100)),
+            (Down, here, true, (MemberStatus::Down, 100)),
+            (Down, here, false, (MemberStatus::Alive, 200)),
+            (Leaving, here, true, (MemberStatus::Left, 100)),
+        ] {
+            assert_eq!(found(replicated, told, quorum), expected, "{replicated:?} {told:?} {quorum}");
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Calls about replicas: the status of each member, crash records, and checkpoints for a backup.
+
+use super::Member;
+use super::replica::GroupReplica;
+use crate::gather_calls;
+use crate::membership::CALL_TIMEOUT;
+use futures::stream::{FuturesUnordered, StreamExt};
+use serde::{Deserialize, Serialize};
+use shard::crashes::Crash;
+use shard::entry::group;
+use status::ClusterStatus;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// Longest wait for the checkpoints of a backup.
+const SAVE_MAX: Duration = Duration::from_secs(30);
+
+/// Longest wait for a majority of a shard's replicas to report their deaths.
+const CRASHES_MAJORITY: Duration = Duration::from_millis(500);
+
+/// Longest wait for the other replicas after the majority.
+const CRASHES_REST: Duration = Duration::from_millis(20);
+
+/// The member's own view of the cluster.
+#[derive(Serialize, Deserialize)]
+pub struct GetStatus;
+
+/// The entries of a shard at which the member's processes have crashed.
+#[derive(Serialize, Deserialize)]
+pub struct GetCrashes(pub u32);
+
+/// Checkpoints the shards that the member leads. The response has the last index in each checkpoint.
+#[derive(Serialize, Deserialize)]
+pub struct SaveShards;
+
+gather_calls! {
+    GetStatus => Option<ClusterStatus>, 3, 4;
+    GetCrashes => Vec<Crash>, 6, 7;
+    SaveShards => Vec<(u32, u64)>, 14, 12;
+}
+
+pub(super) fn serve(member: &Arc<Member>) {
+    let calls = &member.host.calls;
+    calls.serve(member, |member, GetStatus| async move { Some(member.local_status()) });
+    calls.serve(
+        member,
+        |member, GetCrashes(shard)| async move { member.host.recovery.crashes.of_shard(shard) },
+    );
+    calls.serve(member, |member, SaveShards| async move {
+        member.host.checkpoint().await;
+        let led = member.host.led().into_iter();
+        led.filter_map(|shard| Some((shard, member.replica(shard)?.saved.get().0))).collect()
+    });
+}
+
+impl Member {
+    /// Has the leaders save the shards, until this member has a checkpoint with all that its replicas have logged by now.
+    /// One request is not enough: a leader may be busy with another checkpoint, or hand its shard over.
+    pub async fn save_all(&self) {
+        let logged = |shard| self.host.recovery.log.last_index(group(shard)).unwrap_or_default();
+        let mut wanted: BTreeMap<u32, u64> =
+            self.replicas.read().keys().map(|shard| (*shard, logged(*shard))).collect();
+        let deadline = Instant::now() + SAVE_MAX;
+        while Instant::now() < deadline && self.no_quorum().is_none() {
+            let (_, saved) = tokio::join!(
+                timeout_at(deadline, self.host.checkpoint()),
+                self.membership().call_all(&SaveShards)
+            );
+            for (shard, index) in saved.values().flatten() {
+                wanted.entry(shard).and_modify(|wanted| *wanted = index.max(*wanted));
+            }
+            let arrived = async {
+                for (replica, index) in
+                    wanted.iter().filter_map(|(shard, index)| Some((self.replica(*shard)?, index)))
+                {
+                    let mut changed = replica.saved.changed.subscribe();
+                    while replica.saved.get().0 < *index && changed.changed().await.is_ok() {}
+                }
+            };
+            if timeout(CALL_TIMEOUT, arrived).await.is_ok() {
+                return;
+            }
+        }
+        tracing::warn!("a backup has an older state of some shards: their last checkpoint did not arrive");
+    }
+
+    /// Asks the other replicas of a shard for the entries at which they died, before this one runs them. A majority
+    /// answers as a rule, since a majority has just elected this member.
+    pub async fn collect_crashes(&self, replica: &GroupReplica) {
+        let voters = replica.group.status().voters;
+        let call = GetCrashes(replica.shard);
+        let others = voters.iter().filter(|id| **id != self.me());
+        let mut answers: FuturesUnordered<_> =
+            others.map(|id| self.membership().call(*id, &call, CRASHES_MAJORITY)).collect();
+        let (mut missing, mut crashes) = (voters.len() / 2, Vec::new());
+        let majority = Instant::now() + CRASHES_MAJORITY;
+        let mut limit = majority;
+        while let Ok(Some(answer)) = timeout_at(limit, answers.next()).await {
+            if let Ok(answer) = answer {
+                crashes.extend(answer);
+                missing = missing.saturating_sub(1);
+            }
+            if missing == 0 {
+                limit = majority.min(Instant::now() + CRASHES_REST);
+            }
+        }
+        self.host.recovery.crashes.hear(replica.shard, crashes);
+    }
+}

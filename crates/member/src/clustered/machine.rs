@@ -1,0 +1,235 @@
+//! The control group's state machine: the catalog, and its place in the group's log.
+
+use super::replica::{read_pairs, write_pair};
+use crate::error::needs_newer_build;
+use crate::host::Host;
+use crate::replicated::ReplicatedState;
+use crate::wire;
+use bytes::Bytes;
+use catalog::Command;
+use cluster::raft::{self, Committed, Content, Machine, Position, Proposal, SnapshotSource};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use shard::entry::group;
+use std::io::{self, BufReader, BufWriter, Write};
+use std::sync::Arc;
+use store::{Batch, Family, Log, State};
+use tokio::task::block_in_place;
+
+/// Key of the catalog's place in the log, beside what Raft itself keeps.
+const POSITION: &[u8] = b"position/control";
+
+/// Kind of a proposal that is a [`Command`].
+const COMMAND: u8 = 1;
+
+/// An encoded command as a proposal.
+pub fn proposal(command: Bytes) -> Proposal {
+    Proposal { kind: COMMAND, bytes: command }
+}
+
+/// The disk belongs to a member of a cluster. A power failure may have taken the first position, but not the control
+/// group's log.
+pub fn is_clustered(log: &Log, state: &State) -> Result<bool, store::Error> {
+    Ok(log.last_index(0).is_some() || state.get(Family::Raft, POSITION)?.is_some())
+}
+
+fn is_migrated(entry: &Committed) -> bool {
+    matches!(&entry.content, Content::Proposal(proposal) if proposal.kind == migrate::format1::COMMAND)
+}
+
+fn saved(position: &Position) -> Batch {
+    let mut batch = Batch::new();
+    batch.put(Family::Raft, POSITION, position.encode());
+    batch
+}
+
+/// Has Raft go on with what a member has decided on alone, as the first member of a cluster.
+pub fn adopt(host: &Host) -> Result<(), crate::error::Error> {
+    let (log, state, me) = (&host.recovery.log, &host.recovery.state, host.replicated.me);
+    let index = host.replicated.catalog.read_recursive().applied();
+    if is_clustered(log, state)? || index == 0 && log.groups().is_empty() {
+        return Ok(());
+    }
+    tracing::info!("this member was standalone until now; its data becomes the initial state of a cluster");
+    let failed = |error: raft::Error| crate::error::Error::Cluster(error.to_string());
+    for shard in 0..host.options.shards {
+        // A backup has nothing of a shard in which nothing had happened. Without a first entry its group has no voter.
+        raft::begin_local(log, group(shard), me)?;
+        raft::adopt(state, me, group(shard), 0).map_err(failed)?;
+    }
+    log.append(&[]).and_then(|end| log.wait_durable(end))?;
+    let position = raft::adopt(state, me, 0, index).map_err(failed)?;
+    Ok(state.write(&saved(&position), true)?)
+}
+
+pub struct ControlMachine {
+    replicated: Arc<ReplicatedState>,
+    /// Changes while the catalog is locked.
+    position: Arc<Mutex<Option<Position>>>,
+}
+
+impl ControlMachine {
+    pub fn open(
+        replicated: Arc<ReplicatedState>,
+        state: &State,
+    ) -> Result<ControlMachine, crate::error::Error> {
+        let position = state.get(Family::Raft, POSITION)?.map(|bytes| Position::decode(&bytes));
+        let position =
+            position.transpose().map_err(|error| crate::error::Error::Cluster(error.to_string()))?;
+        Ok(ControlMachine { replicated, position: Arc::new(Mutex::new(position)) })
+    }
+
+    fn apply_all(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
+        let mut answers = Vec::with_capacity(entries.len());
+        for run in entries.chunk_by(|a, b| is_migrated(a) == is_migrated(b)) {
+            answers.extend(self.apply_run(run)?);
+        }
+        Ok(answers)
+    }
+
+    /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
+    fn apply_run(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
+        let mut position = self.position.lock().clone().unwrap_or_default();
+        let (mut commands, mut places) = (Vec::new(), Vec::new());
+        for (place, entry) in entries.iter().enumerate() {
+            position.id = entry.id;
+            match &entry.content {
+                Content::Proposal(proposal) => {
+                    let command = Command::decode(&proposal.bytes);
+                    commands
+                        .push((entry.id.index, command.map_err(|error| self.halt(entry.id.index, &error))?));
+                    places.push(place);
+                }
+                Content::Membership(membership) => position.membership = membership.clone(),
+                Content::Blank => {}
+            }
+        }
+        // The log is flushed and replayed after a power failure, so this need not be.
+        let applied =
+            self.replicated.apply(position.id.index, &commands, saved(&position), false, |catalog| {
+                if entries.first().is_some_and(is_migrated) {
+                    migrate::format1::restrict(catalog);
+                }
+                *self.position.lock() = Some(position.clone());
+            });
+        let mut answers = vec![Bytes::new(); entries.len()];
+        for (place, applied) in places.into_iter().zip(applied) {
+            answers[place] = wire::encode(&applied);
+        }
+        Ok(answers)
+    }
+
+    /// Makes the member stop. The returned error stops the control group.
+    fn halt(&self, index: u64, error: &catalog::Error) -> io::Error {
+        let cause = match error {
+            catalog::Error::Damaged { what, reason } => format!("cannot decode {what}: {reason}"),
+            other => other.to_string(),
+        };
+        io::Error::other(self.replicated.unreadable.get_or_init(|| needs_newer_build(index, cause)).clone())
+    }
+
+    fn replace(&self, position: Position, snapshot: std::fs::File) -> io::Result<()> {
+        let mut entries = Vec::new();
+        read_pairs(BufReader::new(snapshot), |key, value| entries.push((key, value)))?;
+        let (index, batch) = (position.id.index, saved(&position));
+        let replaced =
+            self.replicated.replace(index, entries, batch, || *self.position.lock() = Some(position));
+        replaced.map_err(|error| self.halt(index, &error))
+    }
+}
+
+impl Machine for ControlMachine {
+    fn position(&self) -> Option<Position> {
+        self.position.lock().clone()
+    }
+
+    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+        async move { block_in_place(|| self.apply_all(&entries)) }.boxed()
+    }
+
+    fn saved(&self) -> Option<(Position, Arc<dyn SnapshotSource>)> {
+        let source = CatalogSource { replicated: self.replicated.clone(), position: self.position.clone() };
+        Some((self.position()?, Arc::new(source)))
+    }
+
+    fn install(&mut self, position: Position, snapshot: std::fs::File) -> BoxFuture<'_, io::Result<()>> {
+        async move { block_in_place(|| self.replace(position, snapshot)) }.boxed()
+    }
+}
+
+/// The catalog as a snapshot.
+struct CatalogSource {
+    replicated: Arc<ReplicatedState>,
+    position: Arc<Mutex<Option<Position>>>,
+}
+
+impl SnapshotSource for CatalogSource {
+    fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
+        let catalog = self.replicated.catalog.read_recursive();
+        let entries = catalog.entries();
+        let position = self.position.lock().clone().unwrap_or_default();
+        drop(catalog);
+        let mut out = BufWriter::new(out);
+        for (key, value) in entries {
+            write_pair(&mut out, &key, &value)?;
+        }
+        out.flush()?;
+        Ok(position)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::Catalog;
+    use catalog::version::SUPPORTED;
+    use cluster::raft::EntryId;
+    use handler::{Deliverer, Handlers};
+    use store::DataDir;
+
+    fn open(data_dir: &DataDir) -> ControlMachine {
+        let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
+        let (handlers, runtime) = (Handlers::new(Default::default()), tokio::runtime::Handle::current());
+        let deliverer =
+            Deliverer::new(Default::default(), handlers, tokio::sync::mpsc::channel(1).0, runtime);
+        let replicated = ReplicatedState::new(1, Catalog::new(), state.clone(), data_dir.format(), deliverer);
+        ControlMachine::open(Arc::new(replicated), &state).unwrap()
+    }
+
+    fn entry(index: u64, command: Vec<u8>) -> Committed {
+        Committed { id: EntryId { term: 1, index }, content: Content::Proposal(proposal(command.into())) }
+    }
+
+    #[tokio::test]
+    async fn nothing_is_applied_after_a_command_that_needs_a_newer_build() {
+        let next = SUPPORTED + 1;
+        let harmless = || Command::DeleteTask { id: "t".into() }.encode();
+        for (command, cause) in [
+            (vec![1, 0xff, 0x7f], "cannot decode a command".to_owned()),
+            (Command::RaiseVersion { version: next }.encode(), format!("needs cluster version {next}")),
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            let machine = open(&DataDir::open(dir.path()).unwrap());
+            machine.apply_all(&[entry(1, harmless())]).unwrap();
+            let error =
+                machine.apply_all(&[entry(2, command), entry(3, harmless())]).unwrap_err().to_string();
+            assert!(error.contains("entry 2") && error.contains(&format!("up to {SUPPORTED}")), "{error}");
+            assert!(error.contains(&cause), "{error}");
+            assert_eq!(machine.replicated.unreadable.get(), Some(&error));
+            assert_eq!(machine.position().unwrap().id.index, 1);
+            assert_eq!(machine.replicated.catalog.read().applied(), 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_format_of_the_directory_follows_the_cluster_version() {
+        let dir = tempfile::tempdir().unwrap();
+        let data_dir = DataDir::open(dir.path()).unwrap();
+        let machine = open(&data_dir);
+        machine.apply_all(&[entry(1, Command::DeleteTask { id: "t".into() }.encode())]).unwrap();
+        assert_eq!(data_dir.format().read().unwrap(), Some(2));
+        machine.apply_all(&[entry(2, Command::RaiseVersion { version: SUPPORTED }.encode())]).unwrap();
+        assert_eq!(data_dir.format().read().unwrap(), Some(SUPPORTED));
+    }
+}

@@ -1,0 +1,329 @@
+//! One member's replica of a shard: the group's log and the checkpoint. The pipeline runs only while the member leads.
+
+use super::checkpoint;
+use super::checkpoint::{End, WHOLE};
+use crate::error::needs_newer_build;
+use crate::journal::{Journal, Proposed};
+use crate::replica::Replica;
+use bytes::Bytes;
+use cluster::raft::{Committed, Content, Group, Machine, Position, Proposal, SnapshotSource};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use shard::changes::{Change, Changes};
+use shard::entry::kind;
+use shard::feed::Feed;
+use shard::saved::{POSITION, SavedShard, prefix};
+use shard::world::Checkpoint;
+use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use store::{Batch, Family, Log, State};
+use tokio::sync::watch;
+
+/// Wait before a failed write is tried again.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// Longest wait until the log of a new leader is applied.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The answer to points and checkpoints that do not count.
+const SKIPPED: Bytes = Bytes::from_static(b"skipped");
+
+/// Longest key or value in a snapshot.
+const VALUE_MAX: u32 = 1 << 30;
+
+pub struct GroupReplica {
+    pub replica: Arc<Replica>,
+    pub group: Group,
+    pub saved: Arc<Saved>,
+    /// Locked while a whole checkpoint is asked for and not sent yet. It serves all replicas, whoever asks.
+    saving_whole: tokio::sync::Mutex<()>,
+}
+
+/// The checkpoint of this member.
+pub struct Saved {
+    at: Mutex<SavedAt>,
+    /// Incremented with every checkpoint that was taken.
+    pub changed: watch::Sender<u64>,
+}
+
+#[derive(Default)]
+struct SavedAt {
+    position: Position,
+    at: Option<Instant>,
+    /// The group has a later one that this member could not take.
+    missed: bool,
+}
+
+impl Saved {
+    /// The checkpoint that the store has of a shard.
+    pub fn of(state: &State, shard: u32) -> Result<Saved, cluster::raft::Error> {
+        let position = SavedShard::new(state, shard).position()?.unwrap_or_default();
+        let at = Mutex::new(SavedAt { position, ..SavedAt::default() });
+        Ok(Saved { at, changed: watch::Sender::new(0) })
+    }
+
+    fn position(&self) -> Position {
+        self.at.lock().position.clone()
+    }
+
+    fn set(&self, position: Position) {
+        *self.at.lock() = SavedAt { position, at: Some(Instant::now()), missed: false };
+        self.changed.send_modify(|changed| *changed += 1);
+    }
+
+    /// The last entry that it contains, and when it was taken. That is not known of one from before the start.
+    pub fn get(&self) -> (u64, Option<Instant>) {
+        let saved = self.at.lock();
+        (saved.position.id.index, saved.at)
+    }
+
+    /// The group has a checkpoint that this member could not take, and it cannot take those that build
+    /// on it.
+    pub fn has_missed_one(&self) -> bool {
+        self.at.lock().missed
+    }
+}
+
+/// The log of the group as its leader uses it.
+pub struct GroupJournal(pub Group);
+
+impl Journal for GroupJournal {
+    fn begin(&self) -> BoxFuture<'_, Result<u64, String>> {
+        async {
+            // Only who hears a majority leads.
+            self.0.read_index().await.map_err(|error| error.to_string())?;
+            // All that is in the log may still be committed, also writes whose senders were told nothing and
+            // send them again: what is taken from now on must build on all of it.
+            let last = self.0.last_entry().await.map_err(|error| error.to_string())?;
+            let last = last.ok_or("the log of the group is empty")?;
+            if !self.0.wait_applied(last.index, APPLY_TIMEOUT).await {
+                return Err("the group did not apply in time what is in its log".into());
+            }
+            Ok(last.term)
+        }
+        .boxed()
+    }
+
+    fn propose(&self, term: u64, proposal: Proposal) -> Proposed {
+        self.0.propose_in(term, proposal).boxed()
+    }
+
+    /// Sends the checkpoint through the group, so that all its members have it.
+    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>> {
+        let changes = std::mem::take(&mut checkpoint.changes);
+        let (base, index) = (checkpoint.base, checkpoint.index);
+        async move { checkpoint::send(&self.0, (base, index), changes).await }.boxed()
+    }
+}
+
+/// The group's state machine: keeps the checkpoint, and feeds the pipeline while this member leads.
+pub struct ShardMachine {
+    pub feed: Arc<Feed>,
+    pub saved: Arc<Saved>,
+    pub log: Arc<Log>,
+    pub state: Arc<State>,
+}
+
+impl ShardMachine {
+    /// The changes of a checkpoint. `None`: it was taken before.
+    fn read_checkpoint(&self, end: &End, at: u64) -> Result<Option<Batch>, String> {
+        let saved = self.saved.get().0;
+        if end.index <= saved {
+            return Ok(None);
+        }
+        if end.base != saved && end.base != WHOLE {
+            return Err(format!(
+                "it follows the checkpoint at {}, this member has the one at {saved}",
+                end.base
+            ));
+        }
+        checkpoint::read(&self.log, self.feed.shard, end, at).map(Some)
+    }
+
+    /// Takes a checkpoint. Returns false when it was taken before. The disk is waited for, also when it is full: the
+    /// next one builds on this.
+    async fn take_checkpoint(&self, end: &End, at: u64) -> Result<bool, String> {
+        let shard = self.feed.shard;
+        let Some(batch) = tokio::task::block_in_place(|| self.read_checkpoint(end, at))? else {
+            return Ok(false);
+        };
+        while let Err(error) = tokio::task::block_in_place(|| self.state.write(&batch, true)) {
+            tracing::error!(shard, %error, "cannot write a checkpoint; the shard waits on this member until it can be written");
+            tokio::time::sleep(RETRY).await;
+        }
+        let position = SavedShard::new(&self.state, shard).position().map_err(|error| error.to_string())?;
+        self.saved.set(position.unwrap_or_default());
+        Ok(true)
+    }
+
+    async fn checkpoint(&self, entry: &Committed, proposal: &Proposal) -> bool {
+        let taken = match crate::wire::decode::<End>(&proposal.bytes) {
+            Ok(end) => self.take_checkpoint(&end, entry.id.index).await,
+            Err(why) => Err(why),
+        };
+        taken.unwrap_or_else(|why| {
+            let shard = self.feed.shard;
+            tracing::error!(
+                shard,
+                index = entry.id.index,
+                why,
+                "cannot accept a checkpoint; the log is kept, and the leader is asked for a full one"
+            );
+            self.saved.at.lock().missed = true;
+            false
+        })
+    }
+}
+
+impl Machine for ShardMachine {
+    fn position(&self) -> Option<Position> {
+        Some(self.saved.position()).filter(|position| position.id.index > 0)
+    }
+
+    fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
+        async move {
+            let mut answers = Vec::with_capacity(entries.len());
+            for entry in entries {
+                let taken = match &entry.content {
+                    Content::Proposal(proposal) if proposal.kind == kind::CHECKPOINT => {
+                        self.checkpoint(&entry, proposal).await
+                    }
+                    Content::Proposal(proposal) if !kind::is_known(proposal.kind) => {
+                        let error = format!("it has the unknown kind {}", proposal.kind);
+                        return Err(io::Error::other(needs_newer_build(entry.id.index, error)));
+                    }
+                    _ => true,
+                };
+                answers.push(if self.feed.pass(entry) && taken { Bytes::new() } else { SKIPPED });
+            }
+            Ok(answers)
+        }
+        .boxed()
+    }
+
+    fn saved(&self) -> Option<(Position, Arc<dyn SnapshotSource>)> {
+        let position = self.position()?;
+        Some((position, Arc::new(CheckpointSource { shard: self.feed.shard, state: self.state.clone() })))
+    }
+
+    fn install(&mut self, position: Position, snapshot: std::fs::File) -> BoxFuture<'_, io::Result<()>> {
+        async move {
+            let shard = self.feed.shard;
+            tokio::task::block_in_place(|| -> io::Result<()> {
+                let mut changes = Changes(vec![Change::DeletePrefix(Vec::new())]);
+                read_pairs(BufReader::new(snapshot), |key, value| changes.0.push(Change::Put(key, value)))?;
+                self.state.write(&changes.into_batch(shard), true).map_err(io::Error::other)
+            })?;
+            self.feed.reset(position.id.index);
+            self.saved.set(position);
+            Ok(())
+        }
+        .boxed()
+    }
+}
+
+/// A shard's checkpoint as a snapshot: pairs of keys and values.
+struct CheckpointSource {
+    shard: u32,
+    state: Arc<State>,
+}
+
+impl SnapshotSource for CheckpointSource {
+    fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
+        let prefix = prefix(self.shard);
+        let mut out = BufWriter::new(out);
+        let (mut written, mut position) = (Ok(()), Position::default());
+        self.state
+            .scan(Family::Checkpoints, &prefix, |key, value| {
+                let key = &key[prefix.len()..];
+                if key == POSITION {
+                    position = Position::decode(value).unwrap_or_default();
+                }
+                if written.is_ok() {
+                    written = write_pair(&mut out, key, value);
+                }
+            })
+            .map_err(io::Error::other)?;
+        written?;
+        out.flush()?;
+        Ok(position)
+    }
+}
+
+/// Writes a key and a value, each behind its length.
+pub fn write_pair(out: &mut impl Write, key: &[u8], value: &[u8]) -> io::Result<()> {
+    for bytes in [key, value] {
+        let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
+        out.write_all(&length.to_le_bytes())?;
+        out.write_all(bytes)?;
+    }
+    Ok(())
+}
+
+/// Reads what [`write_pair`] wrote, to the end.
+pub fn read_pairs(mut from: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> io::Result<()> {
+    fn next(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
+        let mut length = [0; 4];
+        match from.read_exact(&mut length) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+            other => other?,
+        }
+        let length = u32::from_le_bytes(length);
+        if length > VALUE_MAX {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "a value of a snapshot is too long"));
+        }
+        let mut bytes = Vec::new();
+        from.by_ref().take(length.into()).read_to_end(&mut bytes)?;
+        if bytes.len() != length as usize {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        Ok(Some(bytes))
+    }
+    while let Some(key) = next(&mut from)? {
+        let value = next(&mut from)?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        each(key, value);
+    }
+    Ok(())
+}
+
+impl Deref for GroupReplica {
+    type Target = Replica;
+
+    fn deref(&self) -> &Replica {
+        &self.replica
+    }
+}
+
+impl GroupReplica {
+    pub fn new(replica: Arc<Replica>, group: Group, saved: Arc<Saved>) -> GroupReplica {
+        GroupReplica { replica, group, saved, saving_whole: tokio::sync::Mutex::default() }
+    }
+
+    /// Sends the whole checkpoint of this member through the group, for replicas that missed one. Does nothing
+    /// while another one waits or is on its way.
+    pub async fn save_whole(&self, state: &State) -> Result<(), String> {
+        let Ok(_only) = self.saving_whole.try_lock() else { return Ok(()) };
+        let _saving = self.hold_checkpoints().await;
+        let (index, changes) = tokio::task::block_in_place(|| checkpoint::whole(state, self.shard))?;
+        checkpoint::send(&self.group, (WHOLE, index), changes).await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pairs_read_as_they_were_written_and_cut_ones_are_an_error() {
+        let mut bytes = Vec::new();
+        write_pair(&mut bytes, b"key", b"").unwrap();
+        write_pair(&mut bytes, b"", &[7; 70_000]).unwrap();
+        let mut pairs = Vec::new();
+        read_pairs(bytes.as_slice(), |key, value| pairs.push((key, value))).unwrap();
+        assert_eq!(pairs, [(b"key".to_vec(), Vec::new()), (Vec::new(), vec![7; 70_000])]);
+        assert!(read_pairs(&bytes[..bytes.len() - 1], |_, _| {}).is_err());
+    }
+}

@@ -1,0 +1,304 @@
+//! The router's side of a shard in a cluster: holds writes until the shard's leader has them
+//! committed, and sends them again to the next leader when one is lost. Each has a number, so that
+//! the shard takes it once.
+
+use super::Member;
+use super::unsent::{Sender, Write};
+use crate::intake::{NotTaken, Pending, Session};
+use crate::membership::WriteTarget;
+use crate::replica::Replica;
+use bytes::Bytes;
+use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
+use futures::stream::{FuturesOrdered, StreamExt};
+use limits::Backoff;
+use model::Entry;
+use model::codec::Decoder;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+use tokio_stream::wrappers::ReceiverStream;
+
+/// Writes of one shard that are on their way to its leader at the same time.
+const IN_FLIGHT_MAX: usize = 256;
+
+/// Wait before a leader is asked for anew: first, and after that at most.
+const SEARCH: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
+
+/// Bytes before the entry in a frame: the write's number and both parts of its identity.
+const HEADER: usize = 24;
+
+/// Series in one frame: after a failure a new leader is told of all that this member knows.
+const SERIES_MAX: u32 = 20_000;
+
+/// Interval at which a sender checks whether the shard has a new leader.
+const LOOK: Duration = Duration::from_millis(100);
+
+/// Frames that wait for the connection.
+const FRAMES_MAX: usize = 64;
+
+/// Why a session with a leader has ended.
+enum Ended {
+    /// It does not lead; maybe another one does.
+    NotLeading(Option<MemberId>),
+    /// The connection is gone.
+    Lost,
+}
+
+impl Sender {
+    /// Sends for as long as the member lives.
+    pub async fn run(&self, member: &Member, mut write_target: watch::Receiver<WriteTarget>) {
+        let mut unanswered: VecDeque<Write> = VecDeque::new();
+        let (mut backoff, mut hint) = (SEARCH, None);
+        loop {
+            if unanswered.is_empty() {
+                self.arrived().await;
+            }
+            let before = unanswered.front().map(|write| write.number);
+            let now = write_target.borrow_and_update().clone();
+            let ended = tokio::select! {
+                ended = self.send_on(member, &now, hint, &mut unanswered) => ended,
+                _ = write_target.changed() => Ended::NotLeading(None),
+            };
+            hint = match ended {
+                Ended::NotLeading(leader) => leader,
+                Ended::Lost => None,
+            };
+            unanswered.retain(|write| !write.is_abandoned());
+            if before != unanswered.front().map(|write| write.number) {
+                backoff.reset();
+            }
+            tokio::time::sleep(backoff.fail()).await;
+        }
+    }
+
+    /// Sends where the writes go now.
+    async fn send_on(
+        &self,
+        member: &Member,
+        write_target: &WriteTarget,
+        hint: Option<MemberId>,
+        unanswered: &mut VecDeque<Write>,
+    ) -> Ended {
+        let own = match write_target {
+            WriteTarget::Paused => std::future::pending().await,
+            WriteTarget::Isolated(host) => host.replica(self.shard),
+            WriteTarget::Cluster => match member.leader_of(self.shard, hint) {
+                Some(leader) if leader != member.me() => {
+                    return tokio::select! {
+                        ended = self.remote(member, leader, unanswered) => ended,
+                        // A leader that fell silent is replaced long before its connection breaks.
+                        next = self.replaced(member, leader) => Ended::NotLeading(Some(next)),
+                    };
+                }
+                leader => leader.and(member.replica(self.shard)).map(|replica| replica.replica.clone()),
+            },
+        };
+        match own {
+            Some(replica) => self.local(&replica, unanswered).await,
+            None => Ended::NotLeading(None),
+        }
+    }
+
+    /// Sends to this member's own replica.
+    async fn local(&self, replica: &Replica, unanswered: &mut VecDeque<Write>) -> Ended {
+        let Some(mut session) = replica.intake.session() else { return Ended::NotLeading(None) };
+        let backlog = &replica.feed.backlog;
+        let mut pending: FuturesOrdered<Pending> = FuturesOrdered::new();
+        let mut offered = 0;
+        loop {
+            while offered < unanswered.len() {
+                match self.offer(replica, &mut session, &mut unanswered[offered]) {
+                    Ok(answer) => pending.push_back(answer),
+                    Err(NotTaken) => return Ended::NotLeading(None),
+                }
+                offered += 1;
+            }
+            tokio::select! {
+                biased;
+                Some(answer) = pending.next() => match answer {
+                    Ok(()) => {
+                        offered -= 1;
+                        answered(unanswered.pop_front());
+                    }
+                    Err(NotTaken) => return Ended::Lost,
+                },
+                // Writes that are committed are answered also while the next one waits for room.
+                () = async { self.arrived().await; backlog.wait_for_room().await }, if offered < IN_FLIGHT_MAX => {
+                    unanswered.extend(self.next());
+                }
+            }
+        }
+    }
+
+    fn offer(
+        &self,
+        replica: &Replica,
+        session: &mut Session,
+        write: &mut Write,
+    ) -> Result<Pending, NotTaken> {
+        let known = session.known();
+        let new =
+            if write.series > known { self.directory.lock().series(known, write.series) } else { Vec::new() };
+        replica.intake.offer(session, write.identity, &new, &mut write.entry)
+    }
+
+    /// Sends to another member.
+    async fn remote(&self, member: &Member, leader: MemberId, unanswered: &mut VecDeque<Write>) -> Ended {
+        let (frames, outgoing) = mpsc::channel(FRAMES_MAX);
+        let topic = Topic { kind: kind::INGEST, group: shard::entry::group(self.shard) };
+        let stream = member.carrier().stream(leader, topic, ReceiverStream::new(outgoing).boxed());
+        let mut acks = match stream.await {
+            Ok(acks) => acks,
+            Err(CarryError::Refused(text)) => return Ended::NotLeading(read_hint(&text)),
+            Err(_) => return Ended::Lost,
+        };
+        let (mut known, mut sent) = (0, 0);
+        loop {
+            while sent < unanswered.len() {
+                while unanswered[sent].series - known.min(unanswered[sent].series) > SERIES_MAX {
+                    if frames.send(self.define(&mut known)).await.is_err() {
+                        return Ended::Lost;
+                    }
+                }
+                let frame = self.frame(&mut unanswered[sent], &mut known);
+                if frames.send(frame).await.is_err() {
+                    return Ended::Lost;
+                }
+                sent += 1;
+            }
+            tokio::select! {
+                biased;
+                ack = acks.next() => {
+                    let Some(Ok(ack)) = ack else { return Ended::Lost };
+                    let Some(number) = ack.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)) else {
+                        return Ended::NotLeading(None);
+                    };
+                    while unanswered.front().is_some_and(|write| write.number <= number) && sent > 0 {
+                        sent -= 1;
+                        answered(unanswered.pop_front());
+                    }
+                }
+                () = self.arrived(), if sent < IN_FLIGHT_MAX => unanswered.extend(self.next()),
+            }
+        }
+    }
+
+    /// Waits until another member than `leader` leads the shard.
+    async fn replaced(&self, member: &Member, leader: MemberId) -> MemberId {
+        loop {
+            tokio::time::sleep(LOOK).await;
+            if let Some(next) = member.replaced(self.shard, leader) {
+                return next;
+            }
+        }
+    }
+
+    /// The next series that the receiver lacks, in a frame without a write.
+    fn define(&self, known: &mut u32) -> Bytes {
+        let first_series = *known;
+        *known += SERIES_MAX;
+        let new_series = self.directory.lock().series(first_series, *known);
+        let mut frame = vec![0; HEADER];
+        model::codec::encode(&Entry { clock: 0, first_series, new_series, runs: Vec::new() }, &mut frame);
+        frame.into()
+    }
+
+    /// A write as a frame: number, identity, and the entry with the series that the receiver lacks.
+    pub(super) fn frame(&self, write: &mut Write, known: &mut u32) -> Bytes {
+        let entry = &mut write.entry;
+        if write.series > *known {
+            entry.new_series = self.directory.lock().series(*known, write.series);
+        }
+        entry.first_series = *known;
+        *known = (*known).max(write.series);
+        let mut frame = Vec::with_capacity(80 + entry.points() * 48);
+        for word in [write.number, write.identity.0, write.identity.1] {
+            frame.extend(word.to_le_bytes());
+        }
+        model::codec::encode(entry, &mut frame);
+        entry.new_series = Vec::new();
+        frame.into()
+    }
+}
+
+fn answered(write: Option<Write>) {
+    if let Some(write) = write {
+        // The client may have given up.
+        let _ = write.done.send(Ok(()));
+    }
+}
+
+const HINT: &str = "does not lead the shard; leader=";
+
+/// The refusal of a member that does not lead.
+pub fn not_leading(leader: Option<MemberId>) -> String {
+    match leader {
+        Some(leader) => format!("{HINT}{leader}"),
+        None => HINT.to_owned(),
+    }
+}
+
+fn read_hint(text: &str) -> Option<MemberId> {
+    text.strip_prefix(HINT)?.parse().ok()
+}
+
+/// The leader's side of a stream of writes: takes the frames, and acknowledges those that are
+/// committed. Ends when the stream does, or when the member leads no more.
+pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: mpsc::Sender<Bytes>) {
+    let Some(mut session) = replica.intake.session() else { return };
+    let mut decoder = Decoder::new();
+    let mut pending: FuturesOrdered<_> = FuturesOrdered::new();
+    // Waits for room. Writes that are committed are acknowledged meanwhile.
+    let mut next: Option<Bytes> = None;
+    loop {
+        tokio::select! {
+            biased;
+            Some((number, answer)) = pending.next() => {
+                let Ok(()): Result<(), NotTaken> = answer else { return };
+                let number: u64 = number;
+                if acks.send(Bytes::copy_from_slice(&number.to_le_bytes())).await.is_err() {
+                    return;
+                }
+            }
+            frame = frames.next(), if next.is_none() && pending.len() < IN_FLIGHT_MAX => {
+                let Some(Ok(frame)) = frame else { return };
+                next = Some(frame);
+            }
+            () = replica.feed.backlog.wait_for_room(), if next.is_some() => {
+                let frame = next.take().unwrap_or_default();
+                match take(&replica, &mut session, &mut decoder, &frame) {
+                    Ok(Some((number, answer))) => pending.push_back(async move { (number, answer.await) }),
+                    Ok(None) => {}
+                    Err(why) => {
+                        if let Some(why) = why {
+                            tracing::error!(shard = replica.shard, why, "another member sent points that cannot be read; are all of one version?");
+                        }
+                        return;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// `None`: the frame only tells of series.
+fn take(
+    replica: &Replica,
+    session: &mut Session,
+    decoder: &mut Decoder,
+    frame: &[u8],
+) -> Result<Option<(u64, Pending)>, Option<String>> {
+    let word = |at: usize| Some(u64::from_le_bytes(*frame.get(at * 8..)?.first_chunk()?));
+    let (Some(number), Some(sender), Some(own)) = (word(0), word(1), word(2)) else {
+        return Err(Some("a frame is too short".into()));
+    };
+    let mut entry =
+        decoder.decode(&frame[HEADER..], session.known()).map_err(|error| Some(error.to_string()))?;
+    let series = std::mem::take(&mut entry.new_series);
+    if number == 0 {
+        return replica.intake.define(session, &series).map(|()| None).map_err(|NotTaken| None);
+    }
+    let answer = replica.intake.offer(session, (sender, own), &series, &mut entry);
+    Ok(Some((number, answer.map_err(|NotTaken| None)?)))
+}

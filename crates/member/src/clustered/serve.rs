@@ -1,0 +1,255 @@
+//! Answers the requests of other members.
+
+use super::Member;
+use super::replica::GroupReplica;
+use super::sender::{not_leading, receive};
+use crate::host::SETTLE;
+use crate::wire;
+use crate::wire::{Join, Joined, Order, Settled};
+use bytes::Bytes;
+use cluster::raft::{Group, Groups};
+use cluster::{Carrier, Frames, MemberId, Receiver, Topic, carrier::kind};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use futures::stream::{BoxStream, StreamExt};
+use shard::entry::group;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+/// Additional time for the answer to travel.
+const ANSWER: Duration = Duration::from_millis(500);
+
+/// Acknowledgements that wait for the connection.
+const ACKS_MAX: usize = 256;
+
+/// Answers for the member, as long as there is one.
+pub struct Service(pub Weak<Member>);
+
+impl Service {
+    /// The member, for a caller that may ask it this.
+    fn member(&self, from: MemberId, topic: Topic) -> Result<Arc<Member>, String> {
+        let member = self.0.upgrade().ok_or_else(|| "the member is stopping".to_owned())?;
+        member.check_membership(from, topic)?;
+        Ok(member)
+    }
+}
+
+impl Receiver for Service {
+    fn call(&self, from: MemberId, topic: Topic, body: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
+        let member = self.member(from, topic);
+        async move {
+            let member = member?;
+            match topic.kind {
+                kind if Groups::handles(kind) => member.groups.call(from, topic, body).await,
+                _ => member.answer(from, topic, &body).await,
+            }
+        }
+        .boxed()
+    }
+
+    fn stream(
+        &self,
+        from: MemberId,
+        topic: Topic,
+        received: Frames,
+    ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
+        let member = self.member(from, topic);
+        async move {
+            let member = member?;
+            match topic.kind {
+                kind if Groups::handles(kind) => member.groups.stream(from, topic, received).await,
+                kind::INGEST => member.ingest(topic.group, received),
+                other => {
+                    Err(format!("there is no stream of kind {other} here; are all members of one version?"))
+                }
+            }
+        }
+        .boxed()
+    }
+
+    fn upload(
+        &self,
+        from: MemberId,
+        topic: Topic,
+        received: Frames,
+    ) -> BoxFuture<'static, Result<Bytes, String>> {
+        let member = self.member(from, topic);
+        async move { member?.groups.upload(from, topic, received).await }.boxed()
+    }
+}
+
+impl Member {
+    /// Refuses callers that know the secret but are no members; they may only ask to join.
+    ///
+    /// Raft has to get through to a member whose catalog is old: one that was away hears of newer members
+    /// from a leader that may be one of them, and one that joins has no catalog yet. For Raft it is enough
+    /// to belong to the group, or to be seen in this cluster by gossip, and so by operators.
+    fn check_membership(&self, from: MemberId, topic: Topic) -> Result<(), String> {
+        let (is_member, is_removed, has_cluster) = {
+            let catalog = self.replicated().catalog.read_recursive();
+            (catalog.member(from).is_some(), catalog.removed(from).is_some(), catalog.cluster().is_some())
+        };
+        if is_member || topic.kind == kind::JOIN {
+            return Ok(());
+        }
+        let in_group = || {
+            let status = self.groups.get(topic.group).map(|group| group.status()).unwrap_or_default();
+            status.voters.contains(&from) || status.learners.contains(&from)
+        };
+        let is_new = || !is_removed && (!has_cluster || self.is_seen_in_cluster(from));
+        if Groups::handles(topic.kind) && (in_group() || is_new()) {
+            return Ok(());
+        }
+        tracing::debug!(from, kind = topic.kind, "refused a caller that is not a member");
+        Err("you are not a member of this cluster".to_owned())
+    }
+
+    /// Gossip says that somebody is there and belongs to this cluster.
+    fn is_seen_in_cluster(&self, id: MemberId) -> bool {
+        let own = self.identity.cluster.load();
+        self.network().seen().iter().any(|seen| seen.about.id == id && seen.alive && seen.cluster == **own)
+    }
+
+    async fn answer(&self, from: MemberId, topic: Topic, body: &Bytes) -> Result<Bytes, String> {
+        match topic.kind {
+            kind::JOIN => match wire::decode(body)? {
+                Join::TakeIn { member, shards } => {
+                    if member.id != from {
+                        return Err("a member can only ask for itself".to_owned());
+                    }
+                    Ok(wire::encode(&self.admit_member(member, shards).await))
+                }
+                Join::Ask { address } => Ok(wire::encode(&self.go_to(&address).await)),
+                Join::WaitFor(founder) => {
+                    if founder.id != from {
+                        return Err("a member can only ask for itself".to_owned());
+                    }
+                    Ok(wire::encode(&self.wait_for(&founder)))
+                }
+                Join::Founds => Ok(wire::encode(&self.is_bootstrapping())),
+            },
+            kind::PROPOSE => Ok(wire::encode(&self.propose_here(body.clone()).await)),
+            kind::READ_INDEX => Ok(wire::encode(&self.read_index_here().await)),
+            kind::SETTLE => {
+                let (index, settled) = wire::decode(body)?;
+                Ok(wire::encode(&self.host.settle(index, settled).await))
+            }
+            kind::ORDER => {
+                match wire::decode(body)? {
+                    Order::HandOver { to } => self.execute(topic.group, to).await?,
+                    Order::SaveWhole => self.save_whole(topic.group)?,
+                    Order::LetGo => self.confirm_released(topic.group, from).await?,
+                }
+                Ok(Bytes::new())
+            }
+            other => self.host.calls.dispatch(other, body.clone()).await,
+        }
+    }
+
+    /// This member's replica of the shard that a group belongs to.
+    fn replica_of(&self, number: u64) -> Option<Arc<GroupReplica>> {
+        let shard = number.checked_sub(group(0)).and_then(|shard| u32::try_from(shard).ok());
+        self.replica(shard?)
+    }
+
+    /// Begins to send a whole checkpoint of a shard that this member leads.
+    fn save_whole(&self, number: u64) -> Result<(), String> {
+        let replica = self.replica_of(number).filter(|replica| replica.intake.is_open());
+        let replica = replica.ok_or("this member does not lead the shard")?;
+        let state = self.host.recovery.state.clone();
+        tokio::spawn(async move {
+            if let Err(why) = replica.save_whole(&state).await {
+                tracing::info!(shard = replica.shard, why, "the full checkpoint was not accepted");
+            }
+        });
+        Ok(())
+    }
+
+    /// Fails unless this member leads the group, and `id` does not belong to it.
+    async fn confirm_released(&self, number: u64, id: MemberId) -> Result<(), String> {
+        let group = self.groups.get(number).ok_or("this member has no part in that group")?;
+        match group.has_let_go(id).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err("the group still counts on that member".to_owned()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    fn ingest(&self, number: u64, frames: Frames) -> Result<BoxStream<'static, Bytes>, String> {
+        let replica = self.replica_of(number).ok_or_else(|| not_leading(None))?;
+        if !replica.intake.takes_points() {
+            let leader = replica.group.status().leader.filter(|leader| *leader != self.me());
+            return Err(not_leading(leader));
+        }
+        let (acks, outgoing) = mpsc::channel(ACKS_MAX);
+        tokio::spawn(receive(replica.replica.clone(), frames, acks));
+        Ok(ReceiverStream::new(outgoing).boxed())
+    }
+
+    /// An operator wants this member to join the cluster of whoever is at an address.
+    async fn go_to(&self, address: &str) -> Joined {
+        if let Some(cluster) = self.cluster_id() {
+            return Joined::Welcome { cluster, uuid: self.uuid.clone() };
+        }
+        let join = Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards };
+        let topic = Topic { kind: kind::JOIN, group: 0 };
+        let answer = self.network().call_address(address, topic, wire::encode(&join), SETTLE).await;
+        match answer.map_err(|error| error.to_string()).and_then(|answer| wire::decode(&answer)) {
+            Ok(joined) => {
+                if let Joined::Welcome { cluster, .. } = &joined {
+                    self.enter(cluster);
+                }
+                joined
+            }
+            Err(why) => Joined::NotNow(why),
+        }
+    }
+
+    /// Gossip may not have heard again of a member that leads already.
+    fn leads_shard(&self, id: MemberId) -> bool {
+        self.replicas.read().values().any(|replica| replica.group.status().leader == Some(id))
+    }
+
+    /// Waits until all members that are there have a change of the catalog in force. False if some did
+    /// not say so in time.
+    pub async fn settle_all(&self, index: u64, wanted: Settled) -> bool {
+        let others: Vec<MemberId> = {
+            let catalog = self.replicated().catalog.read_recursive();
+            catalog
+                .members()
+                .map(|member| member.id)
+                .filter(|id| *id != self.me() && (self.is_seen(*id) || self.leads_shard(*id)))
+                .collect()
+        };
+        let topic = Topic { kind: kind::SETTLE, group: 0 };
+        let asked = others.into_iter().map(|id| async move {
+            let question = wire::encode(&(index, wanted));
+            match self.carrier().call(id, topic, question, wanted.limit() + ANSWER).await {
+                Ok(answer) => wire::decode(&answer).unwrap_or(false),
+                Err(error) => {
+                    tracing::info!(member = self.name_of(id), %error, "a member does not say whether it has a change in force");
+                    false
+                }
+            }
+        });
+        let (here, others) = tokio::join!(self.host.settle(index, wanted), futures::future::join_all(asked));
+        here && others.into_iter().all(|settled| settled)
+    }
+
+    /// Hands a group that this member leads over.
+    pub(super) async fn execute(&self, number: u64, to: Option<MemberId>) -> Result<(), String> {
+        let group: Group = self.groups.get(number).ok_or("this member has no part in that group")?;
+        let status = group.status();
+        if !status.leads() {
+            return Err("this member does not lead that group any more; try again".to_owned());
+        }
+        let best = || {
+            let others = status.voters.iter().filter(|id| **id != self.me() && self.is_seen(**id));
+            others.copied().max_by_key(|id| status.followers.get(id).copied().flatten())
+        };
+        let to = to.or_else(best).ok_or("no other voting member is available")?;
+        group.hand_over(to, SETTLE).await.map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,281 @@
+//! Keeps the replicas on this member that the catalog wants here, and knows who leads each shard.
+
+use super::Member;
+use super::leadership::follow;
+use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
+use crate::replica::Replica;
+use crate::wire;
+use crate::wire::Order;
+use catalog::{MemberStatus, ShardPlace};
+use cluster::raft::{self, Group, Timing};
+use cluster::rpc::Address;
+use cluster::{Carrier, MemberId, Topic, carrier::kind};
+use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt};
+use shard::entry::group;
+use shard::feed::Feed;
+use shard::saved::prefix;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+use store::Family;
+
+/// Longest wait before the catalog is looked at, when nothing says that it has changed.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// Time between two looks at the catalog.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// Longest wait for another member to say whether a group has let this one go.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Longest delay before followers of a shard hear of a commit. They can wait, because they only keep the log.
+const PATIENCE: Duration = Duration::from_millis(20);
+
+/// Starts and gives up replicas as the catalog says. It may not know yet that this member has become a voter of a group,
+/// so a copy stays until the group has let this member go.
+pub async fn keep(member: Arc<Member>) {
+    let mut applied = member.replicated().applied.subscribe();
+    loop {
+        let places: Vec<(u32, ShardPlace)> = member
+            .replicated()
+            .catalog
+            .read_recursive()
+            .places()
+            .map(|(shard, place)| (shard, place.clone()))
+            .collect();
+        join_all(places.iter().map(|(shard, place)| keep_shard(&member, *shard, place))).await;
+        let _ = tokio::time::timeout(LOOK, applied.changed()).await;
+        // Many changes come together as a rule.
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn keep_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
+    let mine = place.replicas.contains(&member.me()) || place.voters.contains(&member.me());
+    let bounds = member.host.recovery.log.bounds(group(shard));
+    let has_copy = bounds.last.or(bounds.purged).is_some();
+    match member.replica(shard) {
+        None if mine || has_copy => start(member, shard, !place.voters.is_empty()).await,
+        Some(replica) if replica.group.has_diverged() => {
+            tracing::warn!(
+                shard,
+                "after a power failure the other members lack what this one has: it resets its replica to their state"
+            );
+            stop(member, &replica).await;
+            forget(member, shard).await;
+        }
+        Some(replica) if !mine => leave(member, &replica, place).await,
+        _ => {}
+    }
+}
+
+async fn start(member: &Arc<Member>, shard: u32, joins: bool) {
+    match open(member, shard, joins).await {
+        Ok(replica) => {
+            member.groups.add(&replica.group);
+            member.host.add_replica(replica.replica.clone());
+            member.replicas.write().insert(shard, replica.clone());
+            member.host.spawn(follow(member.clone(), replica));
+        }
+        Err(why) => {
+            tracing::error!(shard, why, "cannot start this member's replica of a shard; retrying")
+        }
+    }
+}
+
+async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupReplica>, String> {
+    let (host, recovery) = (&member.host, &member.host.recovery);
+    let saved = Arc::new(Saved::of(&recovery.state, shard).map_err(|error| error.to_string())?);
+    let (worker, backlog) = (host.worker(shard).clone(), host.backlog.clone());
+    let feed = Arc::new(Feed::new(shard, worker, backlog, saved.get().0));
+    let (log, state) = (recovery.log.clone(), recovery.state.clone());
+    let machine = ShardMachine { feed: feed.clone(), saved: saved.clone(), log, state };
+    let options = raft::Options {
+        me: member.me(),
+        group: group(shard),
+        timing: Timing { patience: PATIENCE, ..member.options.raft.clone() },
+        sync: host.options.sync == store::Sync::Always,
+        spool: member.spool(),
+        joins,
+    };
+    let carrier = member.carrier.clone();
+    let (log, state) = (recovery.log.clone(), recovery.state.clone());
+    let group = Group::start(options, log, state, carrier, machine).await;
+    let group = group.map_err(|error| error.to_string())?;
+    let replica = Replica::new(Arc::new(GroupJournal(group.clone())), feed, recovery.clock.clone());
+    Ok(Arc::new(GroupReplica::new(Arc::new(replica), group, saved)))
+}
+
+/// Gives up a replica that belongs elsewhere now, if its group has let this member go.
+async fn leave(member: &Member, replica: &Arc<GroupReplica>, place: &ShardPlace) {
+    if !member.is_released(replica.shard, place).await {
+        return;
+    }
+    stop(member, replica).await;
+    // The group may have taken this member in again meanwhile. From now on it cannot count on it.
+    if member.is_released(replica.shard, place).await {
+        forget(member, replica.shard).await;
+    }
+}
+
+async fn stop(member: &Member, replica: &Arc<GroupReplica>) {
+    let shard = replica.shard;
+    member.replicas.write().remove(&shard);
+    member.host.remove_replica(shard);
+    member.groups.remove(group(shard));
+    replica.intake.close();
+    replica.feed.unlead();
+    replica.group.stop().await;
+}
+
+/// Deletes the log and the checkpoint of a shard.
+async fn forget(member: &Member, shard: u32) {
+    let recovery = member.host.recovery.clone();
+    let forgotten = tokio::task::spawn_blocking(move || -> Result<(), String> {
+        raft::forget(&recovery.log, &recovery.state, group(shard)).map_err(|error| error.to_string())?;
+        let whole = prefix(shard);
+        recovery.state.delete_prefix(Family::Checkpoints, &whole, true).map_err(|error| error.to_string())
+    });
+    match forgotten.await {
+        Ok(Ok(())) => {
+            tracing::info!(shard, "removed the replica of a shard")
+        }
+        Ok(Err(why)) => tracing::error!(shard, why, "cannot remove what is left of a replica"),
+        Err(error) => tracing::error!(shard, %error, "cannot remove what is left of a replica"),
+    }
+}
+
+/// Tells the link where members are, whenever that changes.
+pub async fn keep_addresses(member: Arc<Member>) {
+    let mut applied = member.replicated().applied.subscribe();
+    let mut seen = member.network().changes();
+    let mut alive = BTreeSet::new();
+    loop {
+        alive = member.set_addresses(&alive);
+        tokio::select! {
+            changed = applied.changed() => if changed.is_err() { return },
+            changed = seen.changed() => if changed.is_err() { return },
+        }
+        // Many changes come together as a rule.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+fn host(address: &str) -> String {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    host.trim_start_matches('[').trim_end_matches(']').to_owned()
+}
+
+impl Member {
+    /// Returns the members that are there; those that were not in `before` are back, and are dialed
+    /// at once.
+    fn set_addresses(&self, before: &BTreeSet<MemberId>) -> BTreeSet<MemberId> {
+        let mut addresses = BTreeMap::new();
+        let mut greeted = Vec::new();
+        for member in self.replicated().catalog.read_recursive().members() {
+            addresses.insert(member.id, Address { name: host(&member.rpc), rpc: member.rpc.clone() });
+            if member.id != self.me() {
+                greeted.push(member.gossip.clone());
+            }
+        }
+        self.network().set_members(greeted);
+        // What a member says of itself now counts more than what was agreed on when it was last here.
+        for seen in self.network().seen().iter().filter(|seen| seen.alive) {
+            let rpc = seen.about.rpc.clone();
+            addresses.insert(seen.about.id, Address { name: host(&rpc), rpc });
+        }
+        addresses.remove(&self.me());
+        self.network().set_addresses(addresses);
+        let seen = self.network().seen();
+        let gone = |id: &MemberId| self.replicated().catalog.read_recursive().removed(*id).is_some();
+        seen.iter().map(|seen| seen.about.id).filter(gone).for_each(|id| self.network().forget(id));
+        let alive: BTreeSet<MemberId> =
+            seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
+        alive.difference(before).for_each(|id| self.network().retry_now(*id));
+        alive
+    }
+
+    /// The leader of a shard's group confirms that this member does not belong to the group.
+    async fn is_released(&self, shard: u32, place: &ShardPlace) -> bool {
+        let topic = Topic { kind: kind::ORDER, group: group(shard) };
+        let order = wire::encode(&Order::LetGo);
+        // This member may not hear any more who leads.
+        let others: BTreeSet<MemberId> = place.replicas.iter().chain(&place.voters).copied().collect();
+        let others = others.into_iter().filter(|id| *id != self.me() && self.is_seen(*id));
+        let asked = others.map(|id| self.carrier().call(id, topic, order.clone(), ANSWER_TIMEOUT));
+        asked.collect::<FuturesUnordered<_>>().any(async |answer| answer.is_ok()).await
+    }
+
+    /// The host part of a member's peer address.
+    pub(super) fn host_of(&self, id: MemberId) -> Option<String> {
+        let known = self.replicated().catalog.read_recursive().member(id).map(|member| host(&member.rpc));
+        known.or_else(|| {
+            let seen = self.network().seen();
+            seen.iter().find(|seen| seen.about.id == id).map(|seen| host(&seen.about.rpc))
+        })
+    }
+
+    /// A member's name, for people.
+    pub fn name_of(&self, id: MemberId) -> String {
+        let catalog = self.replicated().catalog.read_recursive();
+        catalog.member(id).map_or_else(|| format!("{id:x}"), |member| member.name.to_string())
+    }
+
+    /// The status of a member in the catalog.
+    pub fn status_of(&self, id: MemberId) -> Option<MemberStatus> {
+        self.replicated().catalog.read_recursive().member(id).map(|member| member.status)
+    }
+
+    /// Gossip says that the member is there.
+    pub fn is_seen(&self, id: MemberId) -> bool {
+        id == self.me() || self.network().seen().iter().any(|seen| seen.about.id == id && seen.alive)
+    }
+
+    /// The new leader of a shard, if this member's own replica knows another one than `leader`.
+    pub fn replaced(&self, shard: u32, leader: MemberId) -> Option<MemberId> {
+        let status = self.replica(shard)?.group.status();
+        status.leader.filter(|now| *now != leader)
+    }
+
+    /// Why a shard may not take a write, for its writer.
+    pub fn explain_timeout(&self, shard: u32) -> String {
+        if let Some(why) = self.no_quorum() {
+            return why;
+        }
+        let catalog = self.replicated().catalog.read_recursive();
+        let Some(place) = catalog.place(shard) else { return format!("shard {shard} is not placed yet") };
+        let gone = place.voters.iter().filter(|id| !self.is_seen(**id));
+        let gone: Vec<String> =
+            gone.filter_map(|id| catalog.member(*id)).map(|member| member.name.to_string()).collect();
+        match gone.is_empty() {
+            true => format!("shard {shard} has not responded"),
+            false => format!("shard {shard} has not responded, missing {}", gone.join(", ")),
+        }
+    }
+
+    /// The replica is still this member's.
+    pub(super) fn keeps(&self, replica: &Arc<GroupReplica>) -> bool {
+        self.replicas.read().get(&replica.shard).is_some_and(|kept| Arc::ptr_eq(kept, replica))
+    }
+
+    /// The leader of a shard as this member's own replica knows it, or else the `hint` of another member.
+    /// Without either it returns the members with a replica in turn, because each knows the leader better.
+    pub fn leader_of(&self, shard: u32, hint: Option<MemberId>) -> Option<MemberId> {
+        static TURN: AtomicUsize = AtomicUsize::new(0);
+        let own = self.replica(shard).and_then(|replica| {
+            let status = replica.group.status();
+            status.leader.filter(|leader| *leader == self.me() || self.is_seen(*leader))
+        });
+        let hint = hint.filter(|id| *id != self.me() && self.is_seen(*id));
+        own.or(hint).or_else(|| {
+            let catalog = self.replicated().catalog.read_recursive();
+            let place = catalog.place(shard)?;
+            let keepers = if place.voters.is_empty() { &place.replicas } else { &place.voters };
+            let others: Vec<MemberId> =
+                keepers.iter().copied().filter(|id| *id != self.me() && self.is_seen(*id)).collect();
+            (!others.is_empty()).then(|| others[TURN.fetch_add(1, Relaxed) % others.len()])
+        })
+    }
+}

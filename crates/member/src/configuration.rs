@@ -1,0 +1,147 @@
+//! The configuration in force: files and environment, with the overrides that the members have agreed on.
+
+use crate::options::{Configure, Configured, Options};
+use arc_swap::ArcSwap;
+use catalog::ConfigOverrides;
+use config::{Config, Overrides};
+use parking_lot::Mutex;
+use pipeline::Server;
+use status::ServiceView;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+
+/// Time after which sections that were refused are tried again: the file that they lack may be there.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// The sections whose overrides this member does without, and why.
+#[derive(Default)]
+struct Refused {
+    sections: BTreeMap<String, String>,
+    tried: Option<Instant>,
+}
+
+pub struct Configuration {
+    /// Without overrides.
+    pub base: Arc<Config>,
+    configure: Configure,
+    /// For tasks that are built from now on.
+    pub server: ArcSwap<Server>,
+    /// The configuration in force.
+    pub current: watch::Sender<Arc<Config>>,
+    /// Of the overrides that were applied last.
+    revision: Mutex<u64>,
+    refused: Mutex<Refused>,
+    pub unusable: LastSearch,
+}
+
+impl Configuration {
+    /// Brings overrides into the options of an engine.
+    pub fn open(options: &mut Options, overrides: &ConfigOverrides) -> Configuration {
+        let base = options.services.config.clone();
+        let skipped = if base.skip_config_overrides { overrides.revision } else { 0 };
+        let configuration = Configuration {
+            configure: options.configure.clone(),
+            server: ArcSwap::from_pointee(options.server.clone()),
+            current: watch::Sender::new(base.clone()),
+            revision: Mutex::new(skipped),
+            refused: Mutex::default(),
+            unusable: LastSearch::default(),
+            base,
+        };
+        if let Some((config, configured)) = configuration.follow(overrides) {
+            options.set(configured);
+            configuration.server.store(Arc::new(options.server.clone()));
+            configuration.current.send_replace(config);
+        }
+        configuration
+    }
+
+    /// The overrides, if the API may change the configuration.
+    pub fn overrides(&self, replicated: &ConfigOverrides) -> Option<Overrides> {
+        let overrides = match replicated.revision {
+            0 => Overrides::default(),
+            // Another version has written what this one cannot read.
+            _ => serde_json::from_str(&replicated.json).unwrap_or_default(),
+        };
+        self.base.config_override.enabled.then_some(overrides)
+    }
+
+    /// What overrides lead to, if they are new, or if a section that was refused can be used now.
+    pub(crate) fn follow(&self, replicated: &ConfigOverrides) -> Option<(Arc<Config>, Configured)> {
+        let overrides = self.overrides(replicated)?;
+        let is_new =
+            std::mem::replace(&mut *self.revision.lock(), replicated.revision) != replicated.revision;
+        let mut refused = self.refused.lock();
+        let is_due = refused.tried.is_some_and(|tried| tried.elapsed() >= RETRY);
+        if !is_new && (refused.sections.is_empty() || !is_due) {
+            return None;
+        }
+        let sections = RefCell::new(BTreeMap::new());
+        let accepted = self.accepted(&overrides, |section, why| {
+            tracing::error!(section, why, "this member ignores the configuration overrides");
+            sections.borrow_mut().insert(section.to_owned(), why.to_owned());
+        });
+        let before = std::mem::replace(&mut refused.sections, sections.into_inner());
+        refused.tried = Some(Instant::now());
+        if !is_new && refused.sections.keys().eq(before.keys()) {
+            return None;
+        }
+        drop(refused);
+        self.try_out(&accepted, "")
+            .inspect_err(|why| tracing::error!(why, "the configuration is unchanged"))
+            .ok()
+    }
+
+    pub fn refused(&self) -> Vec<ServiceView> {
+        let refused = self.refused.lock();
+        let refused = refused.sections.iter().map(|(section, why)| ServiceView {
+            name: section.clone(),
+            why: format!("it ignores the overrides set through the API: {why}"),
+            ..ServiceView::default()
+        });
+        refused.collect()
+    }
+
+    /// Leaves out the sections that this member refuses.
+    pub fn accepted(&self, overrides: &Overrides, refused: impl Fn(&str, &str)) -> Overrides {
+        if self.try_out(overrides, "").is_ok() {
+            return overrides.clone();
+        }
+        overrides.sections().fold(Overrides::default(), |accepted, section| {
+            let more = accepted.clone().and(overrides.only(|other| other == section));
+            match self.try_out(&more, section) {
+                Ok(_) => more,
+                Err(why) => {
+                    refused(section, &why);
+                    accepted
+                }
+            }
+        })
+    }
+
+    /// Checks a configuration, and makes what it describes. `place` is the element that has changed, for errors.
+    pub fn try_out(&self, overrides: &Overrides, place: &str) -> Result<(Arc<Config>, Configured), String> {
+        let config = self.base.with(overrides)?;
+        let hidden = |text| config.without_secrets(text);
+        config.check(&self.base).map_err(|why| {
+            hidden(format!("failed to override configuration {place}: failed validation: {why}"))
+        })?;
+        let configured = self.configure.call(&config, &self.server.load());
+        let configured =
+            configured.map_err(|why| hidden(format!("failed to update configuration {place}: {why}")))?;
+        Ok((Arc::new(config), configured))
+    }
+}
+
+/// The result of the last search, and when the next one is due.
+#[derive(Default)]
+pub struct LastSearch(pub(crate) Mutex<Option<(Vec<ServiceView>, Instant)>>);
+
+impl LastSearch {
+    pub fn forget(&self) {
+        *self.0.lock() = None;
+    }
+}

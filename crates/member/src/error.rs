@@ -1,0 +1,97 @@
+//! Errors of opening a member, of writes and of catalog changes.
+
+use shard::entry::POINTS_BYTES_MAX;
+use status::ClusterError;
+use std::time::Duration;
+
+/// The engine cannot be opened or go on.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The store.
+    #[error(transparent)]
+    Store(#[from] store::Error),
+    /// The control state does not read.
+    #[error(transparent)]
+    Catalog(#[from] catalog::Error),
+    #[error(transparent)]
+    Migration(#[from] Box<migrate::Error>),
+    /// A shard cannot be brought back.
+    #[error("{0}")]
+    Shard(String),
+    /// The data directory was made for another number of shards.
+    #[error(
+        "the data directory has {found} shards, the configuration says {wanted}: set [cluster] shards = {found}"
+    )]
+    Shards { found: u32, wanted: u32 },
+    /// The member cannot take part in its cluster.
+    #[error("{0}")]
+    Cluster(String),
+    /// A thread does not start.
+    #[error("cannot start a thread: {0}")]
+    Thread(#[from] std::io::Error),
+}
+
+/// Explains why a member stops at a committed entry that it cannot decode.
+pub fn needs_newer_build(index: u64, error: impl std::fmt::Display) -> String {
+    format!(
+        "this member stops at log entry {index}, which it cannot apply. It supports cluster versions up to \
+         {}: install the release that the other members run. Cause: {error}",
+        catalog::version::SUPPORTED
+    )
+}
+
+/// A write is not taken.
+#[derive(Debug, thiserror::Error)]
+pub enum WriteError {
+    /// The body is not line protocol.
+    #[error(transparent)]
+    Line(#[from] line::Error),
+    /// The tasks do not keep up, and there is no room to queue more.
+    #[error(
+        "timeout: tasks have been behind for {0:?}, their queues hold {1} bytes; slow down, or look for the slow task with kapacitor show"
+    )]
+    Busy(Duration, usize),
+    /// The log does not take it.
+    #[error("cannot log the write: {0}")]
+    Log(#[from] store::Error),
+    /// A shard has no leader, or it does not answer.
+    #[error(
+        "timeout: the cluster did not confirm the write within {0:?}: {1}; it may have been accepted, so retrying it may count points twice"
+    )]
+    Unconfirmed(Duration, String),
+    /// The member cannot route writes now.
+    #[error("{0}; nothing was accepted, retry on another member or later")]
+    NotReady(String),
+    /// The server is stopping.
+    #[error("the server is stopping: retry on another member or later")]
+    Stopping,
+}
+
+impl WriteError {
+    /// The refusal of a write that would leave too large an entry in a shard's log.
+    pub fn too_large(entry_bytes: usize) -> Option<WriteError> {
+        let (bytes, limit) = (entry_bytes as u64, POINTS_BYTES_MAX as u64);
+        (bytes > limit).then_some(WriteError::Log(store::Error::TooLarge { bytes, limit }))
+    }
+}
+
+/// Why a change of the catalog was not made.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub enum ChangeError {
+    /// The catalog rejects it.
+    Rejected(String),
+    /// It was not made, because it cannot be agreed on now.
+    Unavailable(String),
+    /// It may have been made.
+    Unknown(String),
+}
+
+impl From<ChangeError> for ClusterError {
+    fn from(error: ChangeError) -> ClusterError {
+        match error {
+            ChangeError::Rejected(text) => ClusterError::Invalid(text),
+            ChangeError::Unavailable(text) | ChangeError::Unknown(text) => ClusterError::Unavailable(text),
+        }
+    }
+}

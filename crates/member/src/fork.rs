@@ -1,0 +1,206 @@
+//! Makes the data that a member begins with when it goes on alone: the catalog with this member as the only one, and of each
+//! shard that it keeps the last checkpoint and the log behind it.
+
+use crate::host::Host;
+use crate::replica::Replica;
+use crate::replicated::{changes, load_catalog};
+use catalog::{Catalog, Command, OutboxLimits};
+use cluster::raft::{
+    Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
+    read_committed,
+};
+use model::{Level, Name, Time};
+use serde::{Deserialize, Serialize};
+use shard::clock::wall;
+use shard::entry::{group, kind};
+use shard::saved::{POSITION, SavedShard, prefix};
+use status::AloneView;
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind::NotFound;
+use std::path::Path;
+use store::{Batch, DataDir, Family, Log, State};
+
+/// The file that stands for whole data. It holds the time in seconds since the Unix epoch.
+const BEGUN: &str = "begun";
+
+/// Key of a [`Begin`], where a member without others has nothing else.
+const BEGIN: &[u8] = b"begin";
+
+/// The last level of each alert, with the time of its event: by topic and event id.
+pub type Levels = BTreeMap<(Name, Name), (Time, Level)>;
+
+/// What was agreed on when the member went on alone.
+#[derive(Serialize, Deserialize)]
+pub struct Begin {
+    /// Index of the first entry behind the copy, by shard.
+    pub first: Vec<u64>,
+    /// Empty from cluster version 3 on, where the catalog keeps a journal.
+    pub levels: Levels,
+    /// The number of the last delivery that is agreed on.
+    pub last_delivery: u64,
+}
+
+/// There is data of this member alone.
+pub fn exists(dir: &Path) -> bool {
+    dir.join(BEGUN).exists()
+}
+
+/// When it went on alone, in seconds since the Unix epoch.
+pub fn since(dir: &Path) -> Option<i64> {
+    fs::read_to_string(dir.join(BEGUN)).ok()?.trim().parse().ok()
+}
+
+/// Forgets the data of this member alone.
+pub fn forget(dir: &Path) -> std::io::Result<()> {
+    match fs::remove_file(dir.join(BEGUN)).and_then(|()| fs::remove_dir_all(dir)) {
+        Err(error) if error.kind() != NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+pub fn make(host: &Host, dir: &Path) -> Result<(), String> {
+    if let Err(error) = fs::remove_dir_all(dir)
+        && error.kind() != NotFound
+    {
+        return Err(format!("cannot remove {}: {error}", dir.display()));
+    }
+    fill(host, dir).map_err(|error| format!("cannot copy the committed state: {error}"))?;
+    let now = (wall() / 1_000_000_000).to_string();
+    // It must survive a power failure, or the next start would drop what was taken.
+    let begun = DataDir::open(dir).and_then(|data_dir| data_dir.read_or_create(BEGUN, &now));
+    begun.map(drop).map_err(|error| error.to_string())
+}
+
+fn fill(host: &Host, dir: &Path) -> Result<(), crate::error::Error> {
+    let data_dir = DataDir::open(dir)?;
+    host.recovery.state.copy_to(&data_dir.state_dir())?;
+    let state = State::open(data_dir.state_dir())?;
+    let (log, _) = Log::open(data_dir.log_dir(), store::Options::default())?;
+    let mut catalog = load_catalog(&state)?;
+    let mut first = Vec::new();
+    for shard in 0..host.options.shards {
+        first.push(match host.replica(shard) {
+            Some(replica) => copy_log(host, &replica, &state, &log)?,
+            // Others keep it: here it begins with nothing, behind the last event that is known of it.
+            None => {
+                begin_log(host, &state, &log, shard, catalog.taken_of(shard).map_or(0, |last| last.index))?
+            }
+        });
+    }
+    for shard in 0..host.options.shards {
+        // This member may lack the last entries of a shard whose alerts it knows. What it takes now gets their indexes.
+        catalog.forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
+    }
+    let levels = if catalog.has_reconciler() { Levels::new() } else { levels(&catalog) };
+    let last_delivery = catalog.deliveries().map(|delivery| delivery.id.0).max().unwrap_or_default();
+    let (member, now) = (host.replicated.me, wall());
+    let (mut commands, mut delivered) = (Vec::new(), Vec::new());
+    if catalog.has_reconciler() {
+        let name = catalog
+            .member(member)
+            .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
+        commands.push(Command::Isolate { member: name, now, limits: OutboxLimits::default() });
+        delivered.extend(host.replicated.deliverer.unreported().iter().map(|delivery| delivery.id));
+        commands.push(Command::DeliveredAt { ids: delivered.clone(), member, now });
+    }
+    let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);
+    commands.extend(others.map(|id| Command::RemoveMember { id, now }));
+    for command in commands {
+        // None of them can be rejected: the others are members, and this one stays.
+        let _ = catalog.apply(catalog.applied() + 1, &command);
+    }
+    let mut batch = Batch::new();
+    // Whoever finds Raft's marks takes it for a member of a cluster.
+    batch.delete_prefix(Family::Raft, b"");
+    batch.append(changes(&mut catalog));
+    state.write(&batch, false)?;
+    let mut batch = Batch::new();
+    batch.put(Family::Raft, BEGIN, crate::wire::encode(&Begin { first, levels, last_delivery }));
+    state.write(&batch, true)?;
+    // The merge reports them, in their order with the later ones.
+    host.replicated.forget_reported(delivered);
+    Ok(())
+}
+
+/// Copies the log of a shard behind its checkpoint. What is not committed may have been confirmed to a writer, so it counts here
+/// too. Returns the index of the next entry.
+fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<u64, crate::error::Error> {
+    let (me, shard) = (host.replicated.me, replica.shard);
+    let number = group(shard);
+    let saved = SavedShard::new(state, shard)
+        .position()
+        .map_err(|error| crate::error::Error::Cluster(error.to_string()))?;
+    let mut next = 0;
+    if let Some(position) = saved {
+        next = position.id.index + 1;
+        log.purge(number, position.id.index)?;
+    }
+    for record in host.recovery.log.read(number, next..u64::MAX) {
+        let record = record?;
+        let (index, content) = (record.index, read_committed(record).map(|entry| entry.content));
+        // What only the others of the group need becomes an entry that nobody looks at.
+        let (kind, bytes) = match &content {
+            Ok(Content::Proposal(proposal)) if !is_checkpoint(proposal.kind) => {
+                (proposal.kind, &*proposal.bytes)
+            }
+            _ => (kind::CHECKPOINT_PART, &[][..]),
+        };
+        append_local(log, &[LocalEntry { group: number, index, kind, bytes }])?;
+        next = index + 1;
+    }
+    append_voter(log, number, next, me)?;
+    Ok(next)
+}
+
+/// Begins the log of a shard that this member does not keep. Events at or before `last` would be taken for repetitions.
+fn begin_log(
+    host: &Host,
+    state: &State,
+    log: &Log,
+    shard: u32,
+    last: u64,
+) -> Result<u64, crate::error::Error> {
+    let (id, membership) = (EntryId { term: LOCAL_TERM, index: last }, Membership::default().encode());
+    let mut batch = Batch::new();
+    batch.delete_prefix(Family::Checkpoints, prefix(shard));
+    batch.put(
+        Family::Checkpoints,
+        [&*prefix(shard), POSITION].concat(),
+        Position { id, membership }.encode(),
+    );
+    state.write(&batch, false)?;
+    log.purge(group(shard), last)?;
+    append_voter(log, group(shard), last + 1, host.replicated.me)?;
+    Ok(last + 1)
+}
+
+fn is_checkpoint(kind: u8) -> bool {
+    matches!(kind, kind::CHECKPOINT | kind::CHECKPOINT_PART)
+}
+
+/// The levels that the handlers know.
+pub fn levels(catalog: &Catalog) -> Levels {
+    let mut levels = Levels::new();
+    for (name, topic) in catalog.topics() {
+        for state in topic.events(Level::Ok) {
+            let id: Name = state.id.as_str().into();
+            let suppressed = catalog.suppressed().get(name, &id).filter(|one| one.event.is_some());
+            let level = suppressed.map_or(state.level, |one| one.known_level);
+            levels.insert((name.clone(), id), (state.time, level));
+        }
+    }
+    levels
+}
+
+impl Begin {
+    pub fn load(state: &State) -> Result<Begin, String> {
+        let bytes = state.get(Family::Raft, BEGIN).map_err(|error| error.to_string())?;
+        crate::wire::decode(&bytes.ok_or("it does not say with what it began")?)
+    }
+}
+
+/// What a member has still to bring from before a restart. Others ask for it before they take points.
+pub fn left_over(dir: &Path) -> Option<AloneView> {
+    since(dir).map(|since| AloneView { since, ..AloneView::default() })
+}

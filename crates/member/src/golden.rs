@@ -1,0 +1,65 @@
+//! Golden bytes of the calls between engines, and of what an engine stores beside the catalog and the shards.
+
+use crate::calls::{self, Call};
+use crate::clustered::gather::{GetCrashes, GetStatus, SaveShards};
+use crate::host::queries::*;
+use crate::wire;
+use crate::wire::{Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
+use golden::{Hint, Samples};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+#[test]
+fn formats_are_unchanged() {
+    golden::check("member", |samples| {
+        samples.hint("Var.value", Hint::Text("1.5"));
+        calls(samples);
+        stored(samples);
+        crate::clustered::golden::declare(samples);
+        samples.require_types("member", &[]);
+    });
+}
+
+/// Declares a type that is encoded by [`wire`].
+pub fn message<T: Serialize + DeserializeOwned>(samples: &mut Samples, format: &str) {
+    samples.generated(format, wire::encode::<T>, wire::decode::<T>);
+}
+
+fn call<C: Call>(samples: &mut Samples, name: &str) {
+    samples.generated(&format!("{name} request"), calls::encode_request::<C>, calls::decode_request::<C>);
+    samples.generated(&format!("{name} response"), calls::encode_response::<C>, calls::decode_response::<C>);
+}
+
+/// Named after [`cluster::carrier::kind`]. The request of `PROPOSE` is a command of the catalog.
+fn calls(samples: &mut Samples) {
+    message::<Proposed>(samples, "PROPOSE response");
+    message::<Result<Applied, String>>(samples, "result of a command");
+    message::<ReadIndex>(samples, "READ_INDEX response");
+    message::<(u64, Settled)>(samples, "SETTLE request");
+    message::<bool>(samples, "SETTLE and JOIN Founds response");
+    message::<Join>(samples, "JOIN request");
+    message::<Joined>(samples, "JOIN response");
+    message::<Result<(), String>>(samples, "JOIN WaitFor response");
+    message::<Order>(samples, "ORDER request");
+    call::<GetTaskStats>(samples, "GetTaskStats");
+    call::<GetEndpoint>(samples, "GetEndpoint");
+    call::<GetEndpointBytes>(samples, "GetEndpointBytes");
+    call::<GetStatus>(samples, "GetStatus");
+    call::<ReloadSources>(samples, "ReloadSources");
+    call::<GetFunctions>(samples, "GetFunctions");
+    call::<GetCrashes>(samples, "GetCrashes");
+    call::<TryOverrides>(samples, "TryOverrides");
+    call::<GetTrends>(samples, "GetTrends");
+    call::<GetRecent>(samples, "GetRecent");
+    call::<GetArrivals>(samples, "GetArrivals");
+    call::<SaveShards>(samples, "SaveShards");
+}
+
+fn stored(samples: &mut Samples) {
+    samples.bytes("key of the number of shards", crate::open::SHARDS);
+    samples.constants("control group key", "member/src/clustered/machine.rs");
+    samples.constants("bootstrap key", "member/src/clustered/bootstrap.rs");
+    message::<Founder>(samples, "bootstrap promise");
+    samples.constants("isolation key", "member/src/fork.rs");
+    message::<crate::fork::Begin>(samples, "start of isolation");
+}

@@ -1,0 +1,82 @@
+//! Calls for what only one member knows about the shards that it leads and the writes that it receives.
+
+use super::Host;
+use crate::gather_calls;
+use crate::samples::{Measurement, Place};
+use crate::task_stats::{Ingress, TaskStats};
+use crate::trends::Trend;
+use pipeline::endpoint::Shown;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::task::block_in_place;
+
+/// The statistics of these tasks, or of all if none is named, and the points written to the member.
+#[derive(Serialize, Deserialize)]
+pub struct GetTaskStats(pub Vec<String>);
+
+/// The rows of an endpoint: task id and node number.
+#[derive(Serialize, Deserialize)]
+pub struct GetEndpoint(pub String, pub usize);
+
+/// The size of the response to [`GetEndpoint`].
+#[derive(Serialize, Deserialize)]
+pub struct GetEndpointBytes(pub String, pub usize);
+
+/// Reloads the sources of sideload nodes. The response is the first error.
+#[derive(Serialize, Deserialize)]
+pub struct ReloadSources;
+
+/// The names of the configured user-defined functions.
+#[derive(Serialize, Deserialize)]
+pub struct GetFunctions;
+
+/// Validates configuration overrides, in which one element has changed. The response is the error.
+#[derive(Serialize, Deserialize)]
+pub struct TryOverrides {
+    pub overrides: String,
+    pub section: String,
+    pub element: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct GetTrends(pub Vec<String>);
+
+/// The latest results of a node: task id and node number. The member then keeps all results for a while.
+#[derive(Serialize, Deserialize)]
+pub struct GetRecent(pub String, pub usize);
+
+/// The measurements that were written to the member.
+#[derive(Serialize, Deserialize)]
+pub struct GetArrivals;
+
+gather_calls! {
+    GetTaskStats => (BTreeMap<String, TaskStats>, Vec<Ingress>), 0, 0;
+    GetEndpoint => Vec<Shown>, 1, 2;
+    GetEndpointBytes => usize, 2, 3;
+    ReloadSources => Option<String>, 4, 5;
+    GetFunctions => Vec<String>, 5, 6;
+    TryOverrides => Option<String>, 9, 5;
+    GetTrends => BTreeMap<String, Trend>, 10, 9;
+    GetRecent => Vec<Shown>, 11, 2;
+    GetArrivals => Vec<(Place, Measurement)>, 12, 10;
+}
+
+pub(crate) fn serve(host: &Arc<Host>) {
+    let calls = &host.calls;
+    calls
+        .serve(host, |host, GetTaskStats(tasks)| async move { (host.figures(&tasks).await, host.ingress()) });
+    calls.serve(host, |host, GetEndpoint(task, node)| async move { host.shown(&task, node).await });
+    calls
+        .serve(host, |host, GetEndpointBytes(task, node)| async move { host.shown_bytes(&task, node).await });
+    calls.serve(host, |host, ReloadSources| async move { host.reload_sources().await.err() });
+    calls.serve(host, |host, GetFunctions| async move { host.effects.agents.known().into_keys().collect() });
+    calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
+    calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
+    calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });
+    calls.serve(host, |host, TryOverrides { overrides, section, element }| async move {
+        let overrides = serde_json::from_str(&overrides).unwrap_or_default();
+        let tried = block_in_place(|| host.try_overrides(&overrides, &section, &element));
+        tried.err().map(|why| format!("{why} (on {})", host.options.server.hostname))
+    });
+}

@@ -1,0 +1,38 @@
+//! Applies configuration overrides to a running member.
+
+use super::Host;
+use crate::options::Configured;
+use config::Overrides;
+use std::sync::Arc;
+
+impl Host {
+    /// Tries overrides of a section without applying them. The error has the reason.
+    pub fn try_overrides(&self, overrides: &Overrides, section: &str, element: &str) -> Result<(), String> {
+        let place = format!("{section}/{element}");
+        // What this member refuses of other sections must not keep anybody from changing this one.
+        let others = self.configuration.accepted(&overrides.only(|other| other != section), |_, _| ());
+        let tried = others.and(overrides.only(|other| other == section));
+        let (config, configured) = self.configuration.try_out(&tried, &place)?;
+        let checked = self.replicated.deliverer.check_services(configured.services);
+        checked
+            .map_err(|why| config.without_secrets(format!("failed to update configuration {place}: {why}")))
+    }
+
+    /// Has tasks and alerts use the configuration with the overrides that are agreed on now.
+    pub fn update_configuration(&self) {
+        let overrides = self.replicated.catalog.read_recursive().config_overrides().clone();
+        let Some((config, configured)) = self.configuration.follow(&overrides) else { return };
+        let before = self.unusable_services();
+        let Configured { server, services, influx, scalers } = configured;
+        self.configuration.server.store(Arc::new(server));
+        self.replicated.deliverer.replace_services(services);
+        self.effects.scalers.store(Arc::new(scalers));
+        if self.configuration.current.borrow().influxdb != config.influxdb {
+            self.effects.influx.store(Arc::new(influx));
+        }
+        self.configuration.current.send_replace(config);
+        tracing::info!("the configuration has new overrides");
+        self.configuration.unusable.forget();
+        self.log_unusable_since(&before);
+    }
+}

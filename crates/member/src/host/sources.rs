@@ -1,0 +1,50 @@
+//! Logs responses to calls, and the reloaded content of sideload sources, in the shards that this member leads.
+
+use super::Host;
+use pipeline::node::Answer;
+use shard::entry::{Answered, Other};
+
+impl Host {
+    /// Has the sideload nodes of the shards that run here read their sources again.
+    pub async fn reload_sources(&self) -> Result<(), String> {
+        self.effects.forget_sources();
+        let mut failed = None;
+        for task in self.router.tasks().iter() {
+            for sideload in &task.sideloads {
+                let content = match self.effects.read(sideload).await {
+                    Ok(content) => content.encode(),
+                    Err(why) => {
+                        tracing::error!(
+                            task = &*task.id,
+                            node = &*sideload.node,
+                            why,
+                            "cannot read the source of a sideload node again; it keeps what it has"
+                        );
+                        failed.get_or_insert(why);
+                        continue;
+                    }
+                };
+                for shard in self.led() {
+                    let (task, node, bytes) = (task.id.clone(), sideload.node.clone(), content.clone());
+                    let answer = Answer { task, node, call: (0, 0), last: true, bytes };
+                    if let Err(why) = self.answer(shard, answer).await {
+                        failed.get_or_insert(format!(
+                            "shard {shard} did not accept the content of a source: {why}"
+                        ));
+                    }
+                }
+            }
+        }
+        failed.map_or(Ok(()), Err)
+    }
+
+    /// Logs an answer from outside in a shard that runs here.
+    pub async fn answer(&self, shard: u32, answer: Answer) -> Result<(), String> {
+        let replica = self.replica(shard).ok_or("this member has no replica of the shard")?;
+        if !replica.intake.is_open() {
+            // A new leader repeats the open calls while it restores the shard, and holds this until its intake is open.
+            drop(replica.hold_checkpoints().await);
+        }
+        replica.log_other(|clock| Other::Answered(Answered { clock, answer })).await
+    }
+}

@@ -1,0 +1,38 @@
+//! One member, as a single server or in a cluster: it routes points, keeps the logs of the shards and the catalog, runs the
+//! shards that it leads, and publishes their events.
+//!
+//! [`open`] assembles a [`host::Host`], which has the parts that both modes share, and a [`membership::Membership`], which
+//! commits changes: [`standalone`] on a single server, [`clustered`] through Raft. Other members are asked through [`calls`].
+
+mod annotations;
+pub mod batches;
+pub mod calls;
+pub mod clustered;
+mod commits;
+pub mod configuration;
+pub mod error;
+pub mod fork;
+#[cfg(test)]
+mod golden;
+pub mod host;
+mod intake;
+mod journal;
+pub mod membership;
+pub mod open;
+pub mod options;
+mod publisher;
+mod replica;
+pub mod replicated;
+mod reports;
+pub mod router;
+pub mod samples;
+pub mod standalone;
+mod supervisor;
+pub mod tap;
+pub mod task_stats;
+mod ticker;
+mod timers;
+pub mod trends;
+pub mod version;
+mod wanted;
+pub mod wire;

@@ -1,0 +1,248 @@
+//! Agreement on the catalog and on the logs of the shards. A member reaches it alone ([`crate::standalone`]) or
+//! with the others of its cluster ([`crate::clustered`]). `Engine::open` chooses; nothing else asks which it is.
+
+use crate::calls::{Call, decode_response, encode_request};
+use crate::error::{ChangeError, Error, WriteError};
+use crate::host::Host;
+use crate::router::Lanes;
+use crate::wire::{Applied, Settled};
+use bytes::Bytes;
+use catalog::Command;
+use cluster::{MemberId, Topic};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use status::MemberVersion;
+use status::{ClusterError, ClusterStatus, MemberView};
+use std::future::{pending, ready};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+use store::Position;
+
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The responses of the other members to a call.
+pub struct Responses<T> {
+    pub received: Vec<(MemberId, T)>,
+    /// The names of the members that did not respond.
+    pub missing: Vec<String>,
+}
+
+impl<T> Responses<T> {
+    pub fn values(self) -> impl Iterator<Item = T> {
+        self.received.into_iter().map(|(_, response)| response)
+    }
+}
+
+/// Where the writes of this member go.
+#[derive(Clone, Default)]
+pub enum WriteTarget {
+    /// To the leaders of the shards.
+    #[default]
+    Cluster,
+    /// They wait.
+    Paused,
+    /// Into shards that this member alone decides on.
+    Isolated(Arc<Host>),
+}
+
+/// Methods that only a cluster needs have a default.
+pub trait Membership: Send + Sync + 'static {
+    /// Recovers the shards, or starts to look for the other members. The publisher must run already. Call
+    /// this from a thread that may block.
+    fn begin(self: Arc<Self>) -> Result<(), Error>;
+
+    /// Makes a change of the catalog, and waits until this member has it too.
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>>;
+
+    /// Makes a change that may be made twice without harm, however long it takes. The error is a rejection.
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>>;
+
+    /// Waits until all live members have a change of the catalog in force. Returns false if one did not
+    /// confirm it in time.
+    fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool>;
+
+    /// Logs a write. Each shard takes only the first write with a given identity (sender and number). Returns
+    /// the position in this member's log, for callers that wait until it is on disk.
+    fn write(
+        &self,
+        lanes: Lanes,
+        identity: Option<(u64, u64)>,
+    ) -> BoxFuture<'_, Result<Option<Position>, WriteError>>;
+
+    /// Fails if the logs of the shards have no room for the start or the end of a task.
+    fn check_room(&self) -> store::Result<()> {
+        Ok(())
+    }
+
+    /// Waits until this member's catalog is up to date, at most for `limit`. The error says what is missing.
+    fn ready(&self, _limit: Duration) -> BoxFuture<'_, Result<(), String>> {
+        ready(Ok(())).boxed()
+    }
+
+    /// Waits until this member has applied every change that was confirmed before the call.
+    fn linearizable(&self) -> BoxFuture<'_, Result<(), ClusterError>> {
+        ready(Ok(())).boxed()
+    }
+
+    /// This member has known all that was agreed on at some time since its start. Without a majority it goes on with what it
+    /// knows after a while.
+    fn has_caught_up(&self) -> bool {
+        true
+    }
+
+    /// The reason why the cluster cannot agree on changes at the moment. `None` if it can.
+    fn no_quorum(&self) -> Option<String> {
+        None
+    }
+
+    /// The ids and names of the other members that the catalog lists as alive.
+    fn peers(&self) -> Vec<(MemberId, String)> {
+        Vec::new()
+    }
+
+    /// Saves all shards, so that this member's store has their state.
+    fn save_all(&self) -> BoxFuture<'_, ()>;
+
+    /// Sends an encoded request to another member. Callers use the typed `call` and `call_all`.
+    fn send(
+        &self,
+        _to: MemberId,
+        _topic: Topic,
+        _request: Bytes,
+        _limit: Duration,
+    ) -> BoxFuture<'_, Result<Bytes, String>> {
+        ready(Err("this server is not in a cluster".to_owned())).boxed()
+    }
+
+    /// The cluster as this member sees it.
+    fn local_status(&self) -> ClusterStatus;
+
+    /// The cluster as all its members together see it.
+    fn status(&self) -> BoxFuture<'_, ClusterStatus> {
+        ready(self.local_status()).boxed()
+    }
+
+    /// Has the member whose peer port is at `address` join the cluster.
+    fn add_member<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, Result<MemberView, ClusterError>> {
+        ready(Err(ClusterError::NotClustered)).boxed()
+    }
+
+    /// Removes a member for good.
+    fn remove_member<'a>(&'a self, _id_or_name: &'a str) -> BoxFuture<'a, Result<(), ClusterError>> {
+        ready(Err(ClusterError::NotClustered)).boxed()
+    }
+
+    /// Hands over the leadership of a shard, or of the control group if no shard is given.
+    fn hand_over<'a>(
+        &'a self,
+        _shard: Option<u32>,
+        _to: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+        ready(Err(ClusterError::NotClustered)).boxed()
+    }
+
+    /// The cluster versions that the members support, sorted by name.
+    fn member_versions(&self) -> Vec<MemberVersion> {
+        Vec::new()
+    }
+
+    /// Names of the other members that can be reached.
+    fn reachable(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Time without a majority of the cluster that this member belongs to. `None` while there is one.
+    fn lost(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Has all writes go another way from now on, also those that wait for an answer.
+    fn set_write_target(&self, _way: WriteTarget) {}
+
+    /// Stops deliveries until this member has caught up with a quorum again, and waits briefly for those in flight.
+    fn hold_deliveries(&self) -> BoxFuture<'_, ()> {
+        ready(()).boxed()
+    }
+
+    /// While set, this member leads no shard, and holds back the events of those that it led.
+    fn set_isolated(&self, _apart: bool) {}
+
+    /// Sends the points of a range of a shard's log, which this member wrote alone, to the leader of the shard in their order.
+    /// Those that the shard has are skipped there. Returns the number of points.
+    fn backfill<'a>(
+        &'a self,
+        _from: &'a Host,
+        _shard: u32,
+        _entries: RangeInclusive<u64>,
+    ) -> BoxFuture<'a, Result<u64, String>> {
+        ready(Ok(0)).boxed()
+    }
+
+    /// Reads the certificates of the peer port again.
+    fn reload(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Hands over the leadership of all groups that this member leads.
+    fn leave(&self, _limit: Duration) -> BoxFuture<'_, ()> {
+        ready(()).boxed()
+    }
+
+    /// Resolves with the reason when this member must not go on.
+    fn ended(&self) -> BoxFuture<'_, String> {
+        pending().boxed()
+    }
+
+    /// Stops everything that still runs. Nothing touches the store after that.
+    fn close(&self) -> BoxFuture<'_, ()>;
+
+    /// The same for a member that was not stopped in order.
+    fn abort(&self);
+}
+
+impl dyn Membership {
+    /// The error says why the member did not respond.
+    pub async fn call<C: Call>(
+        &self,
+        to: MemberId,
+        call: &C,
+        limit: Duration,
+    ) -> Result<C::Response, String> {
+        decode_response::<C>(&self.send(to, C::ENVELOPE.topic(), encode_request(call), limit).await?)
+    }
+
+    /// Calls all other live members concurrently.
+    pub async fn call_all<C: Call>(&self, call: &C) -> Responses<C::Response> {
+        let peers = self.peers();
+        let results = join_all(peers.iter().map(|(id, _)| self.call(*id, call, CALL_TIMEOUT))).await;
+        let mut responses = Responses { received: Vec::new(), missing: Vec::new() };
+        for ((id, name), result) in peers.into_iter().zip(results) {
+            match result {
+                Ok(response) => responses.received.push((id, response)),
+                Err(why) => {
+                    tracing::debug!(member = name, why, "a member is not responding");
+                    responses.missing.push(name);
+                }
+            }
+        }
+        responses
+    }
+
+    /// Has all other members carry out a call whose response is an optional error. `own` is this member's result.
+    pub async fn command_all<C>(&self, call: &C, own: Result<(), String>) -> Result<(), String>
+    where
+        C: Call<Response = Option<String>>,
+    {
+        let Responses { received, missing } = self.call_all(call).await;
+        own?;
+        if let Some(error) = received.into_iter().find_map(|(_, error)| error) {
+            return Err(error);
+        }
+        if !missing.is_empty() {
+            let missing = missing.join(", ");
+            return Err(format!("these members are not responding, and may not have done it: {missing}"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,286 @@
+//! Opens a member: its store, the shards that the last process left, and its connections to other members.
+
+use crate::calls::Calls;
+use crate::clustered::{Member, member_id};
+use crate::configuration::Configuration;
+use crate::error::Error;
+use crate::fork;
+use crate::host::Host;
+use crate::host::queries;
+use crate::host::runs;
+use crate::membership::Membership;
+use crate::options::{self, ClusterOptions, Options};
+use crate::publisher;
+use crate::replicated::{ReplicatedState, load_catalog};
+use crate::router::Router;
+use crate::samples::{Arrivals, Watched};
+use crate::standalone::Standalone;
+use crate::task_stats::Throughput;
+use crate::trends;
+use crate::trends::Trends;
+use crate::wanted::Runs;
+use crate::{ticker, version};
+use effects::ServerRequest;
+use effects::agents::Agents;
+use effects::outlet::Outlet;
+use effects::{Effects, Home};
+use handler::{Deliverer, Handlers, Report};
+use limits::Share;
+use parking_lot::{Mutex, RwLock};
+use pipeline::Server;
+use shard::backlog::Backlog;
+use shard::crashes::Crashes;
+use shard::queue::Job;
+use shard::recovery::{Recovery, Settings};
+use shard::series_memory::SeriesMemory;
+use shard::status::ShardStatuses;
+use shard::tasks::Tasks;
+use shard::worker::Worker;
+use shard::world::World;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+use store::{Batch, DataDir, Family, Log, State};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot, watch};
+
+/// Key of the number of shards, in the family of checkpoints, where no shard has such a number.
+pub const SHARDS: &[u8] = b"shards";
+
+/// Reports of deliveries that wait.
+const REPORTS_MAX: usize = 1024;
+
+const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A running member. Its owner serves `requests`, and at the end closes `host` and joins `threads`.
+pub struct Opened {
+    pub host: Arc<Host>,
+    pub membership: Arc<dyn Membership>,
+    pub threads: Vec<JoinHandle<()>>,
+    pub requests: mpsc::UnboundedReceiver<ServerRequest>,
+    /// Each message is answered once all delivery reports so far are committed.
+    pub reported: mpsc::Sender<oneshot::Sender<()>>,
+}
+
+/// Recovers every shard and starts the background tasks. Call this within a multi-threaded runtime, from a thread that may
+/// block.
+pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Error> {
+    let cluster = options.cluster.take();
+    let is_witness = cluster.as_ref().is_some_and(ClusterOptions::is_witness);
+    // Without a cluster nobody else has to know the number.
+    let me = member_id(&options.server.server_id);
+    let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
+    migrate::migrate(data_dir, me, &options.server)?;
+    let state = Arc::new(State::open(data_dir.state_dir())?);
+    options.shards = number_of_shards(&state, options.shards, cluster.is_some())?;
+    let log = open_log(data_dir, &options)?;
+    let kills = limits::process::out_of_memory_kills().unwrap_or_default();
+    let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
+    let catalog = load_catalog(&state)?;
+    let configuration = Arc::new(Configuration::open(&mut options, catalog.config_overrides()));
+    let (deliverer, reports) = deliverer(&mut options);
+    let reads_sources = !deliverer.is_disabled("sideload");
+    let influx = std::mem::take(&mut options.influx);
+    let scalers = std::mem::take(&mut options.scalers);
+    let agents = Agents::new(std::mem::take(&mut options.functions));
+    let options = Arc::new(options);
+    let replicated =
+        Arc::new(ReplicatedState::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
+    let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::Cluster)).transpose()?;
+    let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
+    let recovery = Arc::new(Recovery {
+        settings: settings(&options),
+        log,
+        state,
+        crashes: Arc::new(crashes),
+        clock: options.clock.clone(),
+        tasks: tasks(&options, &replicated, &configuration, isolated_from),
+    });
+    let threads = options.worker_count();
+    let backlog = Arc::new(Backlog::new(options.queue_bytes_max, threads));
+    let statuses = Arc::new(ShardStatuses::new(options.shards));
+    let (published, messages) = mpsc::channel(publisher::MESSAGES_MAX);
+    // Events may take as much room as points.
+    let outlet = Outlet::new(published.clone(), backlog.clone(), options.queue_bytes_max);
+    let (shards, bytes_max) = (options.shards, options.queue_bytes_max);
+    let router = Arc::new(Router::new(shards, SeriesMemory::new(options.memory.max(Share::Series))));
+    let (for_templates, for_effects) = (router.clone(), router.clone());
+    deliverer.set_message_templates(move |task, node| for_templates.message_template(task, node));
+    let (stopping, (to_server, requests)) = (watch::Sender::new(false), mpsc::unbounded_channel());
+    let find_task = Box::new(move |id: &str| for_effects.task(id));
+    let home = Home { find_task, stopping: stopping.subscribe(), requests: to_server };
+    let effects = Effects::new(shards, bytes_max, (home, outlet), reads_sources, influx, agents, scalers);
+    let world: Arc<dyn World> = effects.clone();
+    let worker =
+        |_| Arc::new(Worker::new(recovery.clone(), world.clone(), backlog.clone(), statuses.clone()));
+    let workers: Vec<Arc<Worker>> = (0..threads).map(worker).collect();
+    let mut threads = start(&workers)?;
+    let peers = cluster.is_some().then(peer_runtime).transpose()?;
+    let runtime = peers.as_ref().map_or_else(Handle::current, |peers| peers.handle().clone());
+    let host = Arc::new(Host {
+        router,
+        options,
+        replicated,
+        configuration,
+        recovery,
+        runs: Runs::default(),
+        workers,
+        backlog,
+        statuses,
+        effects,
+        throughput: Throughput::default(),
+        trends: Trends::default(),
+        watched: Watched::default(),
+        arrivals: Arrivals::default(),
+        calls: Calls::default(),
+        publisher: published,
+        replicas: RwLock::default(),
+        runtime,
+        alone: Mutex::new(fork::left_over(&data_dir.alone_dir())),
+        stopping,
+        closed: watch::Sender::new(false),
+    });
+    queries::serve(&host);
+    let opened: Result<Arc<dyn Membership>, Error> = match cluster.zip(peers) {
+        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).map(|local| local as _),
+        Some((options, runtime)) => Member::open(&host, options, runtime).map(|member| member as _),
+    };
+    let stopped = |_: &Error| {
+        host.close();
+        host.workers.iter().for_each(|worker| worker.push(Job::End));
+    };
+    let membership = opened.inspect_err(stopped)?;
+    let (reported, asked) = mpsc::channel(1);
+    host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
+    host.spawn(publisher::run_timers(host.clone(), membership.clone()));
+    if !is_witness {
+        host.spawn(publisher::bound_alerts(host.clone(), membership.clone()));
+    }
+    host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, asked));
+    host.spawn(runs::follow(host.clone()));
+    let effects = host.effects.clone();
+    host.spawn(async move { effects.agents.ask_all().await });
+    membership.clone().begin().inspect_err(|_| membership.abort()).inspect_err(stopped)?;
+    start_timers(&host, &membership);
+    Ok(Opened { host, membership, threads, requests, reported })
+}
+
+fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
+    let runtime = Handle::current();
+    host.spawn_on(&runtime, checkpoint_regularly(host.clone()));
+    if !host.options.is_quiet() {
+        host.spawn_on(&runtime, ticker::tick(host.clone()));
+        let sampled = host.clone();
+        host.spawn_on(&runtime, async move { trends::sample(&sampled.trends, &sampled.router).await });
+    }
+    // An isolated member cannot tell which builds the others have.
+    if host.options.provisional.is_none() {
+        host.spawn_on(&runtime, version::raise(host.clone(), membership.clone()));
+    }
+}
+
+fn open_log(data_dir: &DataDir, options: &Options) -> Result<Arc<Log>, Error> {
+    // Larger logs than `log_bytes_max` would lead to a checkpoint each second.
+    let purged_bytes_max = match options.log_bytes_max {
+        0 => options.past_log_bytes_max,
+        max => options.past_log_bytes_max.min(max / 2),
+    };
+    let (sync, segment_bytes) = (options.sync, options.log_segment_bytes);
+    let log_options = store::log::Options { sync, segment_bytes, purged_bytes_max };
+    let (log, found) = Log::open(data_dir.log_dir(), log_options)?;
+    tracing::info!(entries = found.entries, segments = found.segments, took = ?found.took, "opened the log");
+    if let Some(torn) = found.torn {
+        tracing::warn!(path = %torn.path.display(), offset = torn.offset, "truncated a record that was being written when the process died; it was never acknowledged");
+    }
+    Ok(Arc::new(log))
+}
+
+fn settings(options: &Options) -> Settings {
+    Settings {
+        shards: options.shards,
+        lifetimes: options.lifetimes(),
+        memory: options.task_memory(),
+        budget: options.memory_budget.clone(),
+    }
+}
+
+/// Builds tasks with the facts of this member, in its cluster.
+fn tasks(
+    options: &Options,
+    replicated: &Arc<ReplicatedState>,
+    configuration: &Arc<Configuration>,
+    isolated_from: Vec<u64>,
+) -> Tasks {
+    let (configuration, replicated) = (configuration.clone(), replicated.clone());
+    let tasks = Tasks::new(options.shards, move || {
+        let mut server = Server::clone(&configuration.server.load());
+        server.isolated_from.clone_from(&isolated_from);
+        if let Some(cluster) = replicated.catalog.read_recursive().cluster() {
+            server.cluster_id.clone_from(&cluster.id);
+        }
+        server
+    });
+    match options.memory_meter {
+        Some(meter) => tasks.with_meter(meter),
+        None => tasks,
+    }
+}
+
+fn start(workers: &[Arc<Worker>]) -> Result<Vec<JoinHandle<()>>, Error> {
+    let start = |(number, worker): (usize, &Arc<Worker>)| {
+        let worker = worker.clone();
+        let builder = std::thread::Builder::new().name(format!("shards-{number}"));
+        builder.spawn(move || worker.run())
+    };
+    Ok(workers.iter().enumerate().map(start).collect::<std::io::Result<_>>()?)
+}
+
+/// The runtime of the groups and of the traffic with other members: one thread, so that its many small
+/// steps do not wake each other across cores, and clients' requests do not hold up heartbeats.
+fn peer_runtime() -> Result<tokio::runtime::Runtime, Error> {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    Ok(builder.worker_threads(1).thread_name("peers").enable_all().build()?)
+}
+
+/// The deliverer, and what it reports.
+fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<Report>) {
+    let (reports, receiver) = mpsc::channel(REPORTS_MAX);
+    let handlers = Handlers::new(std::mem::take(&mut options.services));
+    (Deliverer::new(options.deliveries, handlers, reports, Handle::current()), receiver)
+}
+
+/// The number of shards: the data directory keeps the one that it was made with.
+fn number_of_shards(state: &State, wanted: u32, clustered: bool) -> Result<u32, Error> {
+    match state.get(Family::Checkpoints, SHARDS)? {
+        Some(found) => {
+            let found = found.try_into().map_or(0, u32::from_be_bytes);
+            let fits = found > 0 && (wanted == 0 || found == wanted);
+            if fits { Ok(found) } else { Err(Error::Shards { found, wanted }) }
+        }
+        None => {
+            let number = match wanted {
+                // All members must come to the same number, whatever machines they have.
+                0 if clustered => options::cluster::SHARDS,
+                0 => (2 * options::cores()).clamp(4, 16) as u32,
+                wanted => wanted,
+            };
+            let mut batch = Batch::new();
+            batch.put(Family::Checkpoints, SHARDS, number.to_be_bytes());
+            state.write(&batch, true)?;
+            Ok(number)
+        }
+    }
+}
+
+/// Asks for checkpoints of the shards that are due; of all when the log grows beyond its limit.
+async fn checkpoint_regularly(host: Arc<Host>) {
+    loop {
+        tokio::time::sleep(CHECKPOINT_POLL_INTERVAL).await;
+        let limit = host.options.log_bytes_max;
+        let large = limit > 0 && host.recovery.log.stats().segment_bytes > limit;
+        let interval = (!large).then_some(host.options.checkpoint_interval);
+        for worker in &host.workers {
+            worker.push(Job::Checkpoint { interval, waiting: None });
+        }
+    }
+}

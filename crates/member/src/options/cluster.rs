@@ -1,0 +1,54 @@
+//! The cluster settings of a member.
+
+use cluster::Network;
+use cluster::raft::Timing;
+use cluster::rpc::TlsFiles;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Shards of a new cluster, unless the configuration says otherwise: two for each of three members to
+/// lead. Each shard that a write touches is an entry to be agreed on.
+pub const SHARDS: u32 = 6;
+
+#[derive(Clone, Debug)]
+pub struct ClusterOptions {
+    /// Host name. Other members know this one by it, even when its address changes.
+    pub name: String,
+    /// Version of the program.
+    pub version: String,
+    /// UDP address to listen on for gossip, `host:port`.
+    pub gossip_bind: String,
+    /// The same address as other members reach it.
+    pub gossip_advertise: String,
+    /// Members to contact first, `host:port` of their gossip.
+    pub peers: Vec<String>,
+    /// Members that must see each other before a new cluster starts; 0 never starts one.
+    pub bootstrap_expect: usize,
+    /// Secret that all members share.
+    pub secret: String,
+    /// Replicas of each shard.
+    pub replication: u32,
+    /// TCP address to listen on for other members, `host:port`.
+    pub rpc_bind: String,
+    /// The same address as other members reach it.
+    pub rpc_advertise: String,
+    /// Certificates for mutual TLS.
+    pub tls: Option<TlsFiles>,
+    /// Address at which clients reach the API. Other members only show it.
+    pub api_advertise: String,
+    /// Roles of the member. Other members only show them.
+    pub roles: Vec<String>,
+    /// Time that a member may be down before its shards get replicas elsewhere.
+    pub replace_after: Duration,
+    /// Heartbeats and election time-outs of all Raft groups.
+    pub raft: Timing,
+    /// Replaces sockets and gossip, for simulations. `None` opens real ones by the options above.
+    pub network: Option<Arc<dyn Network>>,
+}
+
+impl ClusterOptions {
+    /// A witness votes and stores logs, but runs no tasks.
+    pub fn is_witness(&self) -> bool {
+        self.roles.iter().any(|role| role == catalog::WITNESS)
+    }
+}

@@ -1,0 +1,40 @@
+//! The options that follow the configuration while the server runs.
+
+use config::Config;
+use effects::clusters::Clusters;
+use effects::scale::Scalers;
+use handler::Services;
+use pipeline::Server;
+use std::sync::Arc;
+
+/// The part of the configuration that tasks and alerts use. It may change while the server runs.
+pub struct Configured {
+    pub server: Server,
+    pub services: Services,
+    pub influx: Clusters,
+    pub scalers: Scalers,
+}
+
+type Make = dyn Fn(&Config, &Server) -> Result<Configured, String> + Send + Sync;
+
+/// Makes what a configuration describes, or says why that cannot be.
+#[derive(Clone)]
+pub struct Configure(Arc<Make>);
+
+impl Configure {
+    pub fn new(
+        make: impl Fn(&Config, &Server) -> Result<Configured, String> + Send + Sync + 'static,
+    ) -> Configure {
+        Configure(Arc::new(make))
+    }
+
+    pub fn call(&self, config: &Config, server: &Server) -> Result<Configured, String> {
+        (self.0)(config, server)
+    }
+}
+
+impl std::fmt::Debug for Configure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Configure").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,395 @@
+//! The catalog as this member has it, and what follows when it changes: deliveries that this member has to carry out,
+//! handlers that lead elsewhere, and complaints about handlers.
+
+use crate::annotations::Annotations;
+use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
+use crate::timers;
+use crate::timers::Timers;
+use crate::wire::Applied;
+use alert::{Delivery, DeliveryId, DropReason, Topic};
+use catalog::{Catalog, Command, Dropped, Duty, OutboxLimits, Outcome};
+use cluster::MemberId;
+use handler::Deliverer;
+use model::{Name, Time};
+use parking_lot::{Mutex, RwLock};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use store::{Batch, Family, Format, State};
+use tokio::sync::{Notify, watch};
+
+/// Wait before a failed write is tried again.
+const RETRY: Duration = Duration::from_millis(500);
+
+const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+pub struct ReplicatedState {
+    pub me: MemberId,
+    pub catalog: RwLock<Catalog>,
+    state: Arc<State>,
+    format: Format,
+    /// The data directory is known to have at least this format.
+    recorded_format: AtomicU32,
+    /// Why this build cannot apply the catalog's log any further. The member must stop.
+    pub unreadable: OnceLock<String>,
+    pub deliverer: Deliverer,
+    /// The last entry of the catalog's log that was applied.
+    pub applied: watch::Sender<u64>,
+    /// Deliveries may go out: the catalog is known to be up to date.
+    delivering: AtomicBool,
+    /// Locked while deliveries are handed out or let go: what was seen earlier must not undo what follows from a later
+    /// change.
+    owning: Mutex<()>,
+    /// Failed attempts to write.
+    pub failures: AtomicU64,
+    handler_warnings: HandlerWarnings,
+    pub annotations: Annotations,
+    /// When deliveries were last resumed.
+    resumed: Mutex<Instant>,
+    /// Notified when aggregate windows may have to be closed.
+    pub timers_changed: Notify,
+    /// Notified when runs of Flux tasks may have to begin or end.
+    pub flux_changed: Notify,
+}
+
+/// Work that is left after commands were applied to the catalog.
+#[derive(Default)]
+struct FollowUps {
+    outcomes: Vec<Outcome>,
+    retired: Vec<Name>,
+    /// Deliveries that reports of this member have taken out of the outbox.
+    delivered: Vec<DeliveryId>,
+    /// Topic, handler id and number of deliveries that were superseded or moved.
+    withdrawn: Vec<(Name, Name, DeliveryId)>,
+    changed_handlers: ChangedHandlers,
+    /// Set if topics may have new owners.
+    owners: bool,
+    /// Set if Flux tasks or their runs have changed.
+    flux: bool,
+}
+
+/// Loads the catalog from the store.
+pub fn load_catalog(state: &State) -> Result<Catalog, crate::error::Error> {
+    let mut entries = Vec::new();
+    state.scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
+    Ok(Catalog::load(entries)?)
+}
+
+/// Takes the changes of the catalog that the store does not have yet.
+pub fn changes(catalog: &mut Catalog) -> Batch {
+    let mut batch = Batch::new();
+    for (key, value) in catalog.take_changes() {
+        match value {
+            Some(value) => batch.put(Family::Control, key, value),
+            None => batch.delete(Family::Control, key),
+        }
+    }
+    batch
+}
+
+impl ReplicatedState {
+    pub fn new(
+        me: MemberId,
+        catalog: Catalog,
+        state: Arc<State>,
+        format: Format,
+        deliverer: Deliverer,
+    ) -> ReplicatedState {
+        ReplicatedState {
+            me,
+            applied: watch::Sender::new(catalog.applied()),
+            catalog: RwLock::new(catalog),
+            state,
+            format,
+            recorded_format: AtomicU32::new(0),
+            unreadable: OnceLock::new(),
+            deliverer,
+            delivering: AtomicBool::new(false),
+            owning: Mutex::default(),
+            failures: AtomicU64::new(0),
+            handler_warnings: HandlerWarnings::default(),
+            annotations: Annotations::default(),
+            resumed: Mutex::new(Instant::now()),
+            timers_changed: Notify::new(),
+            flux_changed: Notify::new(),
+        }
+    }
+
+    /// Applies the log of the catalog up to the entry `upto`: `commands` with their indexes. Saves what they change
+    /// together with `position`, and then carries out what follows. `locked` is called before anybody can see the
+    /// changes. With `durable` they are on disk on return.
+    pub fn apply(
+        &self,
+        upto: u64,
+        commands: &[(u64, Command)],
+        position: Batch,
+        durable: bool,
+        locked: impl FnOnce(&mut Catalog),
+    ) -> Vec<Result<Applied, String>> {
+        let (mut follow_ups, mut answers) = (FollowUps::default(), Vec::with_capacity(commands.len()));
+        let mut catalog = self.catalog.write();
+        for (index, command) in commands {
+            answers.push(follow_ups.apply(&mut catalog, self.me, *index, command));
+        }
+        follow_ups.withdrawn = catalog.take_withdrawn();
+        locked(&mut catalog);
+        let mut batch = changes(&mut catalog);
+        drop(catalog);
+        for ((_, command), answer) in commands.iter().zip(&answers) {
+            if let (Command::ReceiveAlerts { alerts, now, .. }, Ok(_)) = (command, answer) {
+                self.annotations.update(alerts, *now);
+            }
+        }
+        batch.append(position);
+        self.write(&batch, durable);
+        self.carry_out(follow_ups);
+        self.applied.send_replace(upto);
+        answers
+    }
+
+    /// Replaces the catalog by that of another member, which has applied its log up to the entry `upto`.
+    pub fn replace(
+        &self,
+        upto: u64,
+        entries: Vec<(Vec<u8>, Vec<u8>)>,
+        position: Batch,
+        locked: impl FnOnce(),
+    ) -> Result<(), catalog::Error> {
+        let mut catalog = self.catalog.write();
+        let before: Vec<Delivery> = catalog.deliveries().collect();
+        catalog.replace(entries)?;
+        let pending: BTreeSet<(Name, DeliveryId)> =
+            catalog.deliveries().map(|one| (one.topic, one.id)).collect();
+        let gone: Vec<&Delivery> =
+            before.iter().filter(|one| !pending.contains(&(one.topic.clone(), one.id))).collect();
+        let mut batch = changes(&mut catalog);
+        locked();
+        drop(catalog);
+        batch.append(position);
+        self.write(&batch, true);
+        self.deliverer.cancel(gone.iter().map(|one| (&one.topic, &one.handler.id, one.id)));
+        self.own();
+        self.applied.send_replace(upto);
+        Ok(())
+    }
+
+    /// The limits for one queue, which a command carries so that all members drop the same deliveries.
+    pub fn outbox_limits(&self) -> OutboxLimits {
+        timers::outbox_limits(&self.catalog.read_recursive())
+    }
+
+    /// Flushes what was applied to disk, so that the log before it may go.
+    pub fn flush(&self) -> store::Result<()> {
+        self.state.flush()
+    }
+
+    /// Lets deliveries go out, or holds them back.
+    pub fn set_delivering(&self, delivering: bool) {
+        if self.delivering.swap(delivering, Relaxed) != delivering {
+            *self.resumed.lock() = Instant::now();
+            self.own();
+        }
+    }
+
+    /// Holds deliveries back, and waits until those in flight have ended, at most for `limit`.
+    pub async fn finish_deliveries(&self, limit: Duration) {
+        self.set_delivering(false);
+        let deadline = Instant::now() + limit;
+        loop {
+            let is_finished = self.deliverer.is_idle() || Instant::now() >= deadline;
+            // Lets the last reports be read, too.
+            tokio::time::sleep(FINISH_POLL_INTERVAL).await;
+            if is_finished {
+                return;
+            }
+        }
+    }
+
+    /// Waits until the deliveries that this member has begun for topics of other members have ended and are reported.
+    pub async fn released(&self) {
+        let is_own =
+            |delivery: &Delivery| self.owns(&self.catalog.read_recursive(), Duty::Topic(&delivery.topic));
+        while self.deliverer.has_cancelled() || !self.deliverer.unreported().iter().all(is_own) {
+            tokio::time::sleep(FINISH_POLL_INTERVAL).await;
+        }
+    }
+
+    /// True if this member has a duty, and is up to date so that it may act on it.
+    pub fn owns(&self, catalog: &Catalog, duty: Duty<'_>) -> bool {
+        self.delivering.load(Relaxed) && catalog.is_owner(self.me, duty)
+    }
+
+    /// Hands out the deliveries of topics that this member owns, and lets go of all others.
+    fn own(&self) {
+        let _one = self.owning.lock();
+        let catalog = self.catalog.read_recursive();
+        let (mine, others): (Vec<_>, Vec<_>) =
+            catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
+        drop(catalog);
+        self.deliverer.cancel(others.iter().map(|d| (&d.topic, &d.handler.id, d.id)));
+        for delivery in mine {
+            self.deliverer.submit(delivery);
+        }
+        self.timers_changed.notify_one();
+        self.flux_changed.notify_one();
+    }
+
+    /// Finds what is due. The owner of a topic closes the windows of its handlers.
+    pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
+        let catalog = self.catalog.read_recursive();
+        let mut look =
+            timers::look(now, catalog.windows(), |window| self.owns(&catalog, Duty::Topic(&window.topic)));
+        look.add_reconciler(&catalog, now, self.owns(&catalog, Duty::Reconciler));
+        // The senders of an alert may renew it with the other members only.
+        let expires = !is_isolated && self.owns(&catalog, Duty::Topic(catalog::received::RECEIVED));
+        look.add_received(&catalog, now, expires, self.resumed.lock().elapsed());
+        look
+    }
+
+    pub fn forget_reported(&self, ids: Vec<DeliveryId>) {
+        if !ids.is_empty() {
+            // A call of `own` may have read them as pending.
+            let _one = self.owning.lock();
+            self.deliverer.forget(ids);
+        }
+    }
+
+    fn write(&self, batch: &Batch, durable: bool) {
+        while !batch.is_empty()
+            && let Err(error) = self.record_format().and_then(|()| self.state.write(batch, durable))
+        {
+            self.failures.fetch_add(1, Relaxed);
+            tracing::error!(%error, "cannot write the control state; tasks and alerts of this member wait until it can be written");
+            std::thread::sleep(RETRY);
+        }
+    }
+
+    /// Raises the format of the data directory to the cluster version, so that older builds refuse it.
+    fn record_format(&self) -> store::Result<()> {
+        let version = self.catalog.read_recursive().version();
+        if self.recorded_format.load(Relaxed) < version {
+            self.format.raise(version)?;
+            self.recorded_format.store(version, Relaxed);
+        }
+        Ok(())
+    }
+
+    fn carry_out(&self, follow_ups: FollowUps) {
+        self.forget_reported(follow_ups.delivered);
+        self.deliverer.cancel(follow_ups.withdrawn.iter().map(|(topic, handler, id)| (topic, handler, *id)));
+        if follow_ups.owners || !follow_ups.withdrawn.is_empty() {
+            self.own();
+        }
+        if follow_ups.flux {
+            self.flux_changed.notify_one();
+        }
+        follow_ups.changed_handlers.carry_out(&self.catalog, &self.deliverer);
+        for outcome in follow_ups.outcomes {
+            let dropped = match outcome {
+                Outcome::Published(published) => {
+                    let mine = |topic: &Name| self.owns(&self.catalog.read_recursive(), Duty::Topic(topic));
+                    self.handler_warnings.tell(&published.decisions, mine);
+                    self.hand_out(published.deliveries);
+                    self.give_up(&published.dropped);
+                    continue;
+                }
+                Outcome::Dropped(dropped) => dropped,
+                _ => continue,
+            };
+            self.deliverer.cancel(dropped.iter().map(|d| (&d.topic, &d.handler, d.id)));
+        }
+        for topic in follow_ups.retired {
+            self.deliverer.retire(&topic);
+        }
+        let catalog = self.catalog.read_recursive();
+        let has_timer = catalog.next_reconciliation().or(catalog.first_deadline()).is_some();
+        if has_timer || catalog.windows().next().is_some() || catalog.unsettled().keys().next().is_some() {
+            self.timers_changed.notify_one();
+        }
+    }
+
+    /// Tells of deliveries that had to make room. What waited for an aggregate is not known to the deliverer.
+    fn give_up(&self, dropped: &[Dropped]) {
+        let mut waited: BTreeMap<(&Name, &Name, DropReason), usize> = BTreeMap::new();
+        for Dropped { id, topic, handler, reason, waited: has_waited, .. } in dropped {
+            if *has_waited {
+                *waited.entry((topic, handler, *reason)).or_default() += 1;
+            } else {
+                self.deliverer.give_up(topic, handler, *id, *reason);
+            }
+        }
+        for ((topic, handler, reason), count) in waited {
+            if self.owns(&self.catalog.read_recursive(), Duty::Topic(topic)) {
+                tracing::error!(%topic, %handler, %reason, count, "queued notifications were dropped: the queue is full, or receivers are not responding");
+            }
+        }
+    }
+
+    fn hand_out(&self, mut deliveries: Vec<Delivery>) {
+        if deliveries.is_empty() {
+            return;
+        }
+        let catalog = self.catalog.read_recursive();
+        // A later command of the same batch may have withdrawn it.
+        deliveries.retain(|delivery| {
+            self.owns(&catalog, Duty::Topic(&delivery.topic))
+                && catalog.pending_in(delivery.id) == Some(&delivery.topic)
+        });
+        drop(catalog);
+        for delivery in deliveries {
+            self.deliverer.submit(delivery);
+        }
+    }
+}
+
+impl FollowUps {
+    fn apply(
+        &mut self,
+        catalog: &mut Catalog,
+        me: MemberId,
+        index: u64,
+        command: &Command,
+    ) -> Result<Applied, String> {
+        self.owners |= matches!(
+            command,
+            Command::Found { .. }
+                | Command::PutMember { .. }
+                | Command::SetMemberStatus { .. }
+                | Command::RemoveMember { .. }
+        );
+        self.flux |= matches!(
+            command,
+            Command::PutFluxTask { .. } | Command::DeleteFluxTask { .. } | Command::PutFluxRun { .. }
+        );
+        match command {
+            Command::CloseTopic { topic } | Command::MoveTopic { topic, .. } => {
+                self.retired.push(topic.clone())
+            }
+            Command::EndTask { topics, .. } => self.retired.extend(topics.iter().cloned()),
+            Command::Delivered { ids } => self.delivered.extend(ids),
+            Command::DeliveredAt { ids, member, .. } if *member == me => {
+                self.delivered.extend(ids.iter().filter(|id| catalog.pending_in(**id).is_some()));
+            }
+            _ => {}
+        }
+        self.changed_handlers.note(command);
+        let outcome = catalog.apply(index, command).map_err(|rejection| rejection.to_string())?;
+        let mut applied = Applied { index, ..Applied::default() };
+        match &outcome {
+            Outcome::Published(published) => {
+                applied.inhibited = inhibited(&published.decisions);
+                if matches!(command, Command::Resolve { .. } | Command::Reconcile { .. }) {
+                    // Nothing comes after the end of an alert for the handlers of a task that has ended.
+                    let topics = published.deliveries.iter().map(|delivery| &delivery.topic);
+                    let closed = topics.filter(|name| !catalog.topic(name).is_some_and(Topic::is_open));
+                    self.retired.extend(closed.cloned());
+                }
+            }
+            Outcome::Task(task) => applied.task = Some(catalog::Task::clone(task)),
+            _ => {}
+        }
+        self.outcomes.push(outcome);
+        Ok(applied)
+    }
+}

@@ -1,0 +1,134 @@
+//! Brings the results of deliveries to the catalog. They are read at once, even without quorum, so that this member never
+//! repeats a delivery that it has made.
+
+use crate::batches::command_parts;
+use crate::host::Host;
+use crate::membership::Membership;
+use crate::publisher::retry_until_applied;
+use crate::replicated::ReplicatedState;
+use alert::DeliveryId;
+use catalog::Command;
+use futures::FutureExt;
+use futures::future::Fuse;
+use futures::stream::{self, StreamExt};
+use handler::Report;
+use model::Time;
+use shard::clock::wall;
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+use tokio::sync::{mpsc, oneshot};
+
+/// Commands about deliveries that are on their way at the same time.
+const COMMANDS_AT_ONCE: usize = 64;
+
+/// The results that are not yet proposed: at most one for each delivery.
+#[derive(Default)]
+struct Results {
+    delivered: Vec<DeliveryId>,
+    others: BTreeMap<DeliveryId, Command>,
+}
+
+impl Results {
+    fn add(&mut self, report: Report) {
+        let (id, command) = match report {
+            Report::Delivered { id } => {
+                self.others.remove(&id);
+                return self.delivered.push(id);
+            }
+            Report::Failed { id, attempts, next_at, error } => {
+                (id, Command::DeliveryFailed { id, attempts, next_at, error })
+            }
+            Report::Dropped { id, reason, error } if error.is_empty() => {
+                (id, Command::DropDelivery { id, reason })
+            }
+            Report::Dropped { id, reason, error } => (id, Command::GiveUp { id, reason, error }),
+        };
+        self.others.insert(id, command);
+    }
+
+    fn is_empty(&self) -> bool {
+        self.delivered.is_empty() && self.others.is_empty()
+    }
+
+    /// The successes come first and together: a dead receiver must not hold them up.
+    fn commands(self, delivered: impl FnOnce(Vec<DeliveryId>) -> Command) -> Vec<Command> {
+        let done = (!self.delivered.is_empty()).then(|| delivered(self.delivered));
+        done.into_iter().chain(self.others.into_values()).collect()
+    }
+}
+
+/// Runs until the deliverer is gone. Answers each of `asked` once all results so far are committed.
+pub async fn report(
+    host: Arc<Host>,
+    membership: Arc<dyn Membership>,
+    mut reports: mpsc::Receiver<Report>,
+    mut asked: mpsc::Receiver<oneshot::Sender<()>>,
+) {
+    let (replicated, mut results, mut read_at) = (&host.replicated, Results::default(), 0);
+    let (mut proposing, mut is_proposing) = (std::pin::pin!(Fuse::terminated()), false);
+    loop {
+        tokio::select! {
+            biased;
+            () = &mut proposing, if is_proposing => is_proposing = false,
+            report = reports.recv() => {
+                let Some(report) = report else { return };
+                for report in std::iter::once(report).chain(std::iter::from_fn(|| reports.try_recv().ok())) {
+                    if matches!(report, Report::Delivered { .. }) {
+                        read_at = wall();
+                    }
+                    results.add(report);
+                }
+            }
+            Some(done) = asked.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
+        }
+        if !is_proposing && !results.is_empty() {
+            proposing.set(propose(replicated, &*membership, take(&mut results), read_at).fuse());
+            is_proposing = true;
+        }
+    }
+}
+
+/// Commits results that were complete at `now`. Deliveries that turn out to have left the outbox before are reported as late.
+async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, results: Results, now: Time) {
+    let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
+    let (mut made, has_log) =
+        (results.delivered.clone(), replicated.catalog.read_recursive().has_reconciler());
+    let commands = results.commands(|ids| match has_log {
+        true => Command::DeliveredAt { ids, member: replicated.me, now },
+        false => Command::Delivered { ids },
+    });
+    let applied = stream::iter(commands).map(commit).buffer_unordered(COMMANDS_AT_ONCE);
+    let applied: Vec<_> = applied.collect().await;
+    let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
+    let _ = replicated.applied.subscribe().wait_for(|applied| *applied >= last).await;
+    made.sort_unstable();
+    let late = replicated.deliverer.unreported_of(&made).into_iter().filter(|_| has_log);
+    let late = late.map(|one| (one.topic, one.handler, one.event)).collect();
+    for deliveries in command_parts(late, |(.., event)| event) {
+        commit(Command::DeliveredLate { deliveries }).await;
+    }
+    replicated.forget_reported(made);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alert::DropReason;
+
+    #[test]
+    fn one_command_for_each_delivery_and_the_good_news_first() {
+        let failed = |id, attempts| Report::Failed { id, attempts, next_at: 0, error: String::new() };
+        let [one, two, three] = [1, 2, 3].map(DeliveryId);
+        let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };
+        let reports = vec![failed(one, 1), failed(two, 1), failed(three, 1), failed(one, 2), dropped];
+        let mut results = Results::default();
+        reports.into_iter().for_each(|report| results.add(report));
+        results.add(Report::Delivered { id: two });
+        let commands = results.commands(|ids| Command::Delivered { ids });
+        let [Command::Delivered { ids }, failed, dropped] = &commands[..] else { panic!("{commands:?}") };
+        assert_eq!(*ids, [two]);
+        assert!(matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == one));
+        assert!(matches!(dropped, Command::DropDelivery { id, .. } if *id == three));
+    }
+}

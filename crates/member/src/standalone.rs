@@ -1,0 +1,425 @@
+//! A member without others. It decides alone on the catalog, which a thread of its own changes, and on the logs of the
+//! shards.
+
+use crate::clustered::is_clustered;
+use crate::error::ChangeError;
+use crate::error::{Error, WriteError};
+use crate::host::Host;
+use crate::journal::{Journal, Proposed};
+use crate::membership::Membership;
+use crate::replica::Replica;
+use crate::replicated::ReplicatedState;
+use crate::router::Lanes;
+use crate::supervisor;
+use crate::wire::{Applied, Settled};
+use bytes::Bytes;
+use catalog::Command;
+use catalog::version::SUPPORTED;
+use cluster::MemberId;
+use cluster::raft::{
+    Committed, Content, EntryId, LOCAL_TERM, LocalEntry, Proposal, ProposeError, append_local, begin_local,
+};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all, ready};
+use model::Entry;
+use parking_lot::Mutex;
+use shard::entry::{HEADER, POINTS_BYTES_MAX, group, kind};
+use shard::feed::Feed;
+use shard::sequencer::Sequenced;
+use shard::world::Checkpoint;
+use status::{ClusterStatus, MemberStatus, MemberView};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::thread::JoinHandle;
+use std::time::Duration;
+use store::{Batch, DataDir, Log, Position, State};
+use tokio::sync::{mpsc, oneshot};
+
+/// Changes of the catalog that wait.
+const CHANGES_MAX: usize = 1024;
+
+/// Changes that are applied and flushed together.
+const TOGETHER_MAX: usize = 256;
+
+/// Wait before a failed write is tried again.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// More than the start of a task takes in a log.
+const TASK_BYTES: usize = 4096;
+
+pub struct Standalone {
+    host: Arc<Host>,
+    /// By shard.
+    shards: Vec<Shard>,
+    /// The writes of this start of the member that have no name of their own.
+    sender: u64,
+    number: AtomicU64,
+    changes: Mutex<Option<mpsc::Sender<Change>>>,
+}
+
+struct Shard {
+    replica: Arc<Replica>,
+    journal: Arc<LocalJournal>,
+}
+
+struct Change {
+    command: Command,
+    reply: oneshot::Sender<Result<Applied, String>>,
+}
+
+/// The log of one shard. Its order is that of the shard's intake, which is locked while an entry is appended.
+struct LocalJournal {
+    log: Arc<Log>,
+    state: Arc<State>,
+    feed: Arc<Feed>,
+    next_index: AtomicU64,
+    /// Bytes of log that stay behind the checkpoints.
+    keep_bytes: u64,
+    /// Points are on the disk before they count as taken.
+    is_sync: bool,
+}
+
+impl Standalone {
+    /// Opens the logs of the shards, and starts the thread that changes the catalog. It must be joined after
+    /// [`Membership::close`] or [`Membership::abort`].
+    pub fn open(
+        host: &Arc<Host>,
+        me: MemberId,
+        data_dir: Arc<DataDir>,
+        threads: &mut Vec<JoinHandle<()>>,
+    ) -> Result<Arc<Standalone>, Error> {
+        let recovery = &host.recovery;
+        if is_clustered(&recovery.log, &recovery.state)? {
+            // Others may have gone on with it.
+            return Err(Error::Cluster(
+                "the data directory belongs to a member of a cluster: set [cluster] enabled = true, or use another data directory".to_owned(),
+            ));
+        }
+        let mut shards = Vec::new();
+        for shard in 0..host.options.shards {
+            let next = begin_local(&recovery.log, group(shard), me)?;
+            let (worker, backlog) = (host.worker(shard).clone(), host.backlog.clone());
+            let feed = Arc::new(Feed::new(shard, worker, backlog, next - 1));
+            let (log, state) = (recovery.log.clone(), recovery.state.clone());
+            let keep_bytes = host.options.provisional.map_or(0, |provisional| provisional.log_bytes_max);
+            let next_index = AtomicU64::new(next);
+            let is_sync = host.options.sync == store::Sync::Always;
+            let feed_of = feed.clone();
+            let journal = LocalJournal { log, state, feed: feed_of, next_index, keep_bytes, is_sync };
+            let journal = Arc::new(journal);
+            let replica = Arc::new(Replica::new(journal.clone(), feed, recovery.clock.clone()));
+            host.add_replica(replica.clone());
+            shards.push(Shard { replica, journal });
+        }
+        let (changes, waiting) = mpsc::channel(CHANGES_MAX);
+        let (replicated, log) = (host.replicated.clone(), recovery.log.clone());
+        let thread = std::thread::Builder::new().name("catalog".into());
+        threads.push(thread.spawn(move || {
+            apply_changes(&replicated, &log, waiting);
+            // The folder stays locked until nothing writes to it any more.
+            drop(data_dir);
+        })?);
+        let sender = uuid::Uuid::new_v4().as_u64_pair().0;
+        let (number, changes) = (AtomicU64::new(0), Mutex::new(Some(changes)));
+        Ok(Arc::new(Standalone { host: host.clone(), shards, sender, number, changes }))
+    }
+
+    /// Gives each shard's part of a write its place, and appends all to the log at once.
+    fn log_write(
+        &self,
+        lanes: Lanes,
+        identity: Option<(u64, u64)>,
+    ) -> Result<(Option<Position>, Vec<u32>), WriteError> {
+        let shards: Vec<&Shard> = lanes.iter().map(|(shard, _)| &self.shards[*shard as usize]).collect();
+        let mut opened: Vec<_> = shards.iter().map(|shard| shard.replica.intake.lock()).collect();
+        let clock = self.host.recovery.clock.now();
+        let identity = identity.unwrap_or_else(|| (self.sender, self.number.fetch_add(1, Relaxed) + 1));
+        let mut entries: Vec<(usize, Sequenced, Entry)> = Vec::with_capacity(lanes.len());
+        for (at, (_, runs)) in lanes.into_iter().enumerate() {
+            let open = opened[at].as_ref().filter(|open| open.takes_points);
+            let open = open.ok_or_else(|| WriteError::NotReady("a shard is being restored".to_owned()))?;
+            if open.sequencer.has_taken(identity) {
+                continue;
+            }
+            let mut entry = Entry { clock, first_series: 0, new_series: Vec::new(), runs };
+            let sequenced = open.sequencer.next(identity, clock, &mut entry);
+            check_size(&sequenced, &entry)?;
+            entries.push((at, sequenced, entry));
+        }
+        if entries.is_empty() {
+            return Ok((None, Vec::new()));
+        }
+        let records: Vec<LocalEntry<'_>> = entries
+            .iter()
+            .map(|(at, sequenced, _)| shards[*at].journal.next(kind::POINTS, &sequenced.bytes))
+            .collect();
+        let position = append_local(&self.host.recovery.log, &records)?;
+        let mut written = Vec::with_capacity(entries.len());
+        for (at, sequenced, entry) in entries {
+            if let Some(open) = opened[at].as_mut() {
+                open.sequencer.accept(&sequenced);
+            }
+            let journal = &shards[at].journal;
+            let header = Bytes::copy_from_slice(&sequenced.bytes[..HEADER]);
+            let committed = journal.committed(Proposal { kind: kind::POINTS, bytes: header });
+            journal.feed.pass_points(committed, sequenced.bytes.len(), entry);
+            written.push(journal.feed.shard);
+        }
+        Ok((Some(position), written))
+    }
+
+    async fn ask_thread(&self, command: Command) -> Option<Result<Applied, String>> {
+        let changes = self.changes.lock().clone()?;
+        let (reply, answer) = oneshot::channel();
+        changes.send(Change { command, reply }).await.ok()?;
+        answer.await.ok()
+    }
+}
+
+/// No Raft group takes larger entries, and the member may found a cluster. New series do not count: they stay known, so
+/// the next write would bring them again.
+fn check_size(sequenced: &Sequenced, entry: &Entry) -> Result<(), WriteError> {
+    if sequenced.bytes.len() <= POINTS_BYTES_MAX {
+        return Ok(());
+    }
+    let series: usize = entry.new_series.iter().map(|series| series.tags.as_bytes().len()).sum();
+    WriteError::too_large(sequenced.bytes.len().saturating_sub(series)).map_or(Ok(()), Err)
+}
+
+/// Applies changes until nobody is left who could ask for one. What comes together is flushed once, and only then
+/// answered.
+fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Receiver<Change>) {
+    while let Some(first) = waiting.blocking_recv() {
+        let mut together = vec![first];
+        while together.len() < TOGETHER_MAX
+            && let Ok(more) = waiting.try_recv()
+        {
+            together.push(more);
+        }
+        if together.iter().any(|change| change.command.publishes_events()) {
+            sync_log(replicated, log);
+        }
+        let next = replicated.catalog.read_recursive().applied() + 1;
+        let (commands, replies): (Vec<_>, Vec<_>) =
+            (next..).zip(together).map(|(index, change)| ((index, change.command), change.reply)).unzip();
+        let last = next + commands.len() as u64 - 1;
+        let answers = replicated.apply(last, &commands, Batch::new(), true, |_| ());
+        for (reply, answer) in replies.into_iter().zip(answers) {
+            let _ = reply.send(answer);
+        }
+    }
+}
+
+/// Events must not be on disk before the entries that led to them. After a power failure other entries would get the
+/// same indexes, and their events would be taken for repetitions.
+fn sync_log(replicated: &ReplicatedState, log: &Log) {
+    let synced = log.append(&[]).and_then(|written| log.wait_durable(written));
+    if let Err(error) = synced {
+        replicated.failures.fetch_add(1, Relaxed);
+        // Alerts go on: they are worth more than their order on a disk that is lost.
+        tracing::error!(%error, "cannot flush the log before the control state");
+    }
+}
+
+impl LocalJournal {
+    fn next<'a>(&self, kind: u8, bytes: &'a [u8]) -> LocalEntry<'a> {
+        LocalEntry { group: group(self.feed.shard), index: self.next_index.load(Relaxed), kind, bytes }
+    }
+
+    /// The entry that was just appended.
+    fn committed(&self, proposal: Proposal) -> Committed {
+        let index = self.next_index.fetch_add(1, Relaxed);
+        Committed { id: EntryId { term: LOCAL_TERM, index }, content: Content::Proposal(proposal) }
+    }
+
+    fn save_now(&self, checkpoint: Batch, index: u64) -> store::Result<()> {
+        let shard = self.feed.shard;
+        // The checkpoint must not be on disk before the entries that led to it.
+        self.log.append(&[]).and_then(|written| self.log.wait_durable(written))?;
+        while let Err(error) = self.state.write(&checkpoint, true) {
+            tracing::error!(shard, %error, "cannot write a checkpoint; retrying");
+            std::thread::sleep(RETRY);
+        }
+        if let Err(error) = self.shorten(index) {
+            tracing::warn!(shard, %error, "cannot purge the log; retrying with the next checkpoint");
+        }
+        Ok(())
+    }
+
+    /// Lets the log go up to the entry `index`, or as much of that as need be.
+    fn shorten(&self, index: u64) -> store::Result<()> {
+        let group = group(self.feed.shard);
+        let upto = match self.keep_bytes {
+            0 => index,
+            keep if self.log.stats().segment_bytes <= keep => return Ok(()),
+            _ => {
+                let first = self.log.first_index(group).unwrap_or(index);
+                tracing::error!(
+                    shard = self.feed.shard,
+                    keep = self.keep_bytes,
+                    "too many points are queued for the other members: the oldest are dropped, alerting continues"
+                );
+                first + index.saturating_sub(first) / 2
+            }
+        };
+        self.log.purge(group, upto).map(drop)
+    }
+}
+
+impl Journal for LocalJournal {
+    fn begin(&self) -> BoxFuture<'_, Result<u64, String>> {
+        ready(Ok(LOCAL_TERM)).boxed()
+    }
+
+    fn propose(&self, _term: u64, proposal: Proposal) -> Proposed {
+        let waits = self.is_sync && proposal.kind == kind::POINTS;
+        let appended = append_local(&self.log, &[self.next(proposal.kind, &proposal.bytes)]);
+        let proposed = appended.map(|position| {
+            let committed = self.committed(proposal);
+            let id = committed.id;
+            self.feed.pass(committed);
+            (id, waits.then(|| self.log.durable(position)))
+        });
+        async {
+            let retry = |error: store::Error| ProposeError::Retry(error.to_string());
+            let (id, durable) = proposed.map_err(retry)?;
+            if let Some(durable) = durable {
+                durable.await.map_err(retry)?;
+            }
+            Ok((id, Bytes::new()))
+        }
+        .boxed()
+    }
+
+    fn repeats_writes(&self) -> bool {
+        self.keep_bytes > 0
+    }
+
+    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>> {
+        let changes = std::mem::take(&mut checkpoint.changes).into_batch(checkpoint.shard);
+        let index = checkpoint.index;
+        async move {
+            tokio::task::block_in_place(|| self.save_now(changes, index))
+                .map_err(|error| error.to_string())?;
+            Ok(true)
+        }
+        .boxed()
+    }
+}
+
+impl Membership for Standalone {
+    fn begin(self: Arc<Self>) -> Result<(), Error> {
+        let host = &self.host;
+        if host.options.provisional.is_none()
+            && host.replicated.catalog.read_recursive().version() < SUPPORTED
+        {
+            let raised = futures::executor::block_on(
+                self.propose_until_applied(Command::RaiseVersion { version: SUPPORTED }),
+            );
+            raised.map_err(Error::Cluster)?;
+        }
+        host.replicated.set_delivering(!host.options.is_quiet());
+        host.update_runs();
+        let shards = || self.shards.iter().map(|shard| &shard.replica).zip(&host.router.directories);
+        let led =
+            shards().map(|(replica, directory)| supervisor::lead(host, replica, Some(directory.clone())));
+        for led in futures::executor::block_on(join_all(led)) {
+            led.map_err(Error::Shard)?;
+        }
+        for (replica, directory) in shards() {
+            host.spawn(supervisor::supervise(host.clone(), replica.clone(), directory.clone()));
+        }
+        Ok(())
+    }
+
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>> {
+        async {
+            match self.ask_thread(command).await {
+                Some(applied) => applied.map_err(ChangeError::Rejected),
+                None => Err(ChangeError::Unavailable("the server is stopping".into())),
+            }
+        }
+        .boxed()
+    }
+
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>> {
+        async {
+            match self.ask_thread(command).await {
+                Some(applied) => applied,
+                // The next start does it.
+                None => futures::future::pending().await,
+            }
+        }
+        .boxed()
+    }
+
+    fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool> {
+        self.host.settle(index, wanted).boxed()
+    }
+
+    fn write(
+        &self,
+        lanes: Lanes,
+        identity: Option<(u64, u64)>,
+    ) -> BoxFuture<'_, Result<Option<Position>, WriteError>> {
+        let logged = self.log_write(lanes, identity).map(|(position, shards)| {
+            let workers = self.host.workers.len();
+            // One shard of each worker.
+            for (at, &shard) in shards.iter().enumerate() {
+                if shards[..at].iter().all(|other| *other as usize % workers != shard as usize % workers) {
+                    self.host.worker(shard).run_entries(shard);
+                }
+            }
+            position
+        });
+        ready(logged).boxed()
+    }
+
+    fn save_all(&self) -> BoxFuture<'_, ()> {
+        self.host.checkpoint().boxed()
+    }
+
+    fn check_room(&self) -> store::Result<()> {
+        let Some(Shard { replica, journal }) = self.shards.first() else { return Ok(()) };
+        let _order = replica.intake.lock();
+        // An entry that nobody looks at.
+        append_local(&journal.log, &[journal.next(kind::CHECKPOINT_PART, &[0; TASK_BYTES])])?;
+        journal.feed.pass(journal.committed(Proposal { kind: kind::CHECKPOINT_PART, bytes: Bytes::new() }));
+        Ok(())
+    }
+
+    fn local_status(&self) -> ClusterStatus {
+        let options = &self.host.options;
+        let server = &options.server;
+        let itself = MemberView {
+            id: server.server_id.clone(),
+            name: server.hostname.clone(),
+            roles: vec!["worker".to_owned()],
+            status: MemberStatus::Alive,
+            exposed_handlers: options.exposed_handlers.clone(),
+            influxdb: self.host.effects.influx_views(),
+            unusable_services: self.host.unusable_services(),
+            this: true,
+            ..MemberView::default()
+        };
+        ClusterStatus {
+            cluster_id: server.cluster_id.clone(),
+            member_id: server.server_id.clone(),
+            member_name: server.hostname.clone(),
+            time_ms: shard::clock::wall() / 1_000_000,
+            members: vec![itself],
+            ..ClusterStatus::default()
+        }
+        .concluded()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.abort();
+        ready(()).boxed()
+    }
+
+    fn abort(&self) {
+        // The thread ends once it has done what was sent before.
+        *self.changes.lock() = None;
+    }
+}

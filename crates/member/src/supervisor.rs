@@ -1,0 +1,222 @@
+//! Has a shard run what it should while this member leads it: brings its pipeline back, and starts and stops its tasks
+//! as the catalog says.
+
+use crate::host::Host;
+use crate::replica::Replica;
+use crate::wanted::Wanted;
+use catalog::Catalog;
+use cluster::raft::ProposeError;
+use futures::future::join_all;
+use model::Level;
+use parking_lot::Mutex;
+use pipeline::task::{Restored, Task};
+use shard::definition::Run;
+use shard::directory::Directory;
+use shard::entry::TaskEntry;
+use shard::queue::Job;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Wait before what failed is tried again.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// Longest wait before it is checked whether the shard is still led.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Entries that are added together where a power failure has taken the end of a log.
+const FILLED_AT_ONCE: u64 = 10_000;
+
+/// Brings the pipeline to where the log is. Returns the term in which this member leads. The shard takes points after the
+/// first [`reconcile`]. The series get their numbers in `router`, if nobody else writes to the shard.
+pub async fn lead(
+    host: &Host,
+    replica: &Replica,
+    router: Option<Arc<Mutex<Directory>>>,
+) -> Result<u64, String> {
+    let begun = Instant::now();
+    let _held = replica.hold_checkpoints().await;
+    let term = replica.journal.begin().await?;
+    let led = replica.feed.lead().await;
+    let mut led = led.map_err(|_| "the server is stopping".to_owned())??;
+    let own = std::mem::take(&mut led.directory);
+    let directory = router.unwrap_or_default();
+    {
+        let mut directory = directory.lock();
+        // When a shard is brought back while the server runs, its router knows more series than the log.
+        if directory.is_empty() {
+            *directory = own;
+        }
+        directory.charge_to(&host.router.memory);
+    }
+    replica.intake.open(replica.journal.clone(), term, &led, directory);
+    // Runs the log behind the checkpoint, also if no entry comes.
+    host.worker(replica.shard).push(Job::CarryOut);
+    tracing::info!(shard = replica.shard, term, took = ?begun.elapsed(), "leads the shard");
+    Ok(term)
+}
+
+/// Looks after a shard that this member always leads.
+pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mutex<Directory>>) {
+    let mut routed = host.runs.routed.subscribe();
+    let mut runs: Option<Arc<Wanted>> = None;
+    loop {
+        routed.borrow_and_update();
+        if !replica.intake.is_open() {
+            runs = None;
+            if let Err(why) = lead(&host, &replica, Some(directory.clone())).await {
+                tracing::error!(shard = replica.shard, why, "cannot restore the shard; retrying");
+            }
+        }
+        let wait = match replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
+            true => POLL_INTERVAL,
+            false => RETRY,
+        };
+        let _ = tokio::time::timeout(wait, routed.changed()).await;
+    }
+}
+
+/// Has the shard run the tasks that the catalog wants, and then take points: a power failure may have taken the starts of
+/// tasks from its log. `runs` are those that it runs already. Returns false if not all of it could be logged.
+pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<Arc<Wanted>>) -> bool {
+    if runs.is_none() && !pass_published(host, replica).await {
+        return false;
+    }
+    let (index, wanted) = host.runs.wanted();
+    let is_changed = !runs.as_ref().is_some_and(|runs| Arc::ptr_eq(runs, &wanted));
+    if is_changed {
+        *runs = run_tasks(host, replica, &wanted).await.then(|| wanted.clone());
+    }
+    let is_logged = runs.is_some() && log_resets(host, replica, &wanted, is_changed).await;
+    if is_logged {
+        replica.reconciled.send_if_modified(|reconciled| std::mem::replace(reconciled, index) != index);
+    }
+    is_logged
+}
+
+/// Gives the catalog's resets to the alert nodes, if they or the tasks have changed. Returns false if that failed.
+async fn log_resets(host: &Host, replica: &Replica, wanted: &Wanted, has_new_tasks: bool) -> bool {
+    let resets = host.replicated.catalog.read_recursive().resets().clone();
+    let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
+    if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_tasks {
+        return true;
+    }
+    let mut by_task: BTreeMap<String, Restored> = BTreeMap::new();
+    for (task, alert) in
+        wanted.iter().flat_map(|(id, (_, task))| task.alerts.iter().map(move |alert| (id, alert)))
+    {
+        // A node follows its first topic.
+        let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
+        let of_topic = resets.range((topic.into(), "".into())..).take_while(|((of, _), _)| **of == *topic);
+        for ((_, id), reset) in of_topic {
+            by_task.entry(task.clone()).or_default().add_reset(
+                &alert.node,
+                (reset.after, id),
+                reset.level,
+                reset.begun,
+            );
+        }
+    }
+    let logged = replica.log_task(&TaskEntry::Resets(by_task)).await;
+    if let Err(error) = &logged {
+        tracing::warn!(shard = replica.shard, %error, "cannot log the resets of alerts; retrying");
+    }
+    // After a failure the pointer differs from the catalog's, so that the next call tries again.
+    replica
+        .intake
+        .with(|open| open.resets = if logged.is_ok() { resets } else { Arc::new((*open.resets).clone()) });
+    logged.is_ok()
+}
+
+/// Fills the log up to the last entry whose events were published. After a power failure it may end before that, and the
+/// events of new entries in the same places would count as published too. Returns false if the shard is not led any more.
+async fn pass_published(host: &Host, replica: &Replica) -> bool {
+    let published =
+        host.replicated.catalog.read_recursive().taken_of(replica.shard).map_or(0, |last| last.index);
+    let nothing = TaskEntry::Stop { task: String::new() };
+    loop {
+        let missing = published.saturating_sub(replica.feed.committed());
+        if missing == 0 {
+            return true;
+        }
+        let filled = join_all((0..missing.min(FILLED_AT_ONCE)).map(|_| replica.log_task(&nothing))).await;
+        if let Some(Err(error)) = filled.into_iter().find(Result::is_err) {
+            tracing::warn!(shard = replica.shard, %error, "cannot fill the log after a power failure; retrying");
+            return false;
+        }
+    }
+}
+
+async fn run_tasks(host: &Host, replica: &Replica, wanted: &Wanted) -> bool {
+    let Some(running) = replica.intake.with(|open| open.runs.clone()) else { return false };
+    let gone = running.keys().filter(|id| !wanted.contains_key(*id));
+    let mut entries: Vec<(String, Option<Run>, TaskEntry)> =
+        gone.map(|id| (id.clone(), None, TaskEntry::Stop { task: id.clone() })).collect();
+    let missing = wanted.iter().filter(|(id, (run, _))| {
+        let now = running.get(*id);
+        now.is_none_or(|now| now.revision != run.revision)
+    });
+    let starts = join_all(missing.map(|(id, (run, task))| start(host, replica, id, run, task))).await;
+    let mut all = starts.iter().all(Option::is_some);
+    entries.extend(starts.into_iter().flatten());
+    let logged = join_all(entries.iter().map(|(_, _, entry)| replica.log_task(entry))).await;
+    // A task that cannot start in this shard does not hold up the others.
+    if logged.iter().all(|logged| matches!(logged, Ok(()) | Err(ProposeError::TooLarge { .. }))) {
+        replica.intake.admit_points();
+    }
+    for ((id, run, _), logged) in entries.into_iter().zip(logged) {
+        if let Err(error) = logged {
+            let shard = replica.shard;
+            tracing::warn!(
+                shard,
+                task = id,
+                %error,
+                "cannot log that a task starts or stops; retrying"
+            );
+            all = false;
+            continue;
+        }
+        replica.intake.with(|open| match run {
+            Some(run) => open.runs.insert(id, run),
+            None => open.runs.remove(&id),
+        });
+    }
+    all
+}
+
+/// The entry that starts a task, with what its sources hold now. `None` if they cannot be read.
+async fn start(
+    host: &Host,
+    replica: &Replica,
+    id: &str,
+    run: &Run,
+    task: &Arc<Task>,
+) -> Option<(String, Option<Run>, TaskEntry)> {
+    let restored = restored(&host.replicated.catalog.read_recursive(), task);
+    let sources = host.effects.read_sources(task).await.inspect_err(|why| {
+        let shard = replica.shard;
+        tracing::error!(shard, task = id, why, "cannot start the task in this shard; retrying");
+    });
+    let entry = TaskEntry::Start { run: run.encode(), restored, sources: sources.ok()? };
+    Some((id.to_owned(), Some(run.clone()), entry))
+}
+
+/// The events that the task's alerts find in their topics. Those of the anonymous topic replace those of the
+/// named one.
+fn restored(catalog: &Catalog, task: &Task) -> Restored {
+    let mut restored = Restored::default();
+    for alert in &task.alerts {
+        let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
+        let topics = topics.into_iter().flatten().filter_map(|name| catalog.topic(name));
+        let firing: BTreeMap<_, _> =
+            topics.flat_map(|topic| topic.events(Level::Info)).map(|state| (&state.id, state)).collect();
+        for (id, state) in firing {
+            restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
+            // An alert that began while flapping has no known start.
+            if catalog.has_reconciler() && (1..i64::MAX).contains(&state.duration) {
+                restored.set_begun(&alert.node, id, state.level, state.begun());
+            }
+        }
+    }
+    restored
+}

@@ -1,0 +1,33 @@
+//! Raises the cluster version once every member supports the newest one, and reports what it waits for.
+
+use crate::host::Host;
+use crate::membership::Membership;
+use catalog::Command;
+use catalog::version::SUPPORTED;
+use status::ClusterVersion;
+use std::sync::Arc;
+use std::time::Duration;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+// The format of a data directory follows the cluster version.
+const _: () = assert!(SUPPORTED == store::format::NEWEST && catalog::version::BASE == store::format::INITIAL);
+
+pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
+    let current = host.replicated.catalog.read_recursive().version();
+    ClusterVersion { current, supported: SUPPORTED, members: membership.member_versions() }
+}
+
+/// Runs until the cluster has the newest version of this build. Every member proposes, since the command is idempotent.
+pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
+    while let Some(seen) = Some(current(&host, &*membership)).filter(|seen| seen.current < SUPPORTED) {
+        let version = seen.attainable();
+        if version > seen.current && membership.ready(Duration::ZERO).await.is_ok() {
+            match membership.change(Command::RaiseVersion { version }).await {
+                Ok(_) => tracing::info!(version, "raised the cluster version"),
+                Err(error) => tracing::debug!(version, ?error, "cannot raise the cluster version; retrying"),
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

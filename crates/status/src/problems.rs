@@ -1,0 +1,79 @@
+//! Rules that find problems in the status of a cluster, and advise operators how to solve them.
+
+pub mod access;
+mod format;
+mod groups;
+mod influxdb;
+mod isolation;
+mod members;
+pub mod services;
+mod traffic;
+
+#[cfg(test)]
+mod tests;
+
+use crate::{ClusterStatus, Problem, Severity, ShardView, State};
+
+/// A rule: adds the problems that it finds.
+type Rule = fn(&ClusterStatus, &mut Vec<Problem>);
+
+/// All rules, in the order in which equally bad problems are shown.
+const RULES: &[Rule] = &[
+    members::uninitialized,
+    isolation::alone,
+    groups::control_without_leader,
+    groups::shards_without_leader,
+    groups::stopped,
+    groups::too_few_copies,
+    members::missing,
+    members::silent,
+    groups::no_further_loss,
+    members::joining,
+    members::too_few,
+    groups::even,
+    groups::moving,
+    groups::lagging,
+    groups::behind,
+    groups::old_checkpoints,
+    members::clocks,
+    members::versions,
+    traffic::gossip,
+    traffic::rpc,
+    influxdb::waiting,
+    services::services,
+    access::open,
+];
+
+impl ClusterStatus {
+    /// The same, with what follows from the rest: how many shards each member keeps and leads,
+    /// what is wrong, and whether all is well.
+    pub fn concluded(mut self) -> ClusterStatus {
+        for member in &mut self.members {
+            let keeps = |shard: &&ShardView| shard.group.voters.contains(&member.id);
+            let leads = |shard: &&ShardView| shard.group.leader.as_ref() == Some(&member.id);
+            member.replicas = self.shards.iter().filter(keeps).count() as u32;
+            member.leads = self.shards.iter().filter(leads).count() as u32;
+            member.voter = self.control.voters.contains(&member.id);
+        }
+        self.problems = problems(&self);
+        self.healthy = self.problems.iter().all(|problem| problem.severity != Severity::Critical);
+        self
+    }
+}
+
+/// Derives what is wrong from what was gathered, the worst first. Of a server that is alone by its
+/// configuration only InfluxDB, the services for alerts and who reaches it count.
+pub fn problems(status: &ClusterStatus) -> Vec<Problem> {
+    let mut found = Vec::new();
+    if status.state == State::Standalone {
+        influxdb::waiting(status, &mut found);
+        services::services(status, &mut found);
+        access::open(status, &mut found);
+        return found;
+    }
+    for rule in RULES {
+        rule(status, &mut found);
+    }
+    found.sort_by_key(|problem| problem.severity);
+    found
+}

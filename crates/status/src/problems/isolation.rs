@@ -1,0 +1,35 @@
+//! A rule about members that went on without a majority.
+
+use super::format::{count, critical, span, warning};
+use crate::{AloneView, ClusterStatus, MemberStatus, Problem};
+
+/// Seconds for which it is told that a member was alone.
+const TOLD: i64 = 3600;
+
+pub(super) fn alone(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    let now = status.time_ms / 1000;
+    for member in &status.members {
+        let Some(AloneView { since, until, points, differing }) = &member.alone else { continue };
+        let name = status.name(&member.id);
+        match until {
+            None if status.control.leader.is_some() && member.status == MemberStatus::Alive && !member.silent => found.push(critical(
+                format!("{name} has been isolated for {}: it is rejoining", span(now - since)),
+                "wait until it has backfilled the points that it has accepted. If that takes minutes, check its log and its CPU",
+            )),
+            None => found.push(critical(
+                format!("{name} has been isolated for {}: it continues without quorum", span(now - since)),
+                "restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
+            )),
+            Some(until) if now - until < TOLD => found.push(warning(
+                format!(
+                    "{name} was isolated for {} and backfilled {}; {} differed from what it had reported",
+                    span(until - since),
+                    count(*points as usize, "point"),
+                    count(*differing as usize, "alert")
+                ),
+                "nothing: the cluster has counted them, and receivers were notified",
+            )),
+            Some(_) => {}
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Opens the ports on which data comes in beside the API. Each input has a file.
+
+mod collectd;
+mod graphite;
+mod opentsdb;
+mod udp;
+
+use config::Config;
+use inputs::{Error, Lines};
+use listeners::HttpConnection;
+use listeners::Listeners;
+use tokio::sync::mpsc;
+
+/// HTTP connections of OpenTSDB that wait for the API.
+const CONNECTIONS_WAITING_MAX: usize = 64;
+
+/// Longest line protocol that a datagram or a line may become.
+const LINES_BYTES_MAX: usize = 16 << 20;
+
+/// Opens all ports that are switched on. The API must answer the connections that come out: HTTP on the port of OpenTSDB.
+pub fn open(config: &Config, listeners: &Listeners) -> Result<mpsc::Receiver<HttpConnection>, String> {
+    let (http, connections) = mpsc::channel(CONNECTIONS_WAITING_MAX);
+    udp::open(config, listeners)?;
+    graphite::open(config, listeners)?;
+    collectd::open(config, listeners)?;
+    opentsdb::open(config, listeners, http)?;
+    Ok(connections)
+}
+
+/// Returns the errors of [`open`] that do not depend on a port being free.
+pub fn check(config: &Config) -> Result<(), String> {
+    for (index, table) in config.graphite.iter().enumerate().filter(|(_, table)| table.enabled) {
+        graphite::templates(index, table)?;
+    }
+    if config.collectd.enabled {
+        collectd::reader(&config.collectd)?;
+    }
+    if config.opentsdb.enabled {
+        crate::options::opentsdb_tls(config)?;
+    }
+    Ok(())
+}
+
+/// Appends what a parser makes of one datagram or line.
+fn append(out: &mut Vec<u8>, parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Result<(), String> {
+    let mut sink = |chunk: &[u8]| out.extend_from_slice(chunk);
+    let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink);
+    let parsed = parse(&mut lines);
+    lines.finish();
+    parsed.map_err(|error| error.to_string())
+}
+
+/// A number of the configuration that cannot be negative.
+fn size(value: i64) -> usize {
+    usize::try_from(value).unwrap_or_default()
+}

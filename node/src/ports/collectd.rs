@@ -1,0 +1,104 @@
+//! `[collectd]`: the packets of collectd's network plugin.
+
+use super::{append, size};
+use config::Config;
+use config::tables::Collectd;
+use engine::UdpSettings;
+use inputs::collectd::{Reader, Security, Types, Users};
+use listeners::Listeners;
+use listeners::Source;
+use std::fs::ReadDir;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Longest list of types, and most of all lists together. That of collectd has 20 KB.
+const TYPES_BYTES_MAX: u64 = 1 << 20;
+
+/// Most files in a folder of lists.
+const FILES_MAX: usize = 1000;
+
+pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
+    let table = &config.collectd;
+    if !table.enabled {
+        return Ok(());
+    }
+    let reader = reader(table)?;
+    let source = Source {
+        kind: "collectd",
+        address: table.bind_address.clone(),
+        place: (table.database.clone(), table.retention_policy.clone()),
+        decode: Arc::new(move |packet, lines| {
+            let mut dropped = None;
+            append(lines, |lines| {
+                dropped = reader.packet(packet, lines)?;
+                Ok(())
+            })?;
+            dropped.map_or(Ok(None), Err)
+        }),
+    };
+    let settings = UdpSettings {
+        datagrams_max: size(table.batch_size),
+        read_buffer: size(table.read_buffer),
+        ..UdpSettings::default()
+    };
+    listeners.listen_udp(&source, &settings)
+}
+
+pub fn reader(table: &Collectd) -> Result<Reader, String> {
+    let types = types(Path::new(&table.typesdb)).map_err(|error| {
+        format!("collectd.typesdb: cannot read {}: {error}; it comes with collectd", table.typesdb)
+    })?;
+    if types.is_empty() {
+        let path = &table.typesdb;
+        tracing::warn!(path, "collectd.typesdb has no types: all values of collectd will be dropped");
+    }
+    let security = Security::parse(&table.security_level.to_lowercase()).unwrap_or_default();
+    let users = match files::read_text(&table.auth_file, files::BYTES_MAX) {
+        Ok(text) => Users::parse(&text),
+        Err(_) if security == Security::None => Users::default(),
+        Err(error) => return Err(format!("collectd.auth-file: cannot read {}: {error}", table.auth_file)),
+    };
+    let join = table.parse_multivalue_plugin.eq_ignore_ascii_case("join");
+    Ok(Reader { types, users, security, join })
+}
+
+/// Reads a list of types, or all lists below a folder. Other things may lie there too, as in collectd's own folder.
+fn types(path: &Path) -> io::Result<Types> {
+    let mut types = Types::default();
+    if !path.is_dir() {
+        types.add(&files::read_text(path, TYPES_BYTES_MAX)?);
+        return Ok(types);
+    }
+    let (mut paths, mut room) = (Vec::new(), TYPES_BYTES_MAX);
+    add_files(std::fs::read_dir(path)?, &mut paths)?;
+    paths.sort();
+    for path in paths {
+        let read = files::read_text(&path, room).and_then(|text| match types.add(&text) {
+            0 => Err(io::Error::other("it has no types")),
+            _ => Ok(text.len() as u64),
+        });
+        match read {
+            Ok(bytes) => room -= bytes,
+            Err(error) => {
+                tracing::info!(path = %path.display(), %error, "skipped a file in the directory collectd.typesdb");
+            }
+        }
+    }
+    Ok(types)
+}
+
+/// Adds the paths of all files below a folder, and of folders that cannot be read.
+fn add_files(entries: ReadDir, paths: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in entries {
+        let path = entry?.path();
+        // A link to a folder may lead back.
+        let below = if path.is_symlink() { None } else { std::fs::read_dir(&path).ok() };
+        match below {
+            Some(entries) => add_files(entries, paths)?,
+            None if paths.len() < FILES_MAX => paths.push(path),
+            None => return Err(io::Error::other(format!("it has more than {FILES_MAX} files"))),
+        }
+    }
+    Ok(())
+}
