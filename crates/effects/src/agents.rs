@@ -1,4 +1,4 @@
-//! The agents of user-defined functions. Each node has one of its own, which [`session`] talks to.
+//! The agents of user-defined functions. Each node has its own agent, driven by a [`session`].
 
 mod session;
 
@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 use udf::{Agent, Function, Init};
 
-/// Interval at which an agent is asked again what it is, while scripts that use it are defined.
-const ASK_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum interval between info requests to an agent while scripts that use it are being defined.
+const INFO_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Interval at which a stopping server checks whether all agents have ended.
 const END_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -23,11 +23,11 @@ pub struct Agents {
     configured: BTreeMap<String, Function>,
     /// Options and edges that the agents report.
     known: Mutex<Functions>,
-    /// When each was asked last.
+    /// When each agent's info was last requested.
     asked: Mutex<BTreeMap<String, Instant>>,
     /// By task and node.
     running: Mutex<BTreeMap<(Name, Name), Running>>,
-    /// Each session has a clone, those of replays too.
+    /// Each session holds a clone, including those of replays.
     sessions: Arc<()>,
 }
 
@@ -60,20 +60,21 @@ impl Agents {
         self.known.lock().clone()
     }
 
-    /// The same. First asks the agents that a script uses: their programs may have changed.
+    /// Like [`Self::known`], but first refreshes the agents that the script uses: their programs may have changed.
     pub async fn known_for(&self, script: &str) -> Functions {
-        let was_asked = |name: &str| {
+        let is_fresh = |name: &str| {
             let is_known = self.known.lock().get(name).is_some_and(Result::is_ok);
-            is_known && self.asked.lock().get(name).is_some_and(|asked| asked.elapsed() < ASK_INTERVAL)
+            is_known
+                && self.asked.lock().get(name).is_some_and(|asked| asked.elapsed() < INFO_REFRESH_INTERVAL)
         };
         let used = self.configured.iter().filter(|(name, _)| script.contains(&format!("@{name}")));
-        self.ask(used.filter(|(name, _)| !was_asked(name))).await;
+        self.refresh_info(used.filter(|(name, _)| !is_fresh(name))).await;
         self.known()
     }
 
-    /// Asks the agents of all functions. Those that do not answer are asked again when a task needs them.
+    /// Requests the info of all agents. Those that do not respond are retried when a task needs them.
     pub async fn ask_all(&self) {
-        self.ask(self.configured.iter()).await;
+        self.refresh_info(self.configured.iter()).await;
         for (function, why) in
             self.known().iter().filter_map(|(name, info)| Some((name, info.as_ref().err()?)))
         {
@@ -85,27 +86,27 @@ impl Agents {
         }
     }
 
-    /// Has an agent judge the options of a node.
+    /// Has an agent validate the options of a node.
     pub async fn check(&self, function: &str, init: &Init) -> Result<(), String> {
         let Some(function) = self.configured.get(function) else { return Ok(()) };
         match Agent::start(function, init, None).await {
             Ok((agent, _)) => drop(tokio::spawn(agent.stop())),
-            // The node tries again until there is an agent.
+            // The node retries until the agent is available.
             Err(error) if error.is_retryable() => {}
             Err(error) => return Err(error.to_string()),
         }
         Ok(())
     }
 
-    async fn ask(&self, functions: impl Iterator<Item = (&String, &Function)>) {
+    async fn refresh_info(&self, functions: impl Iterator<Item = (&String, &Function)>) {
         let asked = functions.map(|(name, function)| async move {
             let note = || self.asked.lock().insert(name.clone(), Instant::now());
-            // Whoever defines a task meanwhile does not ask, too.
+            // Keeps concurrent task definitions from sending the same request.
             note();
             let info = udf::info(function).await.map_err(|error| error.to_string());
             note();
             let mut known = self.known.lock();
-            // What an agent has said stays true while it is away.
+            // Keep the last known info while an agent is unavailable.
             if info.is_ok() || known.get(name).is_none_or(Result::is_err) {
                 known.insert(name.clone(), info);
             }
@@ -113,17 +114,17 @@ impl Agents {
         futures::future::join_all(asked).await;
     }
 
-    /// Ends the agents of a shard that was led until now.
+    /// Stops the agents of a shard that this member no longer leads.
     pub fn forget(&self, shard: u32) {
         self.running.lock().retain(|_, running| running.shard != shard);
     }
 
-    /// Ends all agents. Returns the number of those that have not ended within `limit`.
+    /// Stops all agents. Returns the number still running after `limit`.
     pub async fn end(&self, limit: Duration) -> usize {
-        let begun = Instant::now();
+        let started = Instant::now();
         self.running.lock().clear();
         let left = || Arc::strong_count(&self.sessions) - 1;
-        while left() > 0 && begun.elapsed() < limit {
+        while left() > 0 && started.elapsed() < limit {
             tokio::time::sleep(END_POLL_INTERVAL).await;
         }
         left()
@@ -135,7 +136,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn agents_are_asked_again_but_not_each_time() {
+    async fn agent_info_is_cached_between_refreshes() {
         let dir = tempfile::tempdir().expect("a folder");
         let (program, starts) = (dir.path().join("agent.sh"), dir.path().join("starts"));
         let text = format!(r"printf '\2\12\0'; echo >> {}; exec cat > /dev/null", starts.display());
@@ -149,7 +150,7 @@ mod tests {
         let starts = || std::fs::read(&starts).expect("it was started").len();
         assert!((1..10).contains(&starts()), "{}", starts());
         agents.ask_all().await;
-        // What it has said stays true while it cannot be started.
+        // The last known info is kept while the agent cannot be started.
         std::fs::remove_file(&program).expect("it is there");
         agents.ask_all().await;
         assert!(agents.known()["f"].is_ok());

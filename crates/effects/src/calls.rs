@@ -1,5 +1,5 @@
-//! The calls that nodes make. Those of one node are made one after another, as Kapacitor makes them. What waits is
-//! bounded, and beyond that the newest calls are refused.
+//! Executes the calls of nodes, sequentially for each node as in Kapacitor. The queues are bounded; when they are full, new
+//! calls are rejected.
 
 use crate::lanes::bytes;
 use crate::{Effects, influx, posts, scale};
@@ -8,19 +8,19 @@ use pipeline::node::{Answer, Call, Influx, Request};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Calls of one node that wait.
+/// Queue capacity per node.
 const CALLS_MAX: usize = 10_000;
 
-/// Time for which the calls of a task are still made after it has ended. Writes are made however long it takes.
-const ENDED: Duration = Duration::from_secs(10);
+/// How long a task's calls are still executed after it has ended. Writes have no such limit.
+const STOPPED_TASK_GRACE: Duration = Duration::from_secs(10);
 
-/// Interval at which a stopping server checks whether all calls are made.
+/// Interval at which a stopping server checks whether all calls have completed.
 const DONE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-const TOO_MANY: &str = "too many requests are queued: the receiver is too slow";
+const QUEUE_FULL: &str = "too many requests are queued: the receiver is too slow";
 
 impl Effects {
-    /// Makes calls, in their order for each node. Never waits.
+    /// Queues calls, preserving their order for each node. Never blocks.
     pub(super) fn make_calls(&self, calls: Vec<Arc<Call>>) {
         for call in calls {
             if matches!(call.request, Request::Agent { .. }) {
@@ -28,21 +28,21 @@ impl Effects {
             } else if let Request::Influx { cluster, what: Influx::Dropped { points } } = &call.request {
                 self.influx.load().find(cluster).into_iter().for_each(|named| named.count_dropped(*points));
             } else if let Some(refused) = self.admit(call) {
-                self.spawn(|effects| async move { effects.refuse(&refused, TOO_MANY).await });
+                self.spawn(|effects| async move { effects.reject(&refused, QUEUE_FULL).await });
             }
         }
     }
 
-    /// Waits until all calls are made, no longer than `limit`. Returns the number of those that are not.
+    /// Waits up to `limit` for all calls to complete. Returns the number still pending.
     pub async fn end_calls(&self, limit: Duration) -> usize {
-        let begun = Instant::now();
-        while self.calls.len() > 0 && begun.elapsed() < limit {
+        let started = Instant::now();
+        while self.calls.len() > 0 && started.elapsed() < limit {
             tokio::time::sleep(DONE_POLL_INTERVAL).await;
         }
         self.calls.len()
     }
 
-    /// Gives the call back if there is no room for it.
+    /// Queues a call, or returns it if the queue is full.
     fn admit(&self, call: Arc<Call>) -> Option<Arc<Call>> {
         let mut waiting = self.calls.waiting.lock();
         let key = (call.task.clone(), call.node.clone());
@@ -57,7 +57,7 @@ impl Effects {
         let begin = !std::mem::replace(&mut lane.running, true);
         drop(waiting);
         if begin {
-            self.spawn(|effects| make(effects, key));
+            self.spawn(|effects| drain_queue(effects, key));
         }
         None
     }
@@ -71,16 +71,16 @@ impl Effects {
             waiting.lanes.remove(key);
             return None;
         }
-        lane.making = Some((calls.clone(), Instant::now()));
+        lane.in_flight = Some((calls.clone(), Instant::now()));
         waiting.bytes -= calls.iter().map(|call| bytes(call)).sum::<usize>();
         Some(calls)
     }
 
-    /// Answers a call that is not made.
-    async fn refuse(&self, call: &Call, why: &str) {
+    /// Responds to a rejected call.
+    async fn reject(&self, call: &Call, why: &str) {
         match &call.request {
             Request::Post { .. } => {
-                self.complain(call, format!("{}: {why}", posts::FAILED), String::new());
+                self.report_error(call, format!("{}: {why}", posts::FAILED), String::new());
                 self.answer(call, true, posts::no_answer()).await;
             }
             Request::Influx { what, .. } => {
@@ -89,13 +89,13 @@ impl Effects {
             Request::Scale { .. } => {
                 self.answer(call, true, scale::refusal(why)).await;
             }
-            // Never refused: their nodes limit what waits.
+            // Never rejected: their nodes bound the queue.
             Request::Agent { .. } => {}
         }
     }
 
-    /// Brings an answer, or a part of it, to the node. Returns false if it cannot be logged: then another member
-    /// leads by now, and makes the call again.
+    /// Delivers a response, or part of one, to the node through the log. Returns false if it cannot be logged: another member
+    /// then leads the shard and repeats the call.
     pub(super) async fn answer(&self, call: &Call, last: bool, bytes: Vec<u8>) -> bool {
         if !call.answered {
             return true;
@@ -111,8 +111,8 @@ impl Effects {
     }
 }
 
-/// Makes the calls of one node until none waits.
-async fn make(effects: Arc<Effects>, key: (Name, Name)) {
+/// Executes the calls of one node until its queue is empty.
+async fn drain_queue(effects: Arc<Effects>, key: (Name, Name)) {
     let mut ended: Option<Instant> = None;
     while let Some(calls) = effects.next(&key) {
         let call = &calls[0];
@@ -121,11 +121,11 @@ async fn make(effects: Arc<Effects>, key: (Name, Name)) {
         if runs {
             ended = None;
         }
-        let is_over = !runs && ended.get_or_insert_with(Instant::now).elapsed() > ENDED;
+        let is_expired = !runs && ended.get_or_insert_with(Instant::now).elapsed() > STOPPED_TASK_GRACE;
         match &call.request {
             Request::Influx { cluster, what } => effects.call_influx(&calls, cluster, what).await,
-            Request::Post { url, .. } if is_over => {
-                // Nobody can look at its errors any more.
+            Request::Post { url, .. } if is_expired => {
+                // The task's error statistics are no longer visible.
                 tracing::warn!(
                     task = &*call.task,
                     node = &*call.node,
@@ -134,14 +134,14 @@ async fn make(effects: Arc<Effects>, key: (Name, Name)) {
                 );
             }
             Request::Post { .. } => {
-                // Only an engine that is gone closes it.
+                // The semaphore is only closed once the engine is gone.
                 let Ok(_permit) = effects.calls.posts.acquire().await else { return };
                 effects.post(call).await;
             }
-            // Who stops a task does not want to be scaled by it any more.
-            Request::Scale { .. } if !runs => effects.refuse(call, "the task does not run").await,
+            // A stopped task must not scale anything.
+            Request::Scale { .. } if !runs => effects.reject(call, "the task does not run").await,
             Request::Scale { resource, change } => effects.scale(call, resource, *change).await,
-            // They have no lane.
+            // Agent calls are not queued here.
             Request::Agent { .. } => {}
         }
     }

@@ -1,4 +1,4 @@
-//! The InfluxDBs of the configuration.
+//! The configured InfluxDB clusters.
 
 use crate::lanes::Unwritten;
 use influx::{Answer, Cluster, Error, Reachable, Room, Write};
@@ -12,20 +12,19 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::sync::Semaphore;
 
-/// Queries that one InfluxDB gets at the same time.
+/// Maximum concurrent queries per InfluxDB.
 pub const QUERIES_MAX: usize = 10;
 
-/// Memory that the answer to a query takes before it counts against the budget of all.
-const ANSWER_BYTES_FREE: usize = 4 << 20;
+/// Memory that a query response may use before it counts against the shared budget.
+const UNCOUNTED_RESPONSE_BYTES: usize = 4 << 20;
 
-/// The same as a part of the budget, if that is less. Tens of answers may be read at once.
-const ANSWER_PART_FREE: usize = 64;
+/// Caps that allowance at a fraction of the budget, because dozens of responses may be read concurrently.
+const UNCOUNTED_BUDGET_DIVISOR: usize = 64;
 
-/// The InfluxDBs of the configuration.
 pub struct Clusters {
     by_name: BTreeMap<String, Named>,
     default: String,
-    /// Memory for the answers of all InfluxDBs until they are logged or written.
+    /// The memory budget for the responses of all InfluxDBs, until they are logged or written.
     pub answers: Arc<MemoryBudget>,
 }
 
@@ -33,23 +32,23 @@ pub struct Named {
     pub cluster: Cluster,
     pub queries: Semaphore,
     answers: Arc<MemoryBudget>,
-    /// `None` if InfluxDB is not to send anything.
+    /// `None` if subscriptions are disabled.
     pub subscriptions: Option<Subscriptions>,
-    /// Subscriptions that this member keeps there.
+    /// The number of subscriptions that this member maintains there.
     pub subscribed: AtomicUsize,
     pub queries_failed: AtomicU64,
     points_written: AtomicU64,
     points_dropped: AtomicU64,
 }
 
-/// The UDP settings of an `[[influxdb]]` table.
+/// The UDP settings of an `[[influxdb]]` section.
 #[derive(Clone, Debug, Default)]
 pub struct UdpSettings {
     /// The host or address to listen on. Empty for all.
     pub bind: String,
-    /// Datagrams that may wait at each port.
+    /// Queue capacity of each port.
     pub datagrams_max: usize,
-    /// Bytes of the system's receive buffer. 0 leaves it as it is.
+    /// Size of the socket's receive buffer in bytes. 0 keeps the system default.
     pub read_buffer: usize,
 }
 
@@ -65,16 +64,16 @@ impl Default for Clusters {
     }
 }
 
-/// The budget for the answers of all InfluxDBs. It stays the same when the configuration changes.
-fn answers_of_process() -> Arc<MemoryBudget> {
-    static ANSWERS: OnceLock<Arc<MemoryBudget>> = OnceLock::new();
-    ANSWERS.get_or_init(|| MemoryBudget::of(MemoryPlan::of_process(), Share::InfluxResponses, 0)).clone()
+/// The budget for the responses of all InfluxDBs. It survives configuration changes.
+fn response_budget() -> Arc<MemoryBudget> {
+    static BUDGET: OnceLock<Arc<MemoryBudget>> = OnceLock::new();
+    BUDGET.get_or_init(|| MemoryBudget::of(MemoryPlan::of_process(), Share::InfluxResponses, 0)).clone()
 }
 
-/// Room for an answer, whose first `free` bytes do not count.
+/// A memory allowance for one response, whose first `free` bytes are not counted.
 pub fn room(answers: &Arc<MemoryBudget>, free: usize) -> Room {
     let mut share = answers.reserve();
-    let free = free.min(share.bytes_max() / ANSWER_PART_FREE);
+    let free = free.min(share.bytes_max() / UNCOUNTED_BUDGET_DIVISOR);
     Box::new(move |bytes| match share.take_share(bytes.saturating_sub(free)) {
         true => Ok(()),
         false => Err(format!(
@@ -88,7 +87,7 @@ pub fn room(answers: &Arc<MemoryBudget>, free: usize) -> Room {
 impl Clusters {
     /// `default` is the name of the one for scripts that name none.
     pub fn new(default: String) -> Clusters {
-        Clusters { by_name: BTreeMap::new(), default, answers: answers_of_process() }
+        Clusters { by_name: BTreeMap::new(), default, answers: response_budget() }
     }
 
     pub fn add(&mut self, name: String, cluster: Cluster, subscriptions: Option<Subscriptions>) {
@@ -114,7 +113,7 @@ impl Clusters {
         self.by_name.iter()
     }
 
-    /// The state of each InfluxDB as this member sees it. `unwritten` has the points that wait by name in the scripts.
+    /// The state of each InfluxDB as this member sees it. `unwritten` holds the queued points, by the name used in scripts.
     pub fn views(&self, unwritten: &BTreeMap<String, Unwritten>) -> Vec<InfluxView> {
         let view = |(name, named): (&String, &Named)| {
             let mut view = InfluxView {
@@ -141,7 +140,7 @@ impl Clusters {
         self.by_name.iter().map(view).collect()
     }
 
-    /// Makes a query for a recording. The outer error says that there is no such InfluxDB.
+    /// Runs a query for a recording. The outer error means that there is no such InfluxDB.
     pub async fn ask(&self, cluster: &str, what: &Influx) -> Result<Result<Answer, Error>, String> {
         let named = self.find(cluster)?;
         let _permit = named.queries.acquire().await.map_err(|error| error.to_string())?;
@@ -164,12 +163,12 @@ impl Named {
         Ok(self.limited(replay::past::ask(&self.cluster, what).await?))
     }
 
-    /// Limits the memory of an answer.
+    /// Applies the memory limit to a response.
     pub fn limited(&self, answer: Answer) -> Answer {
-        answer.with_room(room(&self.answers, ANSWER_BYTES_FREE))
+        answer.with_room(room(&self.answers, UNCOUNTED_RESPONSE_BYTES))
     }
 
-    /// Writes once.
+    /// Makes one write attempt.
     pub async fn write(&self, what: &Influx) -> Result<(), Error> {
         match what {
             Influx::Write { db, rp, consistency, precision, lines, .. } => {
@@ -182,8 +181,7 @@ impl Named {
         }
     }
 
-    /// Counts the points of a write that is done. InfluxDB may have taken some and refused others. Returns the number
-    /// that it refused.
+    /// Counts the points of a completed write, which InfluxDB may have accepted in part. Returns the number rejected.
     pub fn count_write(&self, what: &Influx, outcome: &Result<(), Error>) -> u64 {
         let Influx::Write { points, .. } = what else { return 0 };
         let dropped = match outcome {
@@ -201,10 +199,10 @@ impl Named {
     }
 }
 
-/// The subscription settings of an `[[influxdb]]` table.
+/// The subscription settings of an `[[influxdb]]` section.
 #[derive(Clone, Debug)]
 pub struct Subscriptions {
-    /// Databases with their retention policies. All, if none is named.
+    /// Databases with their retention policies. Empty means all.
     pub included: BTreeMap<String, Vec<String>>,
     pub excluded: BTreeMap<String, Vec<String>>,
     /// `http`, `https` or `udp`.
@@ -213,12 +211,12 @@ pub struct Subscriptions {
     pub udp: UdpSettings,
     /// This server's address for InfluxDB, as `host:port`. With `udp` only the host counts.
     pub address: String,
-    /// The API asks for credentials, so that the URL of each destination needs a token.
+    /// The API requires authentication, so each destination URL needs a token.
     pub with_tokens: bool,
-    /// Stands before `/write` in the URL of the destinations.
+    /// The path before `/write` in the destination URLs.
     pub path: String,
-    /// Each member keeps a subscription of its own.
+    /// Each member maintains its own subscription.
     pub of_each_member: bool,
-    /// Time between two looks at the databases.
+    /// Interval at which subscriptions are synchronised with the databases.
     pub interval: Duration,
 }

@@ -37,7 +37,7 @@ impl Home {
         (self.find_task)(id)
     }
 
-    /// Unfinished work is then left to the next start.
+    /// Unfinished work is then left for the next start.
     pub(crate) fn is_stopping(&self) -> bool {
         *self.stopping.borrow()
     }

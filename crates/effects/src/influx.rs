@@ -1,4 +1,4 @@
-//! Requests of tasks to InfluxDB: queries, and writes that are tried until InfluxDB takes or refuses them.
+//! Requests from tasks to InfluxDB: queries, and writes that are retried until InfluxDB accepts or rejects them.
 
 pub mod merge;
 pub mod parts;
@@ -21,19 +21,18 @@ use std::time::Duration;
 /// Queries that are due together are spread over this time.
 const JITTER: Duration = Duration::from_millis(500);
 
-/// Rows in one entry of the log, and their memory.
+/// Limits on the rows in one log entry, and on their memory.
 const PART_ROWS: usize = 50_000;
 const PART_BYTES: usize = 4 << 20;
 
-/// First and longest wait before a write is tried again.
-const RETRY: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
+const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 
-/// Longest time for which InfluxDB is left alone because it asked for that.
+/// Upper bound on a `Retry-After` delay from InfluxDB.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 
-const WATCH_INTERVAL: Duration = Duration::from_secs(10);
+const PING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The answer to a request that was not made.
+/// The response to a rejected request.
 pub fn refusal(what: &Influx, why: &str) -> Vec<u8> {
     match what {
         Influx::Select { .. } | Influx::Flux { .. } => failed(why),
@@ -47,7 +46,7 @@ fn failed(why: impl ToString) -> Vec<u8> {
     Part { first: true, series: Vec::new(), end: End::Failed(why.to_string()) }.encode()
 }
 
-/// An entry that is too large for the log would never get there.
+/// Fails for a part that is too large for the log, which would never accept it.
 fn encode(part: &Part) -> Result<Vec<u8>, Error> {
     let bytes = part.encode();
     match bytes.len() <= POINTS_BYTES_MAX {
@@ -56,14 +55,14 @@ fn encode(part: &Part) -> Result<Vec<u8>, Error> {
     }
 }
 
-/// Asks an InfluxDB regularly whether it is there, so that operators see it before a task needs it.
+/// Pings an InfluxDB periodically, so that operators see an outage before a task is affected.
 pub async fn watch(effects: Weak<Effects>, clusters: Weak<Clusters>, name: String) {
     while let Some(clusters) = effects.upgrade().and_then(|effects| effects.current_influx(&clusters)) {
         let Some(named) = clusters.get(&name) else { return };
-        // The client notes the outcome.
+        // The client records the outcome.
         let _ = named.cluster.ping().await;
         drop(clusters);
-        tokio::time::sleep(WATCH_INTERVAL).await;
+        tokio::time::sleep(PING_INTERVAL).await;
     }
 }
 
@@ -78,7 +77,7 @@ impl Effects {
                 Err(why) => drop(self.answer(call, true, refusal(what, &why)).await),
             },
             Influx::Write { .. } | Influx::CreateDatabase { .. } => self.write(calls, cluster).await,
-            // Only counted, when it was asked for.
+            // Already counted in `make_calls`.
             Influx::Dropped { .. } => {}
         }
     }
@@ -87,10 +86,10 @@ impl Effects {
         if named.queries.available_permits() < QUERIES_MAX {
             tokio::time::sleep(JITTER.mul_f64(rand::random())).await;
         }
-        // It is never closed.
+        // The semaphore is never closed.
         let Ok(_permit) = named.queries.acquire().await else { return };
         let read = match named.ask(what).await {
-            Ok(answer) => self.pass_on(call, answer).await,
+            Ok(answer) => self.log_response(call, answer).await,
             Err(error) => Err(error),
         };
         if let Err(error) = read {
@@ -99,8 +98,8 @@ impl Effects {
         }
     }
 
-    /// Logs the rows of an answer while they arrive.
-    async fn pass_on(&self, call: &Call, mut answer: Answer) -> Result<(), Error> {
+    /// Logs the rows of a response as they arrive.
+    async fn log_response(&self, call: &Call, mut answer: Answer) -> Result<(), Error> {
         let mut part = Part { first: true, series: Vec::new(), end: End::More };
         let (mut rows, mut bytes, mut continues) = (0, 0, false);
         while let Some(series) = answer.next().await? {
@@ -110,7 +109,7 @@ impl Effects {
             part.series.push(of_series(series, continues));
             continues = partial;
             if rows >= PART_ROWS || bytes >= PART_BYTES {
-                // Whoever runs the shard may be slower than InfluxDB.
+                // Backpressure: the shard may be slower than InfluxDB.
                 self.outlet.wait_for_room().await;
                 if !self.answer(call, false, encode(&part)?).await {
                     return Ok(());
@@ -159,7 +158,7 @@ impl Effects {
         has_moved: impl Fn() -> bool,
     ) -> Written {
         let call = &calls[0];
-        let mut backoff = RETRY;
+        let mut backoff = WRITE_BACKOFF;
         let mut parts = Parts::new(what, calls.len());
         while let Some(part) = parts.current() {
             // Its settings may have changed since the last attempt.
@@ -167,7 +166,7 @@ impl Effects {
             let named = match clusters.find(cluster) {
                 Ok(named) => named,
                 Err(why) if matches!(what, Influx::Write { .. }) => {
-                    // They stay with their node. The next process may know the name again.
+                    // The points stay in their node's state. The name may be configured again after a restart.
                     tracing::error!(
                         task = &*call.task,
                         node = &*call.node,
@@ -179,7 +178,7 @@ impl Effects {
                 Err(why) => return Written::Done(Err(Refused::all(why))),
             };
             match named.write(part).await {
-                Err(error) if may_be_taken(what, &error) => {
+                Err(error) if is_retryable(what, &error) => {
                     tracing::warn!(
                         task = &*call.task,
                         node = &*call.node,
@@ -213,8 +212,8 @@ enum Written {
     Postponed,
 }
 
-/// The same request may succeed later.
-fn may_be_taken(what: &Influx, error: &Error) -> bool {
+/// True if the same request may succeed later.
+fn is_retryable(what: &Influx, error: &Error) -> bool {
     match what {
         Influx::Write { .. } => !error.is_about_points(),
         _ => error.is_temporary(),

@@ -1,4 +1,4 @@
-//! The calls that wait to be made.
+//! The queues of pending calls.
 
 use model::Name;
 use parking_lot::Mutex;
@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Nodes that post at the same time.
+/// Maximum concurrent POST requests.
 const POSTS_MAX: usize = 64;
 
-/// The calls that wait, by task and node.
+/// The queued calls, by task and node.
 pub struct Lanes {
     pub waiting: Mutex<Waiting>,
     pub bytes_max: usize,
@@ -26,23 +26,23 @@ pub struct Waiting {
 #[derive(Default)]
 pub struct Lane {
     pub calls: VecDeque<Arc<Call>>,
-    /// Somebody makes them.
+    /// A worker is draining this queue.
     pub running: bool,
-    /// The calls of the request in flight, and since when.
-    pub making: Option<(Vec<Arc<Call>>, Instant)>,
+    /// The calls of the request in flight, and when it started.
+    pub in_flight: Option<(Vec<Arc<Call>>, Instant)>,
 }
 
-/// Points that wait for an InfluxDB.
+/// Points queued for an InfluxDB.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Unwritten {
     pub points: u64,
     /// Compressed.
     pub bytes: u64,
-    /// Longest time for which a write has been tried.
+    /// The longest time for which a write has been retried.
     pub tried_for: Duration,
 }
 
-/// The room that a waiting call takes; 0 for those that are never refused.
+/// The queue capacity that a call uses; 0 for calls that are never rejected.
 pub fn bytes(call: &Call) -> usize {
     let body = match &call.request {
         Request::Post { url, body, .. } => url.len() + body.len(),
@@ -62,7 +62,7 @@ impl Lanes {
         Lanes { waiting: Mutex::default(), bytes_max, posts: tokio::sync::Semaphore::new(POSTS_MAX) }
     }
 
-    /// Calls of a shard that was led until now: whoever leads it next makes them.
+    /// Drops the calls of a shard that this member no longer leads. The next leader repeats them.
     pub fn forget(&self, shard: u32) {
         let mut waiting = self.waiting.lock();
         let mut freed = 0;
@@ -76,7 +76,7 @@ impl Lanes {
         waiting.bytes -= freed;
     }
 
-    /// The points that tasks write to InfluxDB and that are not written yet, by the name in the scripts.
+    /// The points not yet written to InfluxDB, by the cluster name used in scripts.
     pub fn unwritten(&self) -> BTreeMap<String, Unwritten> {
         let mut found: BTreeMap<String, Unwritten> = BTreeMap::new();
         let mut add = |call: &Call, tried_for: Duration| {
@@ -88,7 +88,7 @@ impl Lanes {
             }
         };
         for lane in self.waiting.lock().lanes.values() {
-            if let Some((calls, since)) = &lane.making {
+            if let Some((calls, since)) = &lane.in_flight {
                 calls.iter().for_each(|call| add(call, since.elapsed()));
             }
             lane.calls.iter().for_each(|call| add(call, Duration::ZERO));
@@ -96,7 +96,7 @@ impl Lanes {
         found
     }
 
-    /// Calls that wait or are being made.
+    /// The number of calls queued or in flight.
     pub fn len(&self) -> usize {
         let waiting = self.waiting.lock();
         waiting.lanes.values().map(|lane| lane.calls.len() + usize::from(lane.running)).sum()

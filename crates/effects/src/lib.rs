@@ -1,7 +1,6 @@
-//! Side effects of tasks: HTTP calls ([`calls`]), numbers of replicas ([`scale`]), agents of user-defined functions
-//! ([`agents`]), points written back to the server itself ([`loopback`]) and sources that are read ([`source`]). Only the
-//! member that runs a shard carries them out. It does so off the shard's thread, so that neither a slow endpoint nor a
-//! slow shard stops another one.
+//! Side effects of tasks: HTTP calls ([`calls`]), autoscaling ([`scale`]), agents of user-defined functions ([`agents`]),
+//! points written back to the server ([`loopback`]) and sideload sources ([`source`]). Only the member that runs a shard
+//! executes them, off the shard's thread, so that neither a slow endpoint nor a slow shard blocks the others.
 
 pub mod agents;
 mod calls;
@@ -37,13 +36,13 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
-use unwritten::Loop;
+use unwritten::LoopbackQueue;
 
-/// Lines about errors of points that go to the server's log in one second. More are counted.
-const LINES_MAX: u32 = 400;
+/// Log lines per second about errors in points. Further lines are only counted.
+const ERROR_LINES_MAX: u32 = 400;
 
 pub struct Effects {
-    own: Weak<Effects>,
+    weak: Weak<Effects>,
     home: Home,
     runtime: Handle,
     clients: Clients,
@@ -51,22 +50,21 @@ pub struct Effects {
     pub influx: ArcSwap<Clusters>,
     pub scalers: ArcSwap<Scalers>,
     pub agents: Agents,
-    /// Number of times that each shard has begun or ended here.
+    /// How often each shard has started or stopped on this member.
     terms: Vec<AtomicU64>,
     /// One for each shard.
-    loops: Vec<Loop>,
-    /// Points that wait to be written back. Clients' writes wait while there are too many.
+    loopback_queues: Vec<LoopbackQueue>,
+    /// Queued loopback points. Client writes wait while it is full.
     backlog: Backlog,
     outlet: Outlet,
     error_lines: Mutex<LogThrottle>,
     reads_sources: bool,
-    /// Contents of sources, kept as long as their task runs.
+    /// Contents of sideload sources, cached while their task runs.
     sources: Mutex<Vec<source::Read>>,
 }
 
 impl Effects {
-    /// Clients' writes wait while more than `bytes_max` bytes wait to be written back. To be called within a tokio
-    /// runtime.
+    /// Client writes wait while more than `bytes_max` bytes of loopback points are queued. Requires a tokio runtime.
     pub fn new(
         shards: u32,
         bytes_max: usize,
@@ -76,8 +74,8 @@ impl Effects {
         agents: Agents,
         scalers: Scalers,
     ) -> Arc<Effects> {
-        Arc::new_cyclic(|own| Effects {
-            own: own.clone(),
+        Arc::new_cyclic(|weak| Effects {
+            weak: weak.clone(),
             home,
             runtime: Handle::current(),
             clients: Clients::default(),
@@ -86,22 +84,22 @@ impl Effects {
             scalers: ArcSwap::from_pointee(scalers),
             agents,
             terms: (0..shards).map(|_| AtomicU64::default()).collect(),
-            loops: (0..shards).map(|_| Loop::default()).collect(),
+            loopback_queues: (0..shards).map(|_| LoopbackQueue::default()).collect(),
             backlog: Backlog::new(bytes_max, 0),
             outlet,
-            error_lines: Mutex::new(LogThrottle::new(LINES_MAX, Duration::from_secs(1))),
+            error_lines: Mutex::new(LogThrottle::new(ERROR_LINES_MAX, Duration::from_secs(1))),
             reads_sources,
             sources: Mutex::default(),
         })
     }
 
     fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Arc<Effects>) -> F) {
-        if let Some(own) = self.own.upgrade() {
-            self.runtime.spawn(work(own));
+        if let Some(effects) = self.weak.upgrade() {
+            self.runtime.spawn(work(effects));
         }
     }
 
-    /// Changes when a shard begins or ends here.
+    /// Changes when a shard starts or stops on this member.
     fn term(&self, shard: u32) -> u64 {
         self.terms[shard as usize].load(Relaxed)
     }
@@ -111,12 +109,12 @@ impl Effects {
         (!self.home.requests.is_closed()).then_some(&self.home)
     }
 
-    /// Waits until not too much waits to be written back.
+    /// Waits until the loopback backlog has capacity.
     pub async fn wait_for_room(&self) {
         self.backlog.wait_for_room().await;
     }
 
-    /// The InfluxDBs, while they are those of the configuration in force.
+    /// Upgrades `clusters` if they still belong to the current configuration.
     pub fn current_influx(&self, clusters: &Weak<Clusters>) -> Option<Arc<Clusters>> {
         Some(self.influx.load_full()).filter(|now| std::ptr::eq(Arc::as_ptr(now), clusters.as_ptr()))
     }
@@ -126,7 +124,7 @@ impl Effects {
         self.influx.load().views(&self.calls.unwritten())
     }
 
-    /// Bytes of points that wait to be written back.
+    /// Bytes of queued loopback points.
     pub fn loopback_bytes(&self) -> usize {
         self.backlog.bytes()
     }
@@ -156,8 +154,8 @@ impl Effects {
         }
     }
 
-    /// Counts an error of a node that is not its own fault, and logs it as Kapacitor does.
-    fn complain(&self, call: &Call, message: String, pairs: String) {
+    /// Counts an external error against a node, and logs it as Kapacitor does.
+    fn report_error(&self, call: &Call, message: String, pairs: String) {
         let Some(home) = self.home() else { return };
         let (task, node) = (call.task.clone(), call.node.clone());
         if let Some(running) = home.running(&task)
@@ -189,7 +187,7 @@ impl World for Effects {
     }
 
     fn written(&self, shard: u32) -> u64 {
-        self.loops[shard as usize].written.load(Relaxed)
+        self.loopback_queues[shard as usize].written.load(Relaxed)
     }
 
     fn log(&self, line: &Log) {
@@ -209,6 +207,6 @@ impl World for Effects {
         self.terms[shard as usize].fetch_add(1, Relaxed);
         self.calls.forget(shard);
         self.agents.forget(shard);
-        self.loops[shard as usize].forget(&self.backlog);
+        self.loopback_queues[shard as usize].forget(&self.backlog);
     }
 }

@@ -1,4 +1,4 @@
-//! The way of events and checkpoints from the threads of the shards to the publisher.
+//! The channel for events and checkpoints from the shard threads to the publisher.
 
 use model::Event;
 use shard::backlog::Backlog;
@@ -9,18 +9,17 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 /// Events in one message or command.
 pub const EVENTS_MAX: usize = 1000;
 
-/// Something for the publisher, in the order in which it must take effect.
+/// A message to the publisher. Messages must take effect in order.
 pub enum Published {
     /// Events of one shard, in order.
     Events(Events),
-    /// All events up to it came before.
+    /// Follows all events that it covers.
     Checkpoint(Checkpoint),
-    /// Answered when all that came before is agreed on.
+    /// Acknowledged once all earlier messages are committed.
     Flush(oneshot::Sender<()>),
 }
 
-/// Events on their way to the topics. They count in the backlog until they are agreed on, or lost with a server that
-/// stops.
+/// Events in transit to the topics. They count in the backlog until they are committed, or dropped at shutdown.
 pub struct Events {
     /// Each with the revision of its task's run.
     pub events: Vec<(Arc<Event>, u64)>,
@@ -40,13 +39,13 @@ impl Drop for Reservation {
     }
 }
 
-/// The way from the threads of the shards to the publisher.
+/// The sending end, used by the shard threads.
 pub struct Outlet {
     publisher: mpsc::Sender<Published>,
-    /// Holds events beside the points: writers wait for both.
+    /// Counts events as well as points: writers wait for both.
     backlog: Arc<Backlog>,
-    /// One for each byte of the events that may be on their way. Their receiver never waits for room, so a shard's
-    /// thread may wait here.
+    /// One permit per byte of events in transit. The publisher never waits for capacity, so a shard thread can safely block
+    /// here.
     permits: Arc<Semaphore>,
     permits_max: u32,
 }
@@ -57,14 +56,14 @@ impl Outlet {
         Outlet { publisher, backlog, permits: Arc::new(Semaphore::new(permits_max as usize)), permits_max }
     }
 
-    /// Waits until the threads of the shards and the publisher do not have too much to do.
+    /// Waits until the backlog of the shard threads and the publisher has capacity.
     pub async fn wait_for_room(&self) {
         self.backlog.wait_for_room().await;
     }
 
-    /// Hands events of one shard over. Blocks while too many are on their way.
+    /// Sends the events of one shard. Blocks while too many are in transit.
     pub fn events(&self, events: Vec<(Event, u64)>) {
-        // All of them take memory from now on, also those that wait here.
+        // Count all of them now: those that block here use memory too.
         let mut pieces = Vec::new();
         let mut events = events.into_iter().map(|(event, revision)| (Arc::new(event), revision)).peekable();
         while events.peek().is_some() {
@@ -76,7 +75,7 @@ impl Outlet {
         }
         for mut piece in pieces {
             let permits = u32::try_from(piece.reservation.bytes).unwrap_or(u32::MAX).min(self.permits_max);
-            // It is never closed.
+            // The semaphore is never closed.
             piece.reservation._permit =
                 futures::executor::block_on(self.permits.clone().acquire_many_owned(permits)).ok();
             // The publisher ends when the server does.
@@ -84,7 +83,7 @@ impl Outlet {
         }
     }
 
-    /// Hands a checkpoint over, behind the events that led to it.
+    /// Sends a checkpoint, after the events that it covers.
     pub fn checkpoint(&self, checkpoint: Checkpoint) {
         let _ = self.publisher.blocking_send(Published::Checkpoint(checkpoint));
     }

@@ -1,4 +1,4 @@
-//! Posts of `httpPost` nodes.
+//! The requests of `httpPost` nodes.
 
 use crate::Effects;
 use handler::http::{Post, Posted, post};
@@ -7,10 +7,10 @@ use pipeline::node::{Call, Request};
 use pipeline::nodes::http_post::{TIMEOUT, answer_bytes};
 use std::time::Duration;
 
-/// Kapacitor's words for a failed post in the log.
+/// Kapacitor's log message for a failed POST.
 pub const FAILED: &str = "failed to POST data";
 
-/// The answer to a post that got none.
+/// The result of a POST that received no response.
 pub fn no_answer() -> Vec<u8> {
     answer_bytes(0, &[])
 }
@@ -25,13 +25,13 @@ impl Effects {
     async fn status_of(&self, call: &Call) -> u16 {
         let (status, failure) = self.try_post(call).await;
         if let Some((message, pairs)) = failure {
-            self.complain(call, message, pairs);
+            self.report_error(call, message, pairs);
         }
         status
     }
 
-    /// Posts once. Returns the status of the response, which is 0 if there was none, and what went wrong: the message
-    /// for the log and its pairs.
+    /// Makes one attempt. Returns the response status (0 without a response) and, on failure, the log message and its
+    /// key-value pairs.
     pub async fn try_post(&self, call: &Call) -> (u16, Option<(String, String)>) {
         let Request::Post { url, headers, basic, body, timeout, capture } = &call.request else {
             return (0, None);

@@ -7,37 +7,37 @@ use scaler::Scaler;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The clusters in which resources can be scaled, by platform and the id of their table.
+/// The clusters in which resources can be scaled, by platform and the id of their configuration section.
 #[derive(Default)]
 pub struct Scalers {
-    tables: BTreeMap<(Platform, String), Scaler>,
-    /// Why nothing may be scaled.
+    sections: BTreeMap<(Platform, String), Scaler>,
+    /// If set, why scaling is disabled.
     refusal: Option<&'static str>,
 }
 
 impl fmt::Debug for Scalers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.tables.keys()).finish()
+        f.debug_set().entries(self.sections.keys()).finish()
     }
 }
 
 impl Scalers {
-    /// Scales nothing, for this reason.
+    /// Rejects all scaling with this reason.
     pub fn refusing(why: &'static str) -> Scalers {
         Scalers { refusal: Some(why), ..Scalers::default() }
     }
 
     pub fn add(&mut self, platform: Platform, id: String, scaler: Scaler) {
-        self.tables.insert((platform, id), scaler);
+        self.sections.insert((platform, id), scaler);
     }
 
-    /// An empty id also means the only table.
+    /// An empty id also matches the platform's only section.
     pub fn find(&self, platform: Platform, id: &str) -> Result<&Scaler, String> {
         if let Some(why) = self.refusal {
             return Err(why.to_owned());
         }
         let table = platform.table();
-        let all: Vec<_> = self.tables.iter().filter(|((of, _), _)| *of == platform).collect();
+        let all: Vec<_> = self.sections.iter().filter(|((of, _), _)| *of == platform).collect();
         let named = all.iter().find(|((_, known), _)| known == id);
         match (named, &all[..]) {
             (Some((_, scaler)), _) => Ok(scaler),
@@ -50,7 +50,7 @@ impl Scalers {
     }
 }
 
-/// The answer to a call that was not made.
+/// The response to a rejected call.
 pub fn refusal(why: &str) -> Vec<u8> {
     answer_bytes(&Err(why.to_owned()))
 }

@@ -1,5 +1,5 @@
-//! Reading what a sideload node's source holds: a folder of YAML and JSON files, or one JSON object
-//! from an HTTP server. All errors are sentences for whoever enables the task or asks for a reload.
+//! Reads the source of a sideload node: a directory of YAML and JSON files, or one JSON object from an HTTP server. Errors
+//! are worded for the user who enables the task or requests a reload.
 
 use crate::Effects;
 use pipeline::nodes::sideload::{Content, Sideload, Source};
@@ -10,18 +10,17 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 
-/// Bytes that a source may take up in a shard's log: half of what a group takes.
+/// Maximum size of a source in a shard's log: half of what a Raft group accepts.
 const CONTENT_MAX: usize = 16 << 20;
 
-/// Time-out of a request to an HTTP source.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A task with what was read for it.
+/// A task with its cached sources.
 pub type Read = (Weak<Task>, Arc<OnceCell<Sources>>);
 
 impl Effects {
-    /// Gives all sources of a task. They are read once, so that its shards here begin with the same. The error is that
-    /// of the first that cannot be read; the next call tries again.
+    /// Returns all sources of a task. They are read once, so that its shards on this member start with the same content.
+    /// Fails with the first read error; the next call retries.
     pub async fn read_sources(&self, task: &Arc<Task>) -> Result<Sources, String> {
         if task.sideloads.is_empty() {
             return Ok(Sources::new());
@@ -39,7 +38,7 @@ impl Effects {
         sources.get_or_try_init(|| self.read_all(task)).await.cloned()
     }
 
-    /// Shards where a task begins later read its sources again.
+    /// Clears the cache, so that shards that start a task later read its sources again.
     pub fn forget_sources(&self) {
         self.sources.lock().clear();
     }

@@ -1,4 +1,4 @@
-//! Points that tasks write to the server itself, until they are written.
+//! The queue of pending loopback writes.
 
 use parking_lot::Mutex;
 use pipeline::node::Write;
@@ -7,16 +7,16 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Bytes that a write takes while it waits.
+/// The memory that a queued write uses.
 pub fn bytes(write: &Write) -> usize {
     size_of::<Write>() + write.lines.len()
 }
 
-/// The writes of one shard that wait.
+/// The pending writes of one shard.
 #[derive(Default)]
-pub struct Loop {
+pub struct LoopbackQueue {
     pub waiting: Mutex<Waiting>,
-    /// The number of the last that was written.
+    /// The sequence number of the last completed write.
     pub written: AtomicU64,
 }
 
@@ -26,8 +26,8 @@ pub struct Waiting {
     pub running: bool,
 }
 
-impl Loop {
-    /// Drops what waits.
+impl LoopbackQueue {
+    /// Drops the queued writes.
     pub fn forget(&self, backlog: &Backlog) {
         let writes = std::mem::take(&mut self.waiting.lock().writes);
         writes.iter().for_each(|write| backlog.remove(bytes(write)));

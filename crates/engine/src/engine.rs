@@ -1,4 +1,4 @@
-//! The engine of one member: running, and stopped.
+//! The engine of one member: its state, cluster operations and shutdown.
 
 use crate::builders::Builders;
 use crate::ending::Ending;
@@ -22,40 +22,40 @@ use std::time::{Duration, Instant};
 use store::{DataDir, Log, State};
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Least time for writing down what the last deliveries reported, when stopping.
-const REPORTS: Duration = Duration::from_secs(1);
+/// Minimum time allowed at shutdown for committing the last delivery reports, and for joining threads.
+const REPORTS_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-/// Longest time for the posts of nodes that wait, when stopping.
-const POSTS: Duration = Duration::from_secs(5);
+/// Maximum time allowed at shutdown for the queued calls of nodes.
+const CALLS_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct Engine {
-    /// For what goes on in the background and must not keep the engine.
+    /// For background tasks, which must not keep the engine alive.
     pub(crate) weak: Weak<Engine>,
     pub host: Arc<Host>,
     pub membership: Arc<dyn Membership>,
     pub deliverer: Deliverer,
     pub(crate) builders: Builders,
-    /// Locked while a task changes: one change at a time.
+    /// Serialises task changes.
     pub(crate) changing: tokio::sync::Mutex<()>,
-    /// Locked while a handler or a Flux task is defined: one at a time.
+    /// Serialises the definitions of handlers and Flux tasks.
     pub defining: tokio::sync::Mutex<()>,
     pub(crate) scripts: ScriptQueue,
     /// Locked while a backup is written.
     pub(crate) backing_up: Arc<tokio::sync::Mutex<()>>,
     pub(crate) ending: Ending,
     pub inputs: Inputs,
-    /// Writes refused because the tasks did not keep up.
+    /// Writes rejected because the tasks did not keep up.
     pub(crate) refused: AtomicU64,
-    /// Points that were taken but reach no task.
+    /// Accepted points that no task reads.
     pub(crate) unread: Unread,
     pub(crate) started: Instant,
-    /// The engine that goes on while this member is without a majority.
+    /// The nested engine that runs while this member is isolated.
     pub(crate) alone: watch::Sender<Option<Arc<Engine>>>,
-    /// An operator wants this member to go on without the others.
+    /// Set when an operator forces this member to continue without the others.
     pub(crate) force_standalone: watch::Sender<bool>,
-    /// Set when the server must be started again.
+    /// Set when the server must restart.
     pub(crate) restart: watch::Sender<bool>,
-    /// Asks whether all reports of deliveries are agreed on.
+    /// Requests an acknowledgement once all delivery reports are committed.
     pub(crate) reported: mpsc::Sender<oneshot::Sender<()>>,
     pub runtime: tokio::runtime::Handle,
     pub(crate) threads: Mutex<Vec<JoinHandle<()>>>,
@@ -69,20 +69,18 @@ impl Engine {
         self.host.checkpoint().await;
     }
 
-    /// Waits until all entries logged so far are run, their events are in the topics, and the tasks that
-    /// were stopped have ended.
+    /// Waits until all entries logged so far are processed, their events are in the topics, and stopped tasks have ended.
     pub async fn settle(&self) {
         self.host.published().await;
         self.ending.all_ended().await;
     }
 
-    /// The catalog as it is now.
     pub fn catalog(&self) -> RwLockReadGuard<'_, Catalog> {
         self.host.replicated.catalog.read_recursive()
     }
 
-    /// The catalog for a search that takes long. Changes that wait go first, so that many searches cannot hold them up. The
-    /// caller's thread must not hold the catalog already.
+    /// The catalog for a long search. Waiting writers go first, so that many searches cannot starve them. The calling thread
+    /// must not already hold the catalog lock.
     pub fn catalog_in_turn(&self) -> RwLockReadGuard<'_, Catalog> {
         self.host.replicated.catalog.read()
     }
@@ -91,7 +89,7 @@ impl Engine {
         &self.host.options
     }
 
-    /// True if a duty is this member's. An isolated member has all duties.
+    /// True if this member owns a duty. An isolated member owns all duties.
     pub fn is_owner(&self, duty: Duty<'_>) -> bool {
         self.is_isolated() || self.catalog().is_owner(self.host.replicated.me, duty)
     }
@@ -100,78 +98,78 @@ impl Engine {
         member::version::current(&self.host, &*self.membership)
     }
 
-    /// Hands over to others what this member does for all, before it stops.
+    /// Transfers this member's cluster-wide responsibilities to others before it stops.
     pub async fn leave(&self, limit: Duration) {
         self.membership.leave(limit).await;
     }
 
-    /// Resolves with the reason when this member must not go on: it was removed from its cluster.
+    /// Resolves with the reason when this member must stop because it was removed from its cluster.
     pub async fn ended(&self) -> String {
         self.membership.ended().await
     }
 
-    /// The cluster as all its members together see it.
+    /// The cluster status, merged from all members.
     pub async fn cluster_status(&self) -> ClusterStatus {
         self.membership.status().await
     }
 
-    /// The cluster as this member sees it; nobody else is asked.
+    /// The cluster status as this member sees it, without contacting the others.
     pub fn local_status(&self) -> ClusterStatus {
         self.membership.local_status()
     }
 
-    /// Has the member whose peer port is at `address` join this cluster.
+    /// Adds the member whose peer port is at `address` to this cluster.
     pub async fn add_member(&self, address: String) -> Result<MemberView, ClusterError> {
         self.membership.add_member(&address).await
     }
 
-    /// Removes a member for good.
+    /// Removes a member permanently.
     pub async fn remove_member(&self, id_or_name: String) -> Result<(), ClusterError> {
         self.membership.remove_member(&id_or_name).await
     }
 
-    /// Hands leadership over: of a shard, or of the control group when none is named.
+    /// Transfers the leadership of a shard, or of the control group if `shard` is `None`.
     pub async fn hand_over(&self, shard: Option<u32>, to: Option<String>) -> Result<(), ClusterError> {
         self.membership.hand_over(shard, to.as_deref()).await
     }
 
-    /// Waits until what this member reads is not older than what anybody was told before.
+    /// Waits until reads on this member reflect every change acknowledged before the call.
     pub async fn linearizable(&self) -> Result<(), ClusterError> {
         self.membership.linearizable().await
     }
 
-    /// Reads again what may change while the server runs: the certificates of the peer port.
+    /// Reloads the certificates of the peer port.
     pub fn reload(&self) -> Result<(), ClusterError> {
         self.membership.reload().map_err(ClusterError::Invalid)
     }
 
-    /// The engine that goes on while this member is without a majority. It has what this member alone knows.
+    /// The nested engine that runs while this member is isolated. It holds the state that only this member has.
     pub fn alone(&self) -> Option<Arc<Engine>> {
         self.alone.borrow().clone()
     }
 
-    /// This member goes on without a majority.
+    /// True while this member continues without quorum.
     pub fn is_isolated(&self) -> bool {
         self.alone.borrow().is_some()
     }
 
-    /// Why nothing can be agreed on at the moment. `None` if it can.
+    /// Why there is no quorum, or `None` if there is.
     pub fn no_quorum(&self) -> Option<String> {
         self.membership.no_quorum()
     }
 
-    /// The member's storage. Simulations make the disk fail.
+    /// The member's storage, for simulations that inject disk faults.
     pub fn disk(&self) -> (&Log, &State) {
         (&self.host.recovery.log, &self.host.recovery.state)
     }
 
-    /// Stops: takes no more writes, runs what is queued, writes checkpoints, makes the deliveries
-    /// that are due, all within `limit`. What is not done by then is continued by the next start.
+    /// Shuts down within `limit`: rejects new writes, drains the queues, writes checkpoints and makes the deliveries that are
+    /// due. The next start resumes any unfinished work.
     pub async fn stop(&self, limit: Duration) {
         let begun = Instant::now();
         self.host.stopping.send_replace(true);
         if let Some(alone) = self.alone() {
-            // Its data stays for the next start.
+            // Its data is kept for the next start.
             Box::pin(alone.stop(limit)).await;
         }
         let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
@@ -181,7 +179,7 @@ impl Engine {
             );
         }
         let _ = tokio::time::timeout(left(limit), self.settle()).await;
-        let posts = self.host.effects.end_calls(left(limit).min(POSTS)).await;
+        let posts = self.host.effects.end_calls(left(limit).min(CALLS_DRAIN_TIMEOUT)).await;
         if posts > 0 {
             tracing::warn!(
                 posts,
@@ -199,17 +197,17 @@ impl Engine {
                 "deliveries remain queued in the outbox until the next start"
             );
         }
-        // What the last deliveries reported is written too.
-        let _ = tokio::time::timeout(left(limit).max(REPORTS), self.reports_passed()).await;
+        // Commit the reports of the last deliveries too.
+        let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), self.reports_passed()).await;
         self.membership.close().await;
         self.host.close();
         self.end_workers();
         let threads = std::mem::take(&mut *self.threads.lock());
         let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(join));
-        let _ = tokio::time::timeout(left(limit).max(REPORTS), joined).await;
+        let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), joined).await;
     }
 
-    /// Waits until what the deliverer reported so far is agreed on.
+    /// Waits until all delivery reports so far are committed.
     pub(crate) async fn reports_passed(&self) {
         let (done, wait) = oneshot::channel();
         if self.reported.send(done).await.is_ok() {
@@ -223,13 +221,13 @@ impl Engine {
 }
 
 impl Drop for Engine {
-    /// Ends the threads of an engine that was not stopped, and waits for them: none may still be in
-    /// the store when the process ends. What they leave undone is in the log.
+    /// Stops and joins the threads of an engine that was not shut down: none may still use the store when the process exits.
+    /// Their unfinished work is in the log.
     fn drop(&mut self) {
         self.host.close();
         self.end_workers();
         self.membership.abort();
-        // Writes on their way and the intakes that wait for them hold each other, and the log.
+        // Breaks the reference cycle between in-flight writes and their intakes, which would keep the log open.
         self.host.replicas().iter().for_each(|replica| replica.intake.close());
         let deliverer = self.deliverer.clone();
         self.runtime.spawn(async move { deliverer.drain(Duration::ZERO).await });

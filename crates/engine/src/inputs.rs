@@ -7,17 +7,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
-/// What has come in by one way.
+/// The counters of one input.
 #[derive(Default)]
 pub struct Counts {
     pub points: AtomicU64,
-    /// Datagrams that found no room.
+    /// Datagrams dropped because the queue or the memory budget was full.
     pub overflowed: AtomicU64,
     /// Datagrams and lines that cannot be read.
     pub unreadable: AtomicU64,
     /// Datagrams that could not be written.
     pub unwritten: AtomicU64,
-    /// Answers of scraped targets that found no memory.
+    /// Scrape responses dropped for lack of memory.
     without_memory: AtomicU64,
     warnings: Mutex<LogThrottle>,
 }
@@ -54,7 +54,7 @@ pub struct InputView {
     /// Empty for a route of the API.
     pub address: String,
     pub points: u64,
-    /// Lost datagrams, lines, values or answers by reason.
+    /// Lost datagrams, lines, values or responses, by reason.
     pub lost: [(&'static str, u64); 5],
 }
 
@@ -67,14 +67,14 @@ impl Inputs {
         self.0.lock().iter().map(|(kind, counts)| counts.view(kind, "http", "", 0)).collect()
     }
 
-    /// Counts what was written to the API in another format than line protocol.
+    /// Counts a write to the API in a format other than line protocol.
     pub fn count(&self, kind: &'static str, points: u64, unreadable: u64) {
         let counts = self.counts(kind);
         counts.points.fetch_add(points, Relaxed);
         counts.unreadable.fetch_add(unreadable, Relaxed);
     }
 
-    /// Counts values that were written to the API and cannot be taken. The log has an example now and then.
+    /// Counts rejected values of an API write, and logs a throttled example.
     pub fn lose(&self, kind: &'static str, values: u64, why: &str) {
         let counts = self.counts(kind);
         counts.unreadable.fetch_add(values, Relaxed);
@@ -83,7 +83,7 @@ impl Inputs {
         }
     }
 
-    /// Counts an answer that could not be read for lack of memory.
+    /// Counts a response that could not be read for lack of memory.
     pub fn count_without_memory(&self, kind: &'static str) {
         self.counts(kind).without_memory.fetch_add(1, Relaxed);
     }

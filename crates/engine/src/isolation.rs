@@ -1,7 +1,7 @@
-//! A member that hears no majority goes on alone: with an engine inside its engine, whose logs it alone decides on. That one
-//! begins with what was agreed on ([`fork`]), and tells receivers of alerts. When a majority is back, the points that it took
-//! go to the shards of the cluster ([`rejoin`]), and what else it has is dropped (`docs/internals/consensus.md`). An operator may make it
-//! the beginning of a new cluster ([`recover`]).
+//! A member that loses quorum continues in isolation, on a nested engine whose logs need no consensus. That engine starts
+//! from the committed state ([`fork`]) and sends notifications. When quorum returns, its points are backfilled to the
+//! cluster's shards ([`rejoin`]) and its other state is dropped (`docs/internals/consensus.md`). An operator can instead
+//! bootstrap a new cluster from it ([`recover`]).
 
 mod recover;
 mod rejoin;
@@ -19,24 +19,23 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use store::DataDir;
 
-const LOOK: Duration = Duration::from_millis(100);
+const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Time without a majority after which a member stops giving back, if it would not go on alone by itself.
-const LOST: Duration = Duration::from_secs(10);
+/// Time without quorum after which a rejoin is aborted, if automatic isolation is disabled.
+const REJOIN_ABORT_AFTER: Duration = Duration::from_secs(10);
 
-/// Longest wait for the copies of shards. One that cannot be opened must not keep the others from going on.
-const OPEN_MAX: Duration = Duration::from_secs(20);
+/// Timeout for opening the shard replicas. One that cannot be opened must not block the others.
+const REPLICA_OPEN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Wait after a failure.
-const RETRY: Duration = Duration::from_secs(3);
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// Least bytes of a segment of the log, which is given up as a whole.
-const SEGMENT_MIN: u64 = 1 << 20;
+/// Minimum size of a log segment. Segments are purged whole.
+const SEGMENT_BYTES_MIN: u64 = 1 << 20;
 
-/// Has a member of a cluster go on alone for as long as it has to.
+/// Isolates a member when it loses quorum, and rejoins the cluster when quorum returns.
 pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
         let Some(running) = engine.upgrade() else { return };
         if running.host.is_stopping() {
             return;
@@ -44,12 +43,12 @@ pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
         if let Err(why) = running.step(&settings).await {
             drop(running);
             tracing::error!(why, "an operation during or after the loss of quorum failed; retrying");
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 }
 
-/// After a restart, what this member took alone goes to the others before anything new does.
+/// After a restart, pauses writes so that the points accepted in isolation are backfilled before new ones.
 pub fn hold_writes(engine: &Engine) {
     if fork::exists(&engine.data_dir.alone_dir()) {
         engine.membership.set_write_target(WriteTarget::Paused);
@@ -58,35 +57,36 @@ pub fn hold_writes(engine: &Engine) {
 
 impl Engine {
     async fn step(&self, settings: &Alone) -> Result<(), String> {
-        let alone = self.alone();
+        let isolated = self.alone();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
         match self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after)) {
-            // After a restart the copies of the shards are opened first, or their tasks would begin anew.
-            Some(lost) if alone.is_none() && lost < OPEN_MAX && !self.has_opened_copies() => {}
-            Some(lost) if alone.is_none() => {
+            // After a restart, open the shard replicas first, or their tasks would start from scratch.
+            Some(lost)
+                if isolated.is_none() && lost < REPLICA_OPEN_TIMEOUT && !self.has_opened_replicas() => {}
+            Some(lost) if isolated.is_none() => {
                 self.enter_isolation(settings).await?;
                 tracing::error!(
                     "no quorum for {lost:.0?}: this member continues without quorum. It sends notifications, marked as provisional, based on the points that it receives itself"
                 );
             }
             Some(_) => self.membership.set_isolated(true),
-            None if fork::exists(&self.data_dir.alone_dir()) && self.is_current().await => {
-                let alone = match alone {
-                    Some(alone) => alone,
-                    // From before a restart.
+            None if fork::exists(&self.data_dir.alone_dir()) && self.is_caught_up().await => {
+                let isolated = match isolated {
+                    Some(isolated) => isolated,
+                    // Left over from before a restart.
                     None => {
                         let opened = self.open_isolated(settings, true).await;
                         opened.inspect_err(|_| self.resume_without_isolation())?
                     }
                 };
                 let rejoined = tokio::select! {
-                    rejoined = self.rejoin(&alone) => rejoined,
-                    () = self.lose(settings.after.unwrap_or(LOST)) => Err("quorum was lost again".to_owned()),
+                    rejoined = self.rejoin(&isolated) => rejoined,
+                    () = self.wait_for_quorum_loss(settings.after.unwrap_or(REJOIN_ABORT_AFTER)) => Err("quorum was lost again".to_owned()),
                 };
                 match rejoined {
-                    Ok(rejoined) => self.end_isolation(alone, rejoined).await?,
+                    Ok(rejoined) => self.end_isolation(isolated, rejoined).await?,
                     Err(why) => {
-                        self.abort_rejoin(alone).await;
+                        self.abort_rejoin(isolated).await;
                         return Err(why);
                     }
                 }
@@ -96,47 +96,47 @@ impl Engine {
         Ok(())
     }
 
-    fn has_opened_copies(&self) -> bool {
+    fn has_opened_replicas(&self) -> bool {
         (0..self.host.options.shards).all(|shard| {
             let bounds = self.host.recovery.log.bounds(group(shard));
             self.host.replica(shard).is_some() || bounds.last.or(bounds.purged).is_none()
         })
     }
 
-    /// Waits until there has been no majority for so long.
-    async fn lose(&self, after: Duration) {
+    /// Waits until quorum has been lost for `after`.
+    async fn wait_for_quorum_loss(&self, after: Duration) {
         while self.membership.lost().is_none_or(|lost| lost < after) {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
         }
     }
 
-    /// Keeps what could not be given to the others, and goes on as before.
-    async fn abort_rejoin(&self, alone: Arc<Engine>) {
-        if alone.options().is_quiet() {
+    /// Keeps the data that was not backfilled, and returns to the state before the rejoin.
+    async fn abort_rejoin(&self, isolated: Arc<Engine>) {
+        if isolated.options().is_quiet() {
             self.resume_without_isolation();
-            close(alone).await;
+            close(isolated).await;
         } else {
-            alone.host.replicas().iter().for_each(|replica| replica.intake.admit_points());
-            alone.host.replicated.set_delivering(true);
-            self.membership.set_write_target(WriteTarget::Isolated(alone.host.clone()));
+            isolated.host.replicas().iter().for_each(|replica| replica.intake.admit_points());
+            isolated.host.replicated.set_delivering(true);
+            self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
         }
     }
 
-    /// Lets writers go on without an engine of this member alone. What that took before stays for later.
+    /// Sets the write target when no isolated engine is running. Its data is kept for a later rejoin.
     fn resume_without_isolation(&self) {
-        let waits = self.membership.lost().is_some() && fork::exists(&self.data_dir.alone_dir());
-        // New points must not overtake older ones when a majority returns. While there is one, to take none would be worse.
-        self.membership.set_write_target(if waits { WriteTarget::Paused } else { WriteTarget::Cluster });
+        let must_pause = self.membership.lost().is_some() && fork::exists(&self.data_dir.alone_dir());
+        // New points must not overtake older ones when quorum returns. With quorum, rejecting all writes would be worse.
+        self.membership.set_write_target(if must_pause { WriteTarget::Paused } else { WriteTarget::Cluster });
     }
 
-    /// Ends a time alone after everything was given to the others.
-    async fn end_isolation(&self, alone: Arc<Engine>, rejoined: Rejoined) -> Result<(), String> {
+    /// Ends the isolation after a complete backfill.
+    async fn end_isolation(&self, isolated: Arc<Engine>, rejoined: Rejoined) -> Result<(), String> {
         let Rejoined { points, differing } = rejoined;
         if let Some(view) = &mut *self.host.alone.lock() {
             (view.until, view.points, view.differing) = (Some(wall() / 1_000_000_000), points, differing);
         }
         self.alone.send_replace(None);
-        close(alone).await;
+        close(isolated).await;
         let dir = self.data_dir.alone_dir();
         fork::forget(&dir).map_err(|error| format!("cannot remove {}: {error}", dir.display()))?;
         tracing::warn!(
@@ -147,8 +147,8 @@ impl Engine {
         Ok(())
     }
 
-    /// There is a majority, and this member has what is agreed on.
-    async fn is_current(&self) -> bool {
+    /// True if there is quorum and this member has caught up.
+    async fn is_caught_up(&self) -> bool {
         self.membership.lost().is_none() && self.membership.ready(Duration::ZERO).await.is_ok()
     }
 
@@ -156,20 +156,20 @@ impl Engine {
         self.membership.set_isolated(true);
         self.membership.set_write_target(WriteTarget::Paused);
         self.membership.hold_deliveries().await;
-        let alone = self.open_isolated(settings, false).await.inspect_err(|_| {
+        let isolated = self.open_isolated(settings, false).await.inspect_err(|_| {
             self.membership.set_isolated(false);
             self.resume_without_isolation();
         })?;
-        self.membership.set_write_target(WriteTarget::Isolated(alone.host.clone()));
-        self.alone.send_replace(Some(alone));
+        self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
+        self.alone.send_replace(Some(isolated));
         Ok(())
     }
 
-    /// Opens what this member has alone; makes it from what is agreed on if there is nothing. With `quiet` it only gives back
-    /// what it has.
+    /// Opens the isolated engine, first forking it from the committed state if it does not exist. With `quiet` it is opened
+    /// only to backfill its data.
     async fn open_isolated(&self, settings: &Alone, quiet: bool) -> Result<Arc<Engine>, String> {
         let (settings, host, dir) = (settings.clone(), self.host.clone(), self.data_dir.alone_dir());
-        let made = tokio::task::spawn_blocking(move || {
+        let opening = tokio::task::spawn_blocking(move || {
             if !fork::exists(&dir) {
                 fork::make(&host, &dir)?;
             }
@@ -180,29 +180,30 @@ impl Engine {
             options.server.clone_from(&host.options.server);
             (options.cluster, options.alone) = (None, None);
             options.deliveries.provisional = true;
-            let log_bytes_max = room(&dir, settings.log_bytes_max);
-            options.log_segment_bytes = options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_MIN));
+            let log_bytes_max = log_capacity(&dir, settings.log_bytes_max);
+            options.log_segment_bytes =
+                options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_BYTES_MIN));
             options.past_log_bytes_max = 0;
             options.provisional = Some(Provisional { log_bytes_max, quiet });
             Engine::open(options, data_dir).map_err(|error| error.to_string())
         });
-        made.await.map_err(|error| error.to_string())?
+        opening.await.map_err(|error| error.to_string())?
     }
 }
 
-/// Waits until nothing uses the data of a member alone any more.
-async fn close(alone: Arc<Engine>) {
-    let state = Arc::downgrade(&alone.host.recovery.state);
-    // It waits for its threads.
-    let _ = tokio::task::spawn_blocking(move || drop(alone)).await;
+/// Drops the isolated engine and waits until its data is no longer in use.
+async fn close(isolated: Arc<Engine>) {
+    let state = Arc::downgrade(&isolated.host.recovery.state);
+    // Dropping it joins its threads.
+    let _ = tokio::task::spawn_blocking(move || drop(isolated)).await;
     while state.strong_count() > 0 {
         // A request still reads from it.
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
     }
 }
 
-/// At most half of the disk that is free.
-fn room(dir: &Path, bytes_max: u64) -> u64 {
+/// Caps `bytes_max` at half of the free disk space.
+fn log_capacity(dir: &Path, bytes_max: u64) -> u64 {
     let free = store::free_bytes(dir).unwrap_or(u64::MAX);
     bytes_max.min(free / 2).max(1)
 }

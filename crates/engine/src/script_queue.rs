@@ -8,8 +8,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 /// Memory that one script may take with its variables. The crate `tick` bounds its text, its tokens and its values.
 pub const SCRIPT_BYTES_MAX: u64 = 128 << 20;
 
-/// Requests that check scripts and compete with changes. Further ones wait for these, so that a flood of checks does not
-/// hold up changes.
+/// Maximum concurrent script checks. Further checks queue, so that a flood of them does not delay changes.
 const CHECKS_MAX: usize = 4;
 
 /// Requests of one client that change or check definitions at the same time.

@@ -7,16 +7,16 @@ use tokio::sync::{OwnedSemaphorePermit, SemaphorePermit};
 use tokio::task::{block_in_place, yield_now};
 use tokio::time::timeout;
 
-/// Requests of one client that change or check definitions, including those that wait.
+/// Limit on one client's requests that change or check definitions, including queued ones.
 const CLIENT_REQUESTS_MAX: usize = 100;
 
-/// Longest wait of a request for its turn.
+/// How long a request may stay queued.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 impl Engine {
-    /// Parses or compiles a script when it is its turn. For the parts of a change that must not fail half-way.
+    /// Parses or compiles a script once a slot is free. Has no timeout, for the parts of a change that must not fail halfway.
     pub async fn compile<T>(&self, work: impl FnOnce() -> T) -> T {
-        // Lets the server notice that a client has left. Its request ends here.
+        // Lets the server notice a disconnected client and cancel its request here.
         yield_now().await;
         let _slot = self.scripts.slot().await;
         let done = block_in_place(work);
@@ -27,7 +27,7 @@ impl Engine {
     /// Like [`Self::compile`], for a change that has not begun.
     ///
     /// # Errors
-    /// [`TaskError::Unavailable`] if it takes too long until it is its turn.
+    /// [`TaskError::Unavailable`] if no slot becomes free in time.
     pub(crate) async fn try_compile<T>(&self, work: impl FnOnce() -> T) -> Result<T, TaskError> {
         timeout(WAIT_MAX, self.compile(work)).await.map_err(|_| busy())
     }
@@ -35,7 +35,7 @@ impl Engine {
     /// Begins a client's request for a change of definitions. It ends when the permit is dropped.
     ///
     /// # Errors
-    /// [`TaskError::Unavailable`] if too many requests of the client wait, or if they take too long.
+    /// [`TaskError::Unavailable`] if the client has too many queued requests, or on timeout.
     pub async fn begin_change(&self) -> Result<OwnedSemaphorePermit, TaskError> {
         let permit = timeout(WAIT_MAX, self.scripts.clients.enter(CLIENT_REQUESTS_MAX)).await;
         permit.ok().flatten().ok_or_else(|| {
@@ -55,7 +55,7 @@ impl Engine {
     /// Checks or formats a script without changing anything.
     ///
     /// # Errors
-    /// [`TaskError::Unavailable`] if it takes too long until it is its turn.
+    /// [`TaskError::Unavailable`] if the request is not admitted in time.
     pub async fn check_script<T>(&self, work: impl FnOnce() -> T) -> Result<T, TaskError> {
         let _check = self.begin_check().await?;
         Ok(self.compile(work).await)

@@ -12,7 +12,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 
 impl Engine {
-    /// Says what a task cannot send to the receivers in its script, as this server is configured.
+    /// Warnings about the receivers in a task's script that this server's configuration makes unusable.
     pub fn task_warnings(&self, task: &Task) -> Vec<String> {
         let posts = self.missing_endpoints(task).into_iter();
         let posts = posts.map(|(node, why)| format!("{node} posts nothing: {why}"));
@@ -44,7 +44,7 @@ impl Engine {
         missing.collect()
     }
 
-    /// Says that a handler cannot send anything as this server is configured, and what its definition probably does not mean.
+    /// Warnings about a handler that is unusable in this configuration, deprecated, or probably misconfigured.
     pub fn handler_warnings(&self, spec: &HandlerSpec) -> Vec<String> {
         let unusable = self.deliverer.unusable(spec).map(|(_, Unusable { why, is_off })| {
             let fate = if is_off { "are dropped" } else { "stay queued for a day" };

@@ -1,4 +1,4 @@
-//! How members ask each other, and how they do what they are asked for.
+//! Sends job requests to members, and executes them.
 
 use crate::Jobs;
 use crate::messages::{Order, Reply};
@@ -8,7 +8,7 @@ use engine::TaskError;
 use std::time::Duration;
 
 impl Jobs {
-    /// Has a member do something, which may be this one.
+    /// Executes a request on a member, which may be this one.
     pub(crate) async fn order(
         &self,
         member: MemberId,
@@ -51,7 +51,7 @@ impl Jobs {
             }
             Order::Past(request) => {
                 // The semaphore is never closed.
-                let _turn = self.local.pieces.acquire().await;
+                let _permit = self.local.pieces.acquire().await;
                 let read = tokio::task::block_in_place(|| piece::read(&self.engine.host, &request));
                 reply.past = read.map_err(TaskError::Unavailable)?;
                 return Ok(reply);

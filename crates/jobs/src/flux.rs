@@ -1,5 +1,5 @@
-//! Flux tasks: scripts that InfluxDB runs on a schedule. The catalog has the tasks and their latest runs, [`runner`] has one
-//! member carry out each run that is due, and [`history`] keeps all runs in a bucket of InfluxDB.
+//! Flux tasks: scripts that InfluxDB runs on a schedule. The catalog holds the tasks and their latest runs, [`runner`]
+//! executes each due run on one member, and [`history`] stores all runs in an InfluxDB bucket.
 
 mod attempt;
 mod history;
@@ -43,7 +43,7 @@ pub struct FluxChange {
     pub options: Changes,
 }
 
-/// The runs that a list has.
+/// Selects the runs to list.
 #[derive(Clone, Debug, Default)]
 pub struct FluxFilter {
     pub limit: usize,
@@ -55,7 +55,7 @@ pub struct FluxFilter {
     pub before_time: Option<Time>,
 }
 
-/// Why something cannot be done with a Flux task. The texts are Kapacitor's.
+/// An error in a Flux task operation. The messages are Kapacitor's.
 #[derive(Debug, thiserror::Error)]
 pub enum FluxError {
     #[error("task not found")]
@@ -68,7 +68,7 @@ pub enum FluxError {
     Other(#[from] TaskError),
 }
 
-/// Ids grow with the time. They are never 0.
+/// Ids increase with time and are never 0.
 fn new_id(now: Time) -> u64 {
     let milliseconds = u64::try_from(now / MILLISECOND).unwrap_or_default();
     milliseconds << 20 | u64::from(rand::random::<u32>() >> 12) | 1
@@ -87,36 +87,36 @@ pub fn flux_options(script: &str) -> Result<Options, FluxError> {
     Options::read(script).map_err(|why| FluxError::Invalid(format!("invalid options: {why}")))
 }
 
-/// Gives a task a script, and the options in it.
+/// Sets a task's script and the options that it declares.
 fn with_script(task: FluxTask, script: String) -> Result<FluxTask, FluxError> {
     let Options { name, every, cron, offset, concurrency, retry } = flux_options(&script)?;
     Ok(FluxTask { flux: script, name, every, cron, offset, concurrency, retry, ..task })
 }
 
 impl Jobs {
-    /// Refuses a Flux task that takes too much memory. Others wait until the returned lock is released.
+    /// Rejects a Flux task that exceeds the memory limit. Other definitions wait until the returned guard is dropped.
     async fn check_flux_task(&self, task: &FluxTask) -> Result<MutexGuard<'_, ()>, TaskError> {
-        let one = self.engine.defining.lock().await;
+        let guard = self.engine.defining.lock().await;
         let bytes = |task: &FluxTask| task.flux.len() + task.description.len();
         let catalog = self.engine.catalog();
         let before = catalog.flux_task(task.id).map_or(0, |(before, _)| bytes(before));
-        let there = catalog.flux_tasks().map(|(there, _)| (&there.name, bytes(there)));
-        self.engine.check_memory(limits::Share::FluxScripts, there, before, bytes(task))?;
-        Ok(one)
+        let existing = catalog.flux_tasks().map(|(existing, _)| (&existing.name, bytes(existing)));
+        self.engine.check_memory(limits::Share::FluxScripts, existing, before, bytes(task))?;
+        Ok(guard)
     }
 
-    /// `[fluxtask]` of the configuration switches Flux tasks on.
+    /// True if `[fluxtask]` is enabled.
     pub fn has_flux_tasks(&self) -> bool {
         self.engine.host.configuration.current.borrow().fluxtask.enabled
     }
 
-    /// A task that this member does not know yet may be known to the others.
+    /// If the task is not found, catches up with the cluster and looks again.
     pub async fn flux_task(&self, id: u64) -> Result<FluxView, FluxError> {
         let find = || self.engine.catalog().flux_task(id).map(|(task, runs)| (task.clone(), runs.clone()));
         if let Some(found) = find() {
             return Ok(found);
         }
-        self.know_latest().await?;
+        self.catch_up().await?;
         find().ok_or(FluxError::NoTask)
     }
 
@@ -142,7 +142,7 @@ impl Jobs {
     }
 
     pub async fn update_flux_task(&self, id: u64, change: FluxChange) -> Result<FluxView, FluxError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let (known, _) = self.flux_task(id).await?;
         let task = FluxTask::clone(&known);
         let script = change.flux.unwrap_or_else(|| task.flux.clone());
@@ -159,7 +159,7 @@ impl Jobs {
 
     async fn put_flux_task(&self, task: FluxTask, now: Time) -> Result<FluxView, FluxError> {
         let id = task.id;
-        let _one = self.check_flux_task(&task).await?;
+        let _guard = self.check_flux_task(&task).await?;
         self.engine.propose(Command::PutFluxTask { task, now }).await?;
         self.flux_task(id).await
     }
@@ -169,7 +169,7 @@ impl Jobs {
         Ok(self.engine.propose(Command::DeleteFluxTask { id }).await.map(drop)?)
     }
 
-    /// Has a task run once more, as if it were that time. Does not wait for the run.
+    /// Requests a manual run as of `scheduled_for`. Does not wait for it.
     pub async fn run_flux_task(&self, id: u64, scheduled_for: Time) -> Result<FluxRun, FluxError> {
         self.flux_task(id).await?;
         let now = wall();
@@ -193,7 +193,7 @@ impl Jobs {
         self.run_flux_task(id, earlier.scheduled_for).await
     }
 
-    /// Ends a run that waits or goes on.
+    /// Cancels a queued or running run.
     pub async fn cancel_flux_run(&self, id: u64, run: u64) -> Result<(), FluxError> {
         let (_, runs) = self.flux_task(id).await?;
         let mut run = runs.open().find(|open| open.id == run).cloned().ok_or(FluxError::NoRun)?;
@@ -206,7 +206,7 @@ impl Jobs {
         Ok(())
     }
 
-    /// A run that the members remember, or one from the history.
+    /// Finds a run in the catalog, or else in the history.
     pub async fn flux_run(&self, id: u64, run: u64) -> Result<FluxRun, FluxError> {
         let (_, runs) = self.flux_task(id).await?;
         if let Some(known) = runs.runs.get(&run) {
@@ -218,7 +218,7 @@ impl Jobs {
         found.into_iter().next().ok_or(FluxError::NoRun)
     }
 
-    /// Runs of a task, the latest first, and why older ones are missing, if the history cannot be read.
+    /// The runs of a task, latest first, and the error if older ones are missing because the history cannot be read.
     pub async fn flux_runs(
         &self,
         id: u64,

@@ -59,7 +59,7 @@ impl Jobs {
         jobs
     }
 
-    /// The same jobs as the catalog of another engine shows them. An isolated member serves reads from such a view.
+    /// A handle to the same jobs that reads another engine's catalog. An isolated member serves reads from such a view.
     pub fn seen_from(&self, engine: Arc<Engine>) -> Arc<Jobs> {
         Jobs::new(engine, self.local.clone())
     }

@@ -1,4 +1,4 @@
-//! What a member needs for its own recordings and replays.
+//! A member's local state for its recordings and replays.
 
 use crate::points::Points;
 use crate::registry::Registry;
@@ -10,33 +10,32 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::{OnceCell, Semaphore, mpsc};
 
-/// Recordings that a member merges at the same time, and pieces that it reads. Others wait.
-const AT_ONCE_MAX: usize = 2;
+/// Limits both the concurrent merges and the concurrent reads of log pieces on a member.
+const CONCURRENCY_MAX: usize = 2;
 
-/// Trials that run at the same time on a member. Others wait.
+/// Maximum concurrent trials on a member. Others wait.
 const TRIALS_MAX: usize = 2;
 
-/// Name of the folder in that of the recordings for what is only needed during a replay.
-pub const LIVE: &str = ".live";
+/// The subdirectory of the recordings directory for the temporary files of replays.
+pub const TEMPORARY_DIR: &str = ".live";
 
-/// What this member needs for its own recordings and replays.
 pub struct Local {
     pub path: PathBuf,
-    /// Bytes of all files together.
+    /// Limit on the total size of all files.
     pub bytes_max: u64,
-    /// The folder, once it is open and the catalog knows what is in it.
+    /// Set once the directory is open and its contents are registered in the catalog.
     pub folder: OnceCell<Folder>,
     pub recordings: Arc<Registry>,
     pub replays: Arc<Registry>,
-    /// By who tries a script.
+    /// By user or client address.
     pub trials: Arc<Registry>,
-    /// Held by the trials that run.
-    pub trial_turns: Semaphore,
-    /// Held by who reads a piece of the past. Each takes memory for large points.
+    /// Held by running trials.
+    pub trial_permits: Semaphore,
+    /// Held while a log piece is read. Large points make each read use much memory.
     pub pieces: Semaphore,
-    /// Held by who merges pieces into a file.
+    /// Held while pieces are merged into a file.
     pub merges: Semaphore,
-    /// Where the points of running stream recordings go.
+    /// The file writers of running stream recordings.
     pub writers: Mutex<BTreeMap<Name, mpsc::Sender<ToFile>>>,
 }
 
@@ -49,9 +48,9 @@ impl Local {
             recordings: Arc::default(),
             replays: Arc::default(),
             trials: Arc::default(),
-            trial_turns: Semaphore::new(TRIALS_MAX),
-            pieces: Semaphore::new(AT_ONCE_MAX),
-            merges: Semaphore::new(AT_ONCE_MAX),
+            trial_permits: Semaphore::new(TRIALS_MAX),
+            pieces: Semaphore::new(CONCURRENCY_MAX),
+            merges: Semaphore::new(CONCURRENCY_MAX),
             writers: Mutex::default(),
         })
     }
@@ -62,9 +61,9 @@ impl Local {
         writer.ok_or_else(ended)?.send(ToFile::Points(points)).await.map_err(|_| ended())
     }
 
-    /// The folder for what replays ask of InfluxDB.
+    /// The directory for the query results that replays fetch from InfluxDB.
     pub fn live_folder(&self) -> Result<Folder, String> {
-        Folder::open(self.path.join(LIVE)).map_err(|error| error.to_string())
+        Folder::open(self.path.join(TEMPORARY_DIR)).map_err(|error| error.to_string())
     }
 
     pub fn stop(&self) {
@@ -77,6 +76,6 @@ impl Local {
 /// A message to the thread that writes a file.
 pub enum ToFile {
     Points(Points),
-    /// The recording is complete. Without this the file is dropped.
+    /// The recording is complete. Without this message the file is discarded.
     End,
 }

@@ -1,5 +1,5 @@
-//! Ends recordings and replays that the catalog has as running and that nobody makes. That happens when a member does
-//! not learn whether the catalog took their begin or their deletion.
+//! Fails orphaned recordings and replays: those that the catalog lists as running but no member executes. They arise when a
+//! member does not learn whether their start or deletion was committed.
 
 use crate::Jobs;
 use catalog::{Command, JobEnd, JobStatus};
@@ -19,7 +19,7 @@ enum Lost {
     Replay(Name),
 }
 
-/// Looks for lost jobs of this member until the engine is gone.
+/// Polls for this member's orphaned jobs until the engine stops.
 pub async fn end_lost_jobs(jobs: Weak<Jobs>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -36,10 +36,10 @@ impl Jobs {
         if lost.is_empty() {
             return Ok(());
         }
-        // The first call ends what the last process was doing.
+        // The first call ends the jobs of the previous process.
         self.recordings_folder().await?;
-        // A job may have ended in order a moment ago, and this member does not know it yet.
-        self.know_latest().await?;
+        // A job may have just finished normally without this member having applied that yet.
+        self.catch_up().await?;
         for lost in self.lost_jobs().intersection(&lost).cloned() {
             let end =
                 JobEnd { status: JobStatus::Failed, error: REASON.to_owned(), date: shard::clock::wall() };
@@ -54,17 +54,17 @@ impl Jobs {
     }
 
     fn lost_jobs(&self) -> BTreeSet<Lost> {
-        let (catalog, me, own) = (self.engine.catalog(), self.engine.host.replicated.me, &self.local);
+        let (catalog, me, local) = (self.engine.catalog(), self.engine.host.replicated.me, &self.local);
         let is_lost =
-            |member, status, is_made: bool| member == me && status == JobStatus::Running && !is_made;
+            |member, status, is_running: bool| member == me && status == JobStatus::Running && !is_running;
         let recordings = catalog
             .recordings()
-            .filter(|one| is_lost(one.member, one.status, own.recordings.get(&one.id).is_some()))
-            .map(|one| Lost::Recording(one.id.clone()));
+            .filter(|job| is_lost(job.member, job.status, local.recordings.get(&job.id).is_some()))
+            .map(|job| Lost::Recording(job.id.clone()));
         let replays = catalog
             .replays()
-            .filter(|one| is_lost(one.member, one.status, own.replays.get(&one.id).is_some()))
-            .map(|one| Lost::Replay(one.id.clone()));
+            .filter(|job| is_lost(job.member, job.status, local.replays.get(&job.id).is_some()))
+            .map(|job| Lost::Replay(job.id.clone()));
         recordings.chain(replays).collect()
     }
 }
@@ -77,14 +77,14 @@ mod tests {
     use store::DataDir;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn what_nobody_makes_ends_with_a_reason() {
+    async fn orphaned_jobs_fail_with_a_reason() {
         let dir = tempfile::tempdir().expect("a folder");
         let data_dir = DataDir::open(dir.path()).expect("the data directory");
         let options = Options { shards: 1, workers: 1, ..Options::new(dir.path()) };
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("it opens");
         let jobs = Jobs::start(&engine).await;
         jobs.recordings_folder().await.expect("a folder");
-        // The catalog takes them, and whoever asked for them is told that this is unknown.
+        // Simulates jobs that were committed although their proposer saw an unknown outcome.
         let (member, status) = (engine.host.replicated.me, JobStatus::Running);
         let recording = Recording {
             id: "r".into(),
@@ -118,7 +118,7 @@ mod tests {
         engine.propose(Command::BeginReplay { replay }).await.expect("it is taken");
         let has_ended = || engine.catalog().replay("p").is_some_and(|replay| replay.status != status);
         test_support::until("the replay to end", has_ended).await;
-        let ends: Vec<_> = engine.catalog().recordings().map(|one| (one.status, one.error.clone())).collect();
+        let ends: Vec<_> = engine.catalog().recordings().map(|job| (job.status, job.error.clone())).collect();
         let running = (status, String::new());
         assert_eq!(ends, [running.clone(), running, (JobStatus::Failed, REASON.to_owned())]);
         assert_eq!(engine.catalog().replay("p").expect("it is there").error, REASON);

@@ -1,4 +1,4 @@
-//! What members ask of the one that has the file of a recording.
+//! The messages that members exchange about recordings and replays.
 
 use crate::piece::{Piece, PieceRequest};
 use crate::points::Points;
@@ -13,12 +13,12 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Order {
-    /// Points that another member was sent by its clients.
+    /// Points that another member received from its clients.
     Points {
         recording: Name,
         points: Points,
     },
-    /// The recording ends: its points must be sent now.
+    /// The recording is ending: flush its remaining points.
     EndTap {
         recording: Name,
     },
@@ -30,13 +30,13 @@ pub enum Order {
         replay: Name,
     },
     Progress,
-    /// Asks for the task of a replay that runs.
+    /// Requests the task of a running replay.
     ReplayedTask {
         replay: Name,
     },
     /// Runs a changed script and the saved one over data that the member has.
     Try(Box<Trial>),
-    /// Asks the leader of a shard for points that tasks have received.
+    /// Requests points that tasks have received from the leader of a shard.
     Past(PieceRequest),
 }
 
@@ -49,11 +49,11 @@ pub struct Reply {
     pub replayed: Option<ReplayedTask>,
     pub compared: Comparison,
     pub past: Piece,
-    /// Index of the change of the catalog that the order has led to.
+    /// The index of the resulting catalog change.
     pub index: u64,
 }
 
-/// A task in a replay that runs.
+/// The task of a running replay.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReplayedTask {
     /// See [`shard::definition::Definition`].

@@ -1,5 +1,5 @@
-//! Reads the points that a task has received from the log of a shard, at its leader. The log has those that a checkpoint
-//! holds already for as long as their segments are on disk.
+//! Reads the points that a task has received from a shard's log, on its leader. Entries that a checkpoint already covers stay
+//! readable while their segments are on disk.
 
 use crate::points::in_order;
 use catalog::Selector;
@@ -15,7 +15,7 @@ use shard::directory::Directory;
 use shard::entry::{Chain, HEADER, Header, clock_of, group, kind};
 use std::sync::Arc;
 
-/// Bytes of the lines in a piece. The last one may exceed it.
+/// Size limit for the lines in a piece. The last line may exceed it.
 const LINES_BYTES_MAX: usize = 1 << 20;
 
 /// Bytes of log that are read for a piece.
@@ -26,12 +26,12 @@ pub type Received<T = Name> = (Selector, T);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PieceRequest {
-    /// The first that selects a measurement counts for it.
+    /// The first selector that matches a measurement applies.
     pub received: Vec<Received>,
     pub shard: u32,
-    /// Older points are left out, by the clock of their entry.
+    /// Points whose entry has an earlier clock are skipped.
     pub since: Time,
-    /// `None` for the begin of the log.
+    /// `None` starts at the beginning of the log.
     pub from: Option<Cursor>,
 }
 
@@ -39,11 +39,11 @@ pub struct PieceRequest {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Cursor {
     index: u64,
-    /// One past the last entry. Later ones came after the request.
+    /// One past the last entry. Later entries arrived after the first request.
     end: u64,
     /// Ordinal within the entry.
     ordinal: u32,
-    /// The last proposal that counts. `None` if the entry before was not read.
+    /// The last accepted proposal. `None` if the previous entry was not read.
     chain: Option<Chain>,
 }
 
@@ -66,7 +66,7 @@ pub struct PastPoint {
 }
 
 impl PastPoint {
-    /// Orders the points of all shards as they came.
+    /// A key that sorts the points of all shards in arrival order.
     pub fn place(&self) -> (Time, u32) {
         (self.clock, self.ordinal)
     }
@@ -92,7 +92,7 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, String> {
     for record in host.recovery.log.read_purged(group(*shard), cursor.index..cursor.end) {
         let record = match record {
             Ok(record) => record,
-            // It was removed just now: the next piece begins behind it.
+            // The entry was just purged. The next piece starts after it.
             Err(store::Error::Purged { .. }) => return Ok(reading.piece(Some(cursor))),
             Err(error) => return Err(error.to_string()),
         };
@@ -131,7 +131,7 @@ impl Reading {
         Piece { points: self.points, next }
     }
 
-    /// Decodes an entry with points. Returns `None` for others, for old ones and for those that no task got.
+    /// Decodes an entry with points. Returns `None` for other entries, old ones, and those that no task received.
     fn decode(
         &self,
         record: store::Entry,
@@ -154,8 +154,8 @@ impl Reading {
         decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()
     }
 
-    /// Takes the points of an entry that their task got in this shard, from the ordinal `from` on. Returns the ordinal to go on
-    /// with if there is no room for all.
+    /// Collects the entry's points that their task received in this shard, starting at ordinal `from`. Returns the ordinal to
+    /// resume at if the piece is full.
     fn take(&mut self, entry: &Entry, from: u32) -> Option<u32> {
         let (shard, shards) = self.place;
         for (ordinal, run, row) in in_order(&entry.runs) {
@@ -166,7 +166,7 @@ impl Reading {
             let received = self.received.iter().find(|(selector, _)| selector.selects(&run.origin));
             let Some((_, task)) = received else { continue };
             let tags = self.directory.lock().table().get(run.series[row]).tags.clone();
-            // Other tasks may have brought the same point to other shards.
+            // The same point may have been routed to other shards for other tasks.
             if task.placement.shard(&tags, shards) != shard {
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Points on their way to a recording, as line protocol.
+//! Points in transit to a recording, as line protocol.
 
 use model::{Name, SeriesTable, SourceRun, TagSet, Time, Value};
 use pipeline::lines;
@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 /// Bytes of text in one message. A longer line has a message of its own.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
-/// Some points of one database and retention policy.
+/// A batch of points for one database and retention policy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Points {
     pub db: Name,
     pub rp: Name,
     text: Vec<u8>,
-    /// The end of each line, as an offset. Texts may hold newlines.
+    /// The end offset of each line. Strings may contain newlines.
     ends: Vec<u32>,
 }
 
@@ -31,7 +31,7 @@ impl Points {
         self.ends.len() as u64
     }
 
-    /// Adds a point. Returns false if line protocol does not have it.
+    /// Adds a point. Returns false if line protocol cannot represent it.
     pub fn push<'v>(
         &mut self,
         name: &str,
@@ -72,7 +72,7 @@ pub fn of_write(runs: &[SourceRun], series: &SeriesTable) -> (Vec<Points>, u64) 
     for (_, run, row) in in_order(runs) {
         let run = &runs[run];
         let fields = run.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
-        // A write that began before this recording may have series of another one.
+        // A write that began before this recording may refer to another recording's series.
         let known =
             series.since(run.series[row]).first().filter(|known| known.origin.name == run.origin.name);
         if parts.last().is_some_and(Points::is_full) {

@@ -1,8 +1,8 @@
-//! Recordings. The catalog says which there are, and which member has the file. That member writes the file, deletes
-//! it and runs its replays.
+//! Recordings. The catalog lists them and the member that holds each file. That member writes the file, deletes it and runs
+//! its replays.
 //!
-//! The points of a stream recording come from the writes of all members ([`taps`]), or from the logs of the shards if it
-//! is one of the past ([`past`]). Batches come from InfluxDB ([`queries`]).
+//! The points of a stream recording come from the writes of all members ([`crate::taps`]), or from the shard logs for a
+//! recording of the past ([`past`]). Batches come from InfluxDB ([`queries`]).
 
 mod disk_space;
 mod past;
@@ -11,7 +11,7 @@ mod stream;
 mod typed;
 
 use crate::Jobs;
-use crate::local::LIVE;
+use crate::local::TEMPORARY_DIR;
 use crate::messages::{Order, Reply};
 use crate::registry::Progress;
 use catalog::{Command, FoundRecording, JobEnd, JobStatus, Recording, TaskKind};
@@ -24,24 +24,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// Longest wait for a member to say how far its jobs are.
-pub const PROGRESS_LIMIT: Duration = Duration::from_secs(1);
+/// Timeout for a member to report the progress of its jobs.
+pub const PROGRESS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Longest wait for a member to do something with a file.
-pub const ORDER_LIMIT: Duration = Duration::from_secs(30);
+/// Timeout for a file operation on another member.
+pub const FILE_OPERATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A recording as it is now.
+/// The current state of a recording.
 #[derive(Clone, Debug)]
 pub struct RecordingView {
     pub recording: Arc<Recording>,
     pub progress: Progress,
-    /// Why it failed, or what keeps us from knowing how far it is.
+    /// Why it failed, or why its progress is unknown.
     pub error: String,
 }
 
 impl Jobs {
-    /// Tells the catalog which recordings are in this member's folder, if there is one, and that what the last process
-    /// was doing is over.
+    /// Registers the recordings in this member's directory, if it exists, and ends the jobs of the previous process.
     pub(crate) async fn find_recordings(&self) {
         if (self.has_jobs() || self.local.path.exists())
             && let Err(error) = self.recordings_folder().await
@@ -50,21 +49,21 @@ impl Jobs {
         }
     }
 
-    /// The catalog has a recording or a replay of this member.
+    /// True if the catalog has a recording or a replay of this member.
     fn has_jobs(&self) -> bool {
         let (catalog, me) = (self.engine.catalog(), self.engine.host.replicated.me);
         catalog.recordings().any(|recording| recording.member == me)
             || catalog.replays().any(|replay| replay.member == me)
     }
 
-    /// The folder with the recordings of this member. The first call tells the catalog which there are.
+    /// This member's recordings directory. The first call registers its contents in the catalog.
     pub(crate) async fn recordings_folder(&self) -> Result<&Folder, TaskError> {
         self.engine.ready().await.map_err(|error| TaskError::Unavailable(error.to_string()))?;
-        let own = &self.local;
-        let opened = own.folder.get_or_try_init(|| async {
-            let folder = Folder::open(&own.path).map_err(unavailable)?;
-            // There is none as a rule, and leftovers only take room.
-            let _ = std::fs::remove_dir_all(own.path.join(LIVE));
+        let local = &self.local;
+        let opened = local.folder.get_or_try_init(|| async {
+            let folder = Folder::open(&local.path).map_err(unavailable)?;
+            // It usually does not exist, and leftovers only waste disk space.
+            let _ = std::fs::remove_dir_all(local.path.join(TEMPORARY_DIR));
             let found = folder.list().map_err(unavailable)?.into_iter().map(found).collect::<Vec<_>>();
             if self.has_jobs() || !found.is_empty() {
                 let (member, now) = (self.engine.host.replicated.me, shard::clock::wall());
@@ -75,12 +74,12 @@ impl Jobs {
         opened.await
     }
 
-    /// Waits until this member knows the tasks and recordings that others have just defined.
-    pub(crate) async fn know_latest(&self) -> Result<(), TaskError> {
+    /// Waits until this member sees the tasks and recordings that others have just defined.
+    pub(crate) async fn catch_up(&self) -> Result<(), TaskError> {
         self.engine.linearizable().await.map_err(|error| TaskError::Unavailable(error.to_string()))
     }
 
-    /// The newest first.
+    /// Newest first.
     pub async fn recordings(&self) -> Vec<RecordingView> {
         let mut recordings: Vec<Arc<Recording>> = self.engine.catalog().recordings().cloned().collect();
         recordings.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
@@ -98,20 +97,20 @@ impl Jobs {
 
     pub async fn recording(&self, id: &str) -> Option<RecordingView> {
         if self.engine.catalog().recording(id).is_none() {
-            // It may have begun at another member a moment ago.
-            let _ = self.know_latest().await;
+            // It may have just started on another member.
+            let _ = self.catch_up().await;
         }
         self.recordings().await.into_iter().find(|view| *view.recording.id == *id)
     }
 
-    /// How far the jobs of these members are.
+    /// Fetches the progress of these members' jobs.
     pub(crate) async fn progress(&self, mut members: Vec<MemberId>) -> KnownProgress {
         members.sort_unstable();
         members.dedup();
-        let asked = members
-            .into_iter()
-            .map(|member| async move { (member, self.order(member, Order::Progress, PROGRESS_LIMIT).await) });
-        let replies = futures::future::join_all(asked).await.into_iter();
+        let requests = members.into_iter().map(|member| async move {
+            (member, self.order(member, Order::Progress, PROGRESS_TIMEOUT).await)
+        });
+        let replies = futures::future::join_all(requests).await.into_iter();
         let named = |(member, reply): (MemberId, Result<Reply, String>)| {
             (member, reply.map_err(|_| format!("member {} is not responding", self.member_name(member))))
         };
@@ -125,9 +124,9 @@ impl Jobs {
             .map_or_else(|| member.to_string(), |member| member.name.to_string())
     }
 
-    /// Deletes a recording with its file; a missing one is no error. One that is still being made is stopped.
+    /// Deletes a recording and its file, stopping it if it is running. A missing recording is not an error.
     pub async fn delete_recording(&self, id: &str) -> Result<(), TaskError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let Some(recording) = self.engine.catalog().recording(id).cloned() else { return Ok(()) };
         if recording.status == JobStatus::Failed {
             // There is no file.
@@ -138,22 +137,22 @@ impl Jobs {
                 .map(drop);
         }
         let order = Order::DeleteRecording { recording: recording.id.clone() };
-        self.at_file(recording.member, order).await
+        self.execute_on(recording.member, order).await
     }
 
-    /// Has the member with a file do something with it.
-    pub(crate) async fn at_file(&self, member: MemberId, order: Order) -> Result<(), TaskError> {
+    /// Executes a request on the member that holds the file.
+    pub(crate) async fn execute_on(&self, member: MemberId, order: Order) -> Result<(), TaskError> {
         if member == self.engine.host.replicated.me {
             return self.execute(order).await.map(drop);
         }
         let name = self.member_name(member);
-        match self.engine.membership.call(member, &order, ORDER_LIMIT).await {
+        match self.engine.membership.call(member, &order, FILE_OPERATION_TIMEOUT).await {
             Err(why) => Err(TaskError::Unavailable(format!(
                 "the recording is on member {name}, which is not responding: {why}; try again when it is back"
             ))),
             Ok(reply) => {
                 let index = reply.map_err(TaskError::Invalid)?.index;
-                // Whoever asked this member looks at the result here.
+                // Read-your-writes: the client reads the result from this member.
                 let _ = self
                     .engine
                     .host
@@ -179,7 +178,7 @@ impl Jobs {
         Ok(self.engine.propose(Command::DeleteRecording { id: id.clone() }).await?.index)
     }
 
-    /// Notes how a recording of this member has ended.
+    /// Records the outcome of one of this member's recordings.
     pub(crate) async fn end_recording(&self, id: &Name, ended: Result<(u64, String), String>) {
         let date = shard::clock::wall();
         let (size, status, error) = match ended {
@@ -190,7 +189,7 @@ impl Jobs {
             }
         };
         let end = JobEnd { status, error, date };
-        // The catalog takes it whatever there is by now.
+        // The catalog accepts this command in any state.
         let _ = self
             .engine
             .membership
@@ -209,7 +208,7 @@ impl Jobs {
 pub struct KnownProgress(BTreeMap<MemberId, Result<Reply, String>>);
 
 impl KnownProgress {
-    /// How far a job of a member is, or why that is not known.
+    /// The progress of a member's job, or why it is unknown.
     pub fn of<'r>(
         &'r self,
         member: MemberId,

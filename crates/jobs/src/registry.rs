@@ -1,4 +1,4 @@
-//! The recordings and replays that this member is making.
+//! The recordings and replays running on this member.
 
 use engine::TaskError;
 use model::Name;
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
-/// Recordings, and replays, that a member makes at the same time.
+/// Maximum concurrent jobs of each kind on a member.
 const RUNNING_MAX: usize = 10;
 
 #[derive(Default)]
@@ -24,7 +24,6 @@ pub struct Job {
     task: OnceLock<(Arc<Task>, Vec<u8>)>,
 }
 
-/// How far a job is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Progress {
     /// From 0 to 1.
@@ -63,13 +62,13 @@ impl Job {
         *self.stopped.borrow()
     }
 
-    /// Resolves when the job is to stop.
+    /// Resolves when the job is told to stop.
     pub async fn stopped(&self) {
         // The sender is alive as long as the job.
         let _ = self.stopped.subscribe().wait_for(|stopped| *stopped).await;
     }
 
-    /// Returns `None` if the job is to stop before the work is done.
+    /// Returns `None` if the job is stopped before `work` completes.
     pub async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
@@ -82,16 +81,16 @@ impl Job {
 #[derive(Default)]
 pub struct Registry(Mutex<BTreeMap<Name, Arc<Job>>>);
 
-/// Removes the job from its list when it ends, however that happens.
+/// Removes the job from its registry on drop.
 pub struct Running {
     pub job: Arc<Job>,
     id: Name,
-    jobs: Arc<Registry>,
+    registry: Arc<Registry>,
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.jobs.0.lock().remove(&self.id);
+        self.registry.0.lock().remove(&self.id);
     }
 }
 
@@ -109,7 +108,7 @@ impl Registry {
         }
         let (id, job): (Name, Arc<Job>) = (id.into(), Arc::default());
         jobs.insert(id.clone(), job.clone());
-        Ok(Running { job, id, jobs: self.clone() })
+        Ok(Running { job, id, registry: self.clone() })
     }
 
     pub fn get(&self, id: &str) -> Option<Arc<Job>> {

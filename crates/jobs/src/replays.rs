@@ -1,5 +1,5 @@
-//! Replays: a task runs over recorded data, apart from the tasks that run here. The catalog says which there are. The
-//! member that has the recording runs them.
+//! Replays: a task runs over recorded data, separately from the live tasks. The catalog lists them, and the member that holds
+//! the recording runs them.
 
 pub(crate) mod outcome;
 mod trial;
@@ -10,8 +10,8 @@ pub use replay::{Effect, Report};
 
 use crate::Jobs;
 use crate::messages::{Order, ReplayedTask};
-use crate::recordings::queries::{Questions, check_query};
-use crate::recordings::{PROGRESS_LIMIT, new_id, unavailable};
+use crate::recordings::queries::{Queries, check_query};
+use crate::recordings::{PROGRESS_TIMEOUT, new_id, unavailable};
 use crate::registry::{Job, Progress, Running};
 use crate::requests::{NewReplay, ReplayData};
 use alert::Topics;
@@ -30,14 +30,14 @@ use shard::entry::Sources;
 use std::any::Any;
 use std::sync::Arc;
 use timeline::Timeline;
-use world::Effects;
+use world::ReplayWorld;
 
-/// A replay as it is now.
+/// The current state of a replay.
 #[derive(Clone, Debug)]
 pub struct ReplayView {
     pub replay: Arc<Replay>,
     pub progress: Progress,
-    /// Why it failed, or what keeps us from knowing how far it is.
+    /// Why it failed, or why its progress is unknown.
     pub error: String,
 }
 
@@ -55,18 +55,18 @@ struct Prepared {
     sources: Sources,
     topics: Topics,
     data: Data,
-    /// Gets the alerts, if somebody wants them.
+    /// Collects the alerts, if requested.
     timeline: Option<Timeline>,
 }
 
-/// The outcome of a replay, with its alerts if they were asked for.
+/// The outcome of a replay, with its alerts if requested.
 type Played = (Outcome, Option<Timeline>);
 
 enum Data {
-    /// It can be read to its end, also if somebody deletes it.
+    /// An open file stays readable even if the recording is deleted.
     Open(File),
-    /// The answers of InfluxDB, which are written to a file for the time of the replay.
-    Questions(Questions),
+    /// Queries whose results are written to a temporary file for the replay.
+    Queries(Queries),
 }
 
 enum File {
@@ -87,13 +87,13 @@ impl Jobs {
     /// Runs a task over data.
     pub async fn replay(&self, mut new: NewReplay) -> Result<ReplayView, TaskError> {
         new.id = new_id(new.id);
-        self.know_latest().await?;
+        self.catch_up().await?;
         let member = match &new.data {
             ReplayData::Recording(id) => self.finished_recording(id)?.member,
             _ => self.engine.host.replicated.me,
         };
         let id = new.id.clone();
-        self.at_file(member, Order::Replay(new)).await?;
+        self.execute_on(member, Order::Replay(new)).await?;
         let deleted = || TaskError::Invalid(format!("replay {id} was deleted meanwhile"));
         self.replay_view(&id).await.ok_or_else(deleted)
     }
@@ -111,7 +111,7 @@ impl Jobs {
         }
     }
 
-    /// The newest first.
+    /// Newest first.
     pub async fn replays(&self) -> Vec<ReplayView> {
         let mut replays: Vec<Arc<Replay>> = self.engine.catalog().replays().cloned().collect();
         replays.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
@@ -129,19 +129,19 @@ impl Jobs {
 
     pub async fn replay_view(&self, id: &str) -> Option<ReplayView> {
         if self.engine.catalog().replay(id).is_none() {
-            // It may have begun at another member a moment ago.
-            let _ = self.know_latest().await;
+            // It may have just started on another member.
+            let _ = self.catch_up().await;
         }
         self.replays().await.into_iter().find(|view| *view.replay.id == *id)
     }
 
-    /// A task as a replay runs it at the moment, on whatever member. `None` if no such replay runs.
+    /// The current state of a task in a replay on any member. `None` if no such replay is running.
     pub async fn replayed_task(&self, task: &str, replay: &str) -> Result<Option<TaskView>, TaskError> {
         let known = self.engine.catalog().replay(replay).cloned();
         let runs = |replay: &Arc<Replay>| replay.status == JobStatus::Running && *replay.task == *task;
         let Some(known) = known.filter(runs) else { return Ok(None) };
         let order = Order::ReplayedTask { replay: known.id.clone() };
-        let reply = self.order(known.member, order, PROGRESS_LIMIT).await.map_err(|why| {
+        let reply = self.order(known.member, order, PROGRESS_TIMEOUT).await.map_err(|why| {
             let member = self.member_name(known.member);
             TaskError::Unavailable(format!(
                 "the replay runs on member {member}, which is not responding: {why}"
@@ -160,12 +160,12 @@ impl Jobs {
         Some(ReplayedTask { definition: definition.clone(), figures: TaskStats::of(task, 0.0) })
     }
 
-    /// Deletes a replay; a missing one is no error. One that still runs is stopped.
+    /// Deletes a replay, stopping it if it is running. A missing replay is not an error.
     pub async fn delete_replay(&self, id: &str) -> Result<(), TaskError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let Some(replay) = self.engine.catalog().replay(id).cloned() else { return Ok(()) };
         if replay.status == JobStatus::Running {
-            return self.at_file(replay.member, Order::DeleteReplay { replay: replay.id.clone() }).await;
+            return self.execute_on(replay.member, Order::DeleteReplay { replay: replay.id.clone() }).await;
         }
         self.engine.propose(Command::DeleteReplay { id: replay.id.clone() }).await.map(drop)
     }
@@ -177,9 +177,9 @@ impl Jobs {
         Ok(self.engine.propose(Command::DeleteReplay { id: id.clone() }).await?.index)
     }
 
-    /// Begins a replay on this member, which has the recording. Returns the index of the change of the catalog.
+    /// Starts a replay on this member, which holds the recording. Returns the index of the catalog change.
     pub(crate) async fn begin_replay(&self, new: NewReplay) -> Result<u64, TaskError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let folder = self.recordings_folder().await?;
         let running = self.local.replays.begin(&new.id, "replays")?;
         let prepared = self.prepare_replay(&new, &*self.engine.stored_task(&new.task)?, folder).await?;
@@ -221,12 +221,12 @@ impl Jobs {
                 Data::Open(File::open(&file).map_err(unavailable)?)
             }
             ReplayData::Past { start, stop } => {
-                Data::Questions(self.past_queries(stored, *start, *stop).await?)
+                Data::Queries(self.past_queries(stored, *start, *stop).await?)
             }
             ReplayData::Query { text, cluster } => {
                 check_query(text, stored.kind)?;
                 let (text, cluster) = (text.clone(), cluster.clone());
-                Data::Questions(Questions::Query { text, cluster, kind: stored.kind })
+                Data::Queries(Queries::Query { text, cluster, kind: stored.kind })
             }
         };
         let stored = match stored.kind {
@@ -238,7 +238,7 @@ impl Jobs {
         Ok(Prepared { topics: self.topics_of_replay(&task), task, definition, sources, data, timeline: None })
     }
 
-    /// A batch task that may read whatever its queries name: a replay does not make them.
+    /// Allows a batch task to read every database that its queries name, since a replay does not run them.
     async fn with_queried_dbrps(&self, task: &catalog::Task) -> catalog::Task {
         let functions = self.engine.functions_for(&task.script).await;
         // Errors are reported when the task is built.
@@ -278,7 +278,7 @@ impl Jobs {
             () = running.job.stopped() => return,
         };
         if running.job.is_stopped() {
-            // It was deleted, or the server stops. The next start knows that.
+            // It was deleted, or the server is stopping and the next start cleans up.
             return;
         }
         let date = shard::clock::wall();
@@ -288,11 +288,11 @@ impl Jobs {
             }
             Err(error) => (JobEnd { status: JobStatus::Failed, error, date }, Arc::default()),
         };
-        // The catalog takes it whatever there is by now.
+        // The catalog accepts this command in any state.
         let _ = self.engine.membership.propose_until_applied(Command::EndReplay { id, end, outcome }).await;
     }
 
-    /// Gets the data, and plays it off the threads that answer requests.
+    /// Fetches the data and replays it on a blocking thread.
     async fn play_data(
         self: Arc<Self>,
         new: NewReplay,
@@ -306,18 +306,18 @@ impl Jobs {
         }
         let file = match data {
             Data::Open(file) => file,
-            Data::Questions(questions) => {
+            Data::Queries(queries) => {
                 let folder = self.local.live_folder()?;
-                self.ask_influx(&folder, &new.id, &questions, &job).await?;
+                self.write_query_results(&folder, &new.id, &queries, &job).await?;
                 let file = folder.find(&new.id).and_then(|file| File::open(&file));
-                // It is open. What cannot be removed goes with the next start.
+                // The file is already open. If removal fails, the next start cleans up.
                 let _ = folder.remove(&new.id);
                 file.map_err(|error| error.to_string())?
             }
         };
         let times = if new.recording_time { Times::Recorded } else { Times::From(shard::clock::wall()) };
-        let effects = Effects::new(self.engine.clone(), &new, job, timeline);
-        let recorder = Recorder::new(effects, topics, new.executes);
+        let world = ReplayWorld::new(self.engine.clone(), &new, job, timeline);
+        let recorder = Recorder::new(world, topics, new.executes);
         let player = Player::new(shard, task, recorder, times);
         let played =
             tokio::task::spawn_blocking(move || play(file, player).map_err(|error| error.to_string()));
@@ -349,7 +349,7 @@ fn check_kind(file: &recording::Recording, task: &catalog::Task) -> Result<(), T
     )))
 }
 
-fn play(file: File, mut player: Player<Effects>) -> Result<Played, replay::Error> {
+fn play(file: File, mut player: Player<ReplayWorld>) -> Result<Played, replay::Error> {
     let task = player.task().clone();
     match file {
         File::Stream(reader) => play_stream(*reader, &mut player)?,

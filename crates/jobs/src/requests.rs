@@ -11,7 +11,7 @@ use timeline::{Compared, Difference};
 pub enum ReplayData {
     /// Id of a recording.
     Recording(String),
-    /// The results of the task's queries for a time that has passed.
+    /// The results of the task's queries for a past time range.
     Past { start: Time, stop: Time },
     /// The result of a query to InfluxDB.
     Query { text: String, cluster: String },
@@ -20,29 +20,28 @@ pub enum ReplayData {
 /// A replay as a request defines it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NewReplay {
-    /// Empty if the server is to make one up.
+    /// If empty, the server generates one.
     pub id: String,
     pub task: String,
     pub data: ReplayData,
     /// The points keep their recorded times.
     pub recording_time: bool,
-    /// The points come as slowly as they were recorded.
+    /// Replays the points at their recorded pace.
     pub real_clock: bool,
-    /// Carries out the effects of the task instead of only showing them.
+    /// Executes the task's side effects instead of only reporting them.
     pub executes: bool,
 }
 
-/// What a script is tried over.
+/// The data for a trial.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrialData {
     /// Id of a recording.
     Recording(String),
-    /// What running tasks have received of the points that the scripts read, or what the scripts would have asked for, until
-    /// now.
+    /// The most recent data: the matching points that running tasks have received, or the results of the scripts' queries.
     Last(Duration),
 }
 
-/// A trial as the member with the data gets it.
+/// A trial, as sent to the member that holds the data.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Trial {
     pub who: String,
@@ -56,8 +55,8 @@ pub struct Trial {
 pub struct Comparison {
     /// The number of alerts with each difference.
     pub counts: BTreeMap<Difference, usize>,
-    /// Those that differ come first. There may be more than are here.
+    /// Alerts that differ come first. The list may be truncated.
     pub alerts: Vec<Compared>,
-    /// A remark on the data, such as that it does not go back as far as wanted.
+    /// A remark on the data, such as that it covers less time than requested.
     pub remark: String,
 }

@@ -10,8 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Longest wait for the member with the file.
-const SEND_LIMIT: Duration = Duration::from_secs(10);
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Starts a sender for each new tap of the router.
 pub async fn forward(host: Arc<Host>, jobs: Weak<Jobs>) {
@@ -33,7 +32,7 @@ async fn send(tap: Weak<Tap>, mut waiting: mpsc::Receiver<Item>, jobs: Weak<Jobs
         let runs = match item {
             Item::Write(runs) => runs,
             Item::Flush(done) => {
-                // Whoever asked may have given up.
+                // The receiver may have been dropped.
                 let _ = done.send(());
                 continue;
             }
@@ -44,7 +43,7 @@ async fn send(tap: Weak<Tap>, mut waiting: mpsc::Receiver<Item>, jobs: Weak<Jobs
         for points in parts {
             let count = points.len();
             let order = Order::Points { recording: tap.recording.id.clone(), points };
-            if let Err(why) = jobs.order(tap.recording.member, order, SEND_LIMIT).await {
+            if let Err(why) = jobs.order(tap.recording.member, order, SEND_TIMEOUT).await {
                 missed += count;
                 let recording = &*tap.recording.id;
                 tracing::debug!(recording, why, "points are missing in a recording");

@@ -19,7 +19,7 @@ impl Backoff {
         Backoff::new(Duration::from_millis(min), Duration::from_millis(max))
     }
 
-    /// The delay after so many consecutive failures, counting from 1.
+    /// The delay after `failures` consecutive failures, counting from 1.
     pub fn after(&self, failures: u32) -> Duration {
         let factor = 1u32.checked_shl(failures.saturating_sub(1)).unwrap_or(u32::MAX);
         self.min.saturating_mul(factor).min(self.max)
@@ -66,8 +66,8 @@ mod tests {
 
     #[test]
     fn doubles_within_bounds() {
-        let (least, most) = (Duration::from_millis(500), Duration::from_secs(60));
-        let backoff = Backoff::new(least, most);
+        let (min, max) = (Duration::from_millis(500), Duration::from_secs(60));
+        let backoff = Backoff::new(min, max);
         for (attempts, whole) in [(1, 500), (2, 1000), (3, 2000), (8, 60_000), (31, 60_000), (1000, 60_000)] {
             for delivery in 0..100 {
                 let wait = backoff.jittered(attempts, delivery).as_millis();

@@ -1,4 +1,4 @@
-//! Counts the memory of short-lived buffers against a share of the plan, such as request bodies until they are written.
+//! Accounts for short-lived buffers, such as request bodies until they are written, against a share of the memory plan.
 
 use crate::plan::{MemoryPlan, Share};
 use crate::process::is_memory_short;
@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-/// Memory that a point takes until its write is complete, beside its fields.
+/// Memory per point until its write completes, excluding its fields.
 const POINT_BYTES: usize = 48;
 
-/// Memory that a field takes.
 const FIELD_BYTES: usize = 16;
 
-/// Interval at which a sender that waits for memory asks again.
-const RETRY: Duration = Duration::from_millis(100);
+/// Interval at which a sender that is waiting for memory retries.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub struct MemoryBudget {
@@ -24,7 +23,7 @@ pub struct MemoryBudget {
     is_memory_short: fn() -> bool,
 }
 
-/// Memory that line protocol takes until its write is complete, about: its points are held as columns.
+/// Estimates the memory that line protocol uses until its write completes. Its points are held as columns.
 pub fn write_bytes(text: &[u8]) -> usize {
     let count = |byte| memchr::memchr_iter(byte, text).count();
     text.len().max(count(b'\n') * POINT_BYTES + count(b'=') * FIELD_BYTES)
@@ -36,7 +35,7 @@ impl MemoryBudget {
         Arc::new(MemoryBudget { used: AtomicU64::new(0), reserved: max, max, is_memory_short })
     }
 
-    /// The budget of a share, less the bytes that another consumer counts for itself.
+    /// The budget of a share, minus `less` bytes that another consumer accounts for itself.
     pub fn of(plan: &MemoryPlan, share: Share, less: u64) -> Arc<MemoryBudget> {
         let [reserved, max] = [plan.reserved(share), plan.max(share)].map(|bytes| bytes.saturating_sub(less));
         Arc::new(MemoryBudget { used: AtomicU64::new(0), reserved, max, is_memory_short })
@@ -51,8 +50,7 @@ impl MemoryBudget {
         self.reserve_up_to(self.max)
     }
 
-    /// An empty reservation for senders that are not answered, such as those of datagrams. Half of the budget stays free of
-    /// them.
+    /// An empty reservation for senders that get no response, such as UDP clients. They can use only half of the budget.
     pub fn reserve_half(self: &Arc<MemoryBudget>) -> Reservation {
         self.reserve_up_to(self.max / 2)
     }
@@ -62,12 +60,12 @@ impl MemoryBudget {
     }
 }
 
-/// The memory of one body. Dropping it gives the memory back.
+/// The memory reserved for one body, released on drop.
 #[derive(Debug)]
 pub struct Reservation {
     budget: Arc<MemoryBudget>,
     bytes: u64,
-    /// Bytes of the budget above which nothing more is reserved.
+    /// The reservation cannot grow once the budget's total use would exceed this many bytes.
     max: u64,
 }
 
@@ -86,8 +84,8 @@ impl Reservation {
         true
     }
 
-    /// Takes so many bytes in all. Returns false and reserves no more if it would have more than then stays free: so many
-    /// large bodies leave room for others.
+    /// Resizes the reservation to `bytes`. Returns false without growing if it would then exceed the memory that remains
+    /// free, so that large bodies leave capacity for others.
     pub fn take_share(&mut self, bytes: usize) -> bool {
         self.shrink(bytes);
         let more = bytes as u64 - self.bytes;
@@ -95,11 +93,11 @@ impl Reservation {
         more == 0 || (bytes as u64 + more <= free && self.grow(more as usize))
     }
 
-    /// Waits until there is room for more. What needs more than there can be gets all of it.
+    /// Waits until `bytes` more can be reserved. A request beyond the maximum is capped at the maximum.
     pub async fn wait(&mut self, bytes: usize) {
         let bytes = bytes.min(self.bytes_max() - self.bytes as usize);
         while !self.grow(bytes) {
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 
@@ -112,20 +110,19 @@ impl Reservation {
         usize::try_from(self.max).unwrap_or(usize::MAX)
     }
 
-    /// The refusal of a body that needs so many more bytes.
+    /// The error for a body that could not reserve `more` bytes.
     pub fn no_room(&self, more: usize) -> NoRoom {
         let max = self.max;
         if self.bytes + more as u64 > max { NoRoom::Ever { max } } else { NoRoom::Now }
     }
 
-    /// Gives memory back but for `bytes`.
+    /// Releases all but `bytes`.
     pub fn shrink(&mut self, bytes: usize) {
         let kept = self.bytes.min(bytes as u64);
         self.budget.used.fetch_sub(self.bytes - kept, Relaxed);
         self.bytes = kept;
     }
 
-    /// Gives all memory back.
     pub fn release(&mut self) {
         self.shrink(0);
     }
@@ -144,7 +141,7 @@ pub enum NoRoom {
         "too many concurrent requests, or too large ones: there is no memory for this body now; try again, or send smaller batches"
     )]
     Now,
-    /// It takes more than the whole budget.
+    /// The body exceeds the whole budget.
     #[error(
         "the body takes more memory than the {max} bytes that this server has for all bodies: send smaller batches, or give the server more memory (up to a quarter of it is for bodies)"
     )]
@@ -156,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_comes_back() {
+    fn memory_is_released() {
         let budget = MemoryBudget::new(10);
         let mut one = budget.reserve();
         let mut other = budget.reserve();
@@ -182,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_leave_room_for_others() {
+    fn large_reservations_leave_capacity_for_others() {
         let budget = MemoryBudget::new(100);
         let mut shares = [(); 4].map(|()| budget.reserve());
         let taken =
@@ -193,7 +190,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_needs_too_much_gets_all() {
+    async fn an_oversized_request_is_capped() {
         let budget = MemoryBudget::new(10);
         let mut body = budget.reserve();
         assert!(body.grow(6));
@@ -206,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_may_take_more_than_their_text() {
+    fn columns_may_use_more_memory_than_their_text() {
         for (text, bytes) in
             [("a b=1\n", 64), ("a b=1,c=2\n", 80), (&*format!("a b=\"{}\"\n", "x".repeat(100)), 107)]
         {

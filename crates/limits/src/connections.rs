@@ -1,4 +1,4 @@
-//! Limits the connections of a port. When there are too many, a new one takes the place of the one that has been idle longest.
+//! Limits the connections of a port. At the limit, a new connection evicts the one that has been idle longest.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -8,46 +8,49 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
-/// Time for a connection to end. It goes on if something has just come in.
-const END_MAX: Duration = Duration::from_secs(2);
+/// How long to wait for an evicted connection to close. It stays open if data has just arrived.
+const EVICTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct ConnectionLimit {
-    places: Arc<Semaphore>,
-    /// Idle connections, in the order in which they became idle. One ends when its sender is dropped.
+    permits: Arc<Semaphore>,
+    /// Idle connections, oldest first. Dropping a sender evicts its connection.
     idle: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     next: AtomicU64,
 }
 
 impl ConnectionLimit {
     pub fn new(connections_max: usize) -> ConnectionLimit {
-        let places = Arc::new(Semaphore::new(connections_max));
-        ConnectionLimit { places, idle: Mutex::default(), next: AtomicU64::new(0) }
+        let permits = Arc::new(Semaphore::new(connections_max));
+        ConnectionLimit { permits, idle: Mutex::default(), next: AtomicU64::new(0) }
     }
 
-    /// Waits for a place, which a connection has until it ends. Returns `None` when there is none and no connection is idle.
+    /// Waits for a permit, which the connection holds until it closes. Returns `None` at the limit if no connection is idle.
     pub async fn admit(&self) -> Option<OwnedSemaphorePermit> {
-        let mut place = self.places.clone().try_acquire_owned().ok();
-        while place.is_none() {
+        let mut permit = self.permits.clone().try_acquire_owned().ok();
+        while permit.is_none() {
             drop(self.idle.lock().pop_first()?);
-            place = timeout(END_MAX, self.places.clone().acquire_owned()).await.ok().and_then(Result::ok);
+            permit = timeout(EVICTION_TIMEOUT, self.permits.clone().acquire_owned())
+                .await
+                .ok()
+                .and_then(Result::ok);
         }
-        place
+        permit
     }
 
-    /// Waits on behalf of an idle connection. Returns `None` when it has to end for another one.
+    /// Marks a connection as idle while it awaits `wait`. Returns `None` if it is evicted.
     pub async fn idle<T>(&self, wait: impl Future<Output = T>) -> Option<T> {
-        let (sender, ended) = oneshot::channel();
+        let (sender, evicted) = oneshot::channel();
         let idle = Idle { limit: self, number: self.next.fetch_add(1, Relaxed) };
         self.idle.lock().insert(idle.number, sender);
         tokio::select! {
             biased;
             done = wait => Some(done),
-            _ = ended => None,
+            _ = evicted => None,
         }
     }
 }
 
-/// An idle connection. It is no longer idle when this is dropped.
+/// Marks a connection as idle until dropped.
 struct Idle<'l> {
     limit: &'l ConnectionLimit,
     number: u64,
@@ -77,9 +80,9 @@ mod tests {
         let connect = |limit: &Arc<ConnectionLimit>| {
             let limit = limit.clone();
             tokio::spawn(async move {
-                let place = limit.admit().await;
+                let permit = limit.admit().await;
                 let _ = limit.idle(ready(())).await;
-                place.is_some() && limit.idle(pending::<()>()).await.is_none()
+                permit.is_some() && limit.idle(pending::<()>()).await.is_none()
             })
         };
         let first = connect(&limit);

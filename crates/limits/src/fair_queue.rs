@@ -1,5 +1,4 @@
-//! Fair queuing: the requests of each client wait in a queue of their own, so that many of one client do not hold up those of
-//! others.
+//! Fair queuing: each client has its own queue, so that a busy client does not delay the others.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -8,11 +7,11 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 tokio::task_local! {
-    /// The address of the client whose request this task answers.
+    /// The address of the client whose request this task serves.
     pub static CLIENT: IpAddr;
 }
 
-/// Admits a number of requests of each client at the same time.
+/// Limits the concurrent requests of each client.
 #[derive(Debug)]
 pub struct FairQueue {
     admitted_max: usize,
@@ -25,21 +24,21 @@ impl FairQueue {
         FairQueue { admitted_max, clients: Mutex::default() }
     }
 
-    /// Waits until earlier requests of the same [`CLIENT`] have dropped their permits. Returns `None` if `requests_max` of them
-    /// are admitted or wait already.
+    /// Waits until earlier requests of the same [`CLIENT`] have dropped their permits. Returns `None` if `requests_max` of
+    /// them are already admitted or queued.
     pub async fn enter(&self, requests_max: usize) -> Option<OwnedSemaphorePermit> {
-        let own = self.own(requests_max)?;
+        let semaphore = self.semaphore(requests_max)?;
         // The semaphore is never closed.
-        own.acquire_owned().await.ok()
+        semaphore.acquire_owned().await.ok()
     }
 
-    fn own(&self, requests_max: usize) -> Option<Arc<Semaphore>> {
+    fn semaphore(&self, requests_max: usize) -> Option<Arc<Semaphore>> {
         let client = CLIENT.try_with(|client| *client).unwrap_or(IpAddr::from([0; 4]));
         let mut clients = self.clients.lock();
         // Each request has a clone, also while it waits.
-        clients.retain(|_, own| Arc::strong_count(own) > 1);
-        let own = clients.entry(client).or_insert_with(|| Arc::new(Semaphore::new(self.admitted_max)));
-        (Arc::strong_count(own) <= requests_max).then(|| own.clone())
+        clients.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
+        let semaphore = clients.entry(client).or_insert_with(|| Arc::new(Semaphore::new(self.admitted_max)));
+        (Arc::strong_count(semaphore) <= requests_max).then(|| semaphore.clone())
     }
 }
 

@@ -102,7 +102,7 @@ impl MemoryPlan {
         self.total
     }
 
-    /// Gives a share the fixed size that the configuration names.
+    /// Sets a share to a fixed, configured size.
     pub fn set(&mut self, share: Share, bytes: u64) {
         self.sizes[share as usize] = (bytes, bytes);
     }

@@ -57,7 +57,7 @@ impl LogThrottle {
 mod tests {
     use super::*;
 
-    const PAUSE_MIN: Duration = Duration::from_secs(10);
+    const INTERVAL_MIN: Duration = Duration::from_secs(10);
 
     #[test]
     fn a_fixed_interval_admits_its_lines_and_counts_the_rest() {
@@ -89,8 +89,8 @@ mod tests {
         let later = start + Duration::from_secs(9000);
         assert!(throttle.is_over(later));
         assert_eq!(throttle.due(later), Some(569));
-        assert_eq!(throttle.due(later + PAUSE_MIN / 2), None);
-        assert_eq!(throttle.due(later + PAUSE_MIN), Some(1));
+        assert_eq!(throttle.due(later + INTERVAL_MIN / 2), None);
+        assert_eq!(throttle.due(later + INTERVAL_MIN), Some(1));
     }
 
     #[test]

@@ -25,24 +25,24 @@ use udp::Port;
 /// A database and one of its retention policies.
 pub type Place = (String, String);
 
-/// Turns a datagram or a line into line protocol. Returns what the sender is to be answered, if anything, or what is wrong.
+/// Converts a datagram or a line to line protocol. Returns the response for the sender, if any, or an error message.
 pub type Decode = Arc<dyn Fn(&[u8], &mut Vec<u8>) -> Result<Option<&'static str>, String> + Send + Sync>;
 
-/// A connection, with TLS or without.
+/// A connection, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
-/// A connection on which HTTP is spoken, and the address of the client.
+/// An HTTP connection and the client's address.
 pub type HttpConnection = (Box<dyn Stream>, SocketAddr);
 
-/// Opens TLS on a connection.
+/// Performs the TLS handshake.
 pub type OpenTls = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
 
 /// A port to listen on.
 #[derive(Clone)]
 pub struct Source {
-    /// The table of the configuration.
+    /// The name of the configuration section.
     pub kind: &'static str,
     /// `HOST:PORT`, or `:PORT` for all addresses of the machine.
     pub address: String,
@@ -73,7 +73,7 @@ impl Listeners {
         listeners
     }
 
-    /// Takes datagrams. `settings.bind` is ignored.
+    /// Receives datagrams. `settings.bind` is ignored.
     pub fn listen_udp(&self, source: &Source, settings: &UdpSettings) -> Result<(), String> {
         let bound = port_of(&source.address).and_then(|(host, number)| {
             let settings = UdpSettings { bind: host.to_owned(), ..settings.clone() };
@@ -85,7 +85,7 @@ impl Listeners {
         Ok(())
     }
 
-    /// Takes lines over TCP. Connections on which HTTP is spoken go to `http`.
+    /// Receives lines over TCP. HTTP connections are passed to `http`.
     pub fn listen_tcp(
         &self,
         source: &Source,

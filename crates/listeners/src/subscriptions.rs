@@ -1,5 +1,5 @@
-//! Keeps subscriptions at each InfluxDB 1.x, which then sends on all points that are written to it. One member does it for
-//! the whole cluster, with all members as destinations.
+//! Maintains subscriptions on each InfluxDB 1.x, which then forwards all points written to it. One member does this for the
+//! whole cluster, with all members as destinations.
 
 use crate::Listeners;
 use crate::Place;
@@ -17,13 +17,13 @@ use std::time::Duration;
 /// The protocol that needs a port for each subscription.
 const UDP: &str = "udp";
 
-/// Longest wait until the member knows what is agreed on.
-const READY_MAX: Duration = Duration::from_secs(10);
+/// Timeout for the member to catch up with the cluster.
+const READY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// First wait after a failure. Later ones are as long as the interval in the configuration.
-const RETRY: Duration = Duration::from_secs(5);
+/// Delay after the first failure. Later retries use the configured interval.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Opens a UDP port for each place of an InfluxDB. The response has their URLs, empty where none could be opened.
+/// Opens a UDP port per database and retention policy of an InfluxDB. The response has their URLs, empty on failure.
 #[derive(Serialize, Deserialize)]
 pub struct OpenPorts {
     pub influxdb: String,
@@ -45,11 +45,11 @@ pub(crate) fn start(listeners: &Arc<Listeners>) {
         own.open_ports(&influxdb, &places, &[])
     });
     calls.serve(listeners, |own, Subscribe| async move { own.subscribe_everywhere().await.err() });
-    tokio::spawn(follow(Arc::downgrade(listeners)));
+    tokio::spawn(follow_configuration(Arc::downgrade(listeners)));
 }
 
-/// Looks after the InfluxDBs of the configuration in force, until the engine is gone.
-async fn follow(listeners: Weak<Listeners>) {
+/// Follows configuration changes, and starts the background tasks of each InfluxDB, until the engine is dropped.
+async fn follow_configuration(listeners: Weak<Listeners>) {
     let Some(mut changes) = listeners.upgrade().map(|listeners| listeners.engine.configuration()) else {
         return;
     };
@@ -62,7 +62,7 @@ async fn follow(listeners: Weak<Listeners>) {
             for (name, _) in clusters.iter() {
                 let (name, clusters) = (name.clone(), Arc::downgrade(&clusters));
                 tokio::spawn(watch(Arc::downgrade(effects), clusters.clone(), name.clone()));
-                tokio::spawn(keep(listeners.clone(), clusters, name));
+                tokio::spawn(maintain(listeners.clone(), clusters, name));
             }
             if let Some(before) = before.replace(clusters.clone()) {
                 running.unsubscribe(&before, &clusters).await;
@@ -75,9 +75,9 @@ async fn follow(listeners: Weak<Listeners>) {
     }
 }
 
-/// Keeps the subscriptions at one InfluxDB in step until the engine is gone or the configuration has other ones.
-async fn keep(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: String) {
-    let mut wait = RETRY;
+/// Keeps the subscriptions of one InfluxDB in sync until the engine stops or the InfluxDB configuration changes.
+async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: String) {
+    let mut wait = RETRY_DELAY;
     while let Some(running) = listeners.upgrade() {
         if running.engine.host.is_stopping() {
             return;
@@ -86,10 +86,10 @@ async fn keep(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: Str
         let Some(named) = clusters.get(&cluster) else { return };
         let Some(settings) = &named.subscriptions else { return };
         let interval = settings.interval;
-        if running.engine.membership.ready(READY_MAX).await.is_err() {
-            // It does not know yet which cluster it belongs to, and who keeps the subscriptions there.
+        if running.engine.membership.ready(READY_TIMEOUT).await.is_err() {
+            // The member does not yet know its cluster, or which member maintains the subscriptions.
             drop(running);
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
         if settings.with_tokens
@@ -97,7 +97,7 @@ async fn keep(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: Str
         {
             tracing::warn!(%error, "cannot create the key for the tokens of subscriptions; retrying");
             drop(running);
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
         match running.subscribe(&cluster, named, settings, true).await {
@@ -117,13 +117,13 @@ async fn keep(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: Str
 }
 
 impl Listeners {
-    /// Brings the subscriptions at all InfluxDBs up to date now, whichever member keeps them.
+    /// Updates the subscriptions of all InfluxDBs immediately, whichever member maintains them.
     pub async fn renew_subscriptions(&self) -> Result<(), String> {
         let own = self.subscribe_everywhere().await;
         self.engine.membership.command_all(&Subscribe, own).await
     }
 
-    /// Brings those up to date that this member keeps. The error names the first InfluxDB where that fails.
+    /// Updates the subscriptions that this member maintains. The error names the first InfluxDB that failed.
     async fn subscribe_everywhere(&self) -> Result<(), String> {
         self.engine.ready().await.map_err(|error| error.to_string())?;
         let (mut failed, clusters) = (Ok(()), self.engine.host.effects.influx.load_full());
@@ -139,7 +139,7 @@ impl Listeners {
         failed
     }
 
-    /// Drops the subscriptions at InfluxDBs that are to send nothing any more.
+    /// Drops the subscriptions of InfluxDBs that were removed or had subscriptions disabled.
     async fn unsubscribe(&self, before: &Clusters, now: &Clusters) {
         let is_kept = |name: &str| now.get(name).is_some_and(|named| named.subscriptions.is_some());
         for (name, named) in before.iter().filter(|(name, _)| !is_kept(name)) {
@@ -151,7 +151,7 @@ impl Listeners {
         }
     }
 
-    /// Has InfluxDB send all points that are written to it, or none.
+    /// Creates or updates the subscriptions of an InfluxDB, or drops them if `wanted` is false.
     async fn subscribe(
         &self,
         cluster: &str,
@@ -162,7 +162,7 @@ impl Listeners {
         let subscribers = self.subscribers(cluster, settings);
         let is_udp = settings.protocol == UDP && wanted;
         if subscribers.is_none() {
-            // Another member does it.
+            // Another member maintains them.
             named.subscribed.store(0, Relaxed);
             if !is_udp || self.subscription_ports.any(cluster) {
                 return Ok(());
@@ -171,7 +171,7 @@ impl Listeners {
         let Some(existing) = named.cluster.subscriptions().await? else { return Ok(()) };
         let places: Vec<Place> = existing.places(&settings.included, &settings.excluded).cloned().collect();
         let Some((id, addresses, obsolete)) = subscribers else {
-            // InfluxDB may still send to the ports that this member had before it was started.
+            // InfluxDB may still send to the ports that this member used before it restarted.
             self.open_ports(cluster, &places, &existing.subscriptions);
             return Ok(());
         };
@@ -209,8 +209,7 @@ impl Listeners {
         Ok(())
     }
 
-    /// The URLs of the UDP ports of all members, by place. Members that do not answer are left out: what is sent to them
-    /// over UDP is lost.
+    /// The URLs of all members' UDP ports, by [`Place`]. Unresponsive members are omitted: datagrams sent to them are lost.
     async fn ports_of_all(
         &self,
         cluster: &str,
@@ -228,8 +227,8 @@ impl Listeners {
         places.into_iter().enumerate().map(|(at, place)| (place, urls(at))).collect()
     }
 
-    /// The id for the subscription, the addresses of its destinations, and the names of subscriptions to drop. `None` if
-    /// another member keeps it.
+    /// The subscription's id, its destination addresses, and the names of subscriptions to drop. `None` if another member
+    /// maintains it.
     fn subscribers(
         &self,
         cluster: &str,
@@ -238,8 +237,8 @@ impl Listeners {
         let catalog = self.engine.catalog();
         let own = &self.engine.host.options.server.server_id;
         let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
-        let alone = catalog.members().next().is_none();
-        if alone || settings.of_each_member {
+        let is_standalone = catalog.members().next().is_none();
+        if is_standalone || settings.of_each_member {
             let id = if settings.of_each_member { own.clone() } else { String::new() };
             return Some((id, vec![settings.address.clone()], removed.collect()));
         }
@@ -253,8 +252,8 @@ impl Listeners {
         Some((id, addresses, removed.chain(of_members).collect()))
     }
 
-    /// Opens a UDP port for each place of an InfluxDB, if possible the one that a subscription names already. Returns their
-    /// URLs, empty where there is none.
+    /// Opens a UDP port for each [`Place`] of an InfluxDB, reusing the port of an existing subscription if possible. Returns
+    /// their URLs, empty on failure.
     fn open_ports(&self, influxdb: &str, places: &[Place], existing: &[Subscription]) -> Vec<String> {
         let clusters = self.engine.host.effects.influx.load_full();
         self.subscription_ports.close_outdated(&clusters);

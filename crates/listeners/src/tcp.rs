@@ -1,4 +1,4 @@
-//! Lines over TCP.
+//! Line-based inputs over TCP.
 
 use crate::{HttpConnection, OpenTls, Source, Stream};
 use engine::Engine;
@@ -19,7 +19,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-/// Most connections of an input.
+/// Maximum connections per input.
 pub const CONNECTIONS_MAX: usize = 1024;
 
 /// Bytes that are read, and written to the engine, at a time.
@@ -27,20 +27,20 @@ const READ_BYTES: usize = 64 << 10;
 
 const LINE_BYTES_MAX: usize = 64 << 10;
 
-/// Length of an unfinished line that does not count as memory.
-const LINE_BYTES_FREE: usize = 4 << 10;
+/// An incomplete line up to this length does not count against the memory budget.
+const UNCOUNTED_LINE_BYTES: usize = 4 << 10;
 
-/// Memory that a line takes until its point is written, beside its names.
+/// Memory per line until its point is written, excluding its names.
 const LINE_MEMORY: usize = 128;
 
-/// Wait before a failed write or accept is tried again.
-const RETRY: Duration = Duration::from_secs(1);
+/// Delay before a failed write or accept is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Finds senders that are gone without a word.
+/// Detects senders that disappear without closing the connection.
 const KEEPALIVE: TcpKeepalive =
     TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(15));
 
-/// An input that takes lines.
+/// A line-based input.
 pub struct Lines {
     pub engine: Weak<Engine>,
     pub source: Source,
@@ -74,7 +74,7 @@ pub async fn accept(listener: std::net::TcpListener, lines: Arc<Lines>) {
                 let lines = lines.clone();
                 tokio::spawn(async move {
                     match lines.connections.admit().await {
-                        Some(_place) => lines.open(stream, peer).await,
+                        Some(_permit) => lines.open(stream, peer).await,
                         None => lines
                             .warn(&format!("refused {peer}: there are {CONNECTIONS_MAX} busy connections")),
                     }
@@ -82,7 +82,7 @@ pub async fn accept(listener: std::net::TcpListener, lines: Arc<Lines>) {
             }
             Err(error) => {
                 lines.warn(&format!("cannot accept a connection: {error}"));
-                sleep(RETRY).await;
+                sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -95,14 +95,14 @@ impl Lines {
         }
     }
 
-    /// Counts a line that cannot be taken.
-    fn lose(&self, why: &str) {
+    /// Counts and logs an unreadable line.
+    fn count_unreadable(&self, why: &str) {
         self.counts.unreadable.fetch_add(1, Relaxed);
         self.warn(why);
     }
 
     async fn open(&self, stream: TcpStream, peer: SocketAddr) {
-        // Without it a dead connection stays until the limit is reached; that is no reason to refuse a sender.
+        // Best effort: without keepalive, a dead connection only lingers until the limit is reached.
         let _ = SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE);
         let _ = stream.set_nodelay(true);
         let opened = match &self.tls {
@@ -114,11 +114,13 @@ impl Lines {
             Err(error) => return self.warn(&format!("refused {peer}, which does not speak TLS: {error}")),
         };
         if let Some(http) = &self.http {
-            // Methods of HTTP are written in capitals, commands of telnet are not.
+            // HTTP methods are upper case, telnet commands are not.
             let is_method = |bytes: &[u8]| bytes.first().is_some_and(u8::is_ascii_uppercase);
-            let Some(first) = self.connections.idle(stream.fill_buf()).await else { return self.replaced() };
+            let Some(first) = self.connections.idle(stream.fill_buf()).await else {
+                return self.warn_evicted();
+            };
             if first.is_ok_and(is_method) {
-                // When the API is gone, the server stops.
+                // The receiver is only dropped at shutdown.
                 let _ = http.send((Box::new(stream), peer)).await;
                 return;
             }
@@ -130,17 +132,18 @@ impl Lines {
         let (mut input, mut memory) = (Vec::new(), self.memory.reserve_half());
         loop {
             let Some(read) = self.connections.idle(read(&mut stream, &mut input)).await else {
-                return self.replaced();
+                return self.warn_evicted();
             };
             let is_end = match read {
                 Ok(0) if input.is_empty() => return,
                 Ok(bytes) => bytes == 0,
                 Err(_) if input.is_empty() => return,
                 Err(error) => {
-                    return self.lose(&format!("a connection ended in the middle of a line: {error}"));
+                    return self
+                        .count_unreadable(&format!("a connection ended in the middle of a line: {error}"));
                 }
             };
-            // The last line may lack its end. The rest of any other follows.
+            // Only the last line of the stream may lack a newline. Other partial lines wait for more data.
             let whole = match input.iter().rposition(|byte| *byte == b'\n') {
                 _ if is_end => input.len(),
                 end => end.map_or(0, |end| end + 1),
@@ -148,27 +151,28 @@ impl Lines {
             let lines = input[..whole].split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
             memory.release();
             memory.wait(lines.clone().count() * LINE_MEMORY + 2 * whole).await;
-            let (mut points, mut is_gone) = (Vec::new(), false);
+            let (mut points, mut is_disconnected) = (Vec::new(), false);
             for line in lines.filter(|line| !line.is_empty()) {
-                let answer = (self.source.decode)(line, &mut points).unwrap_or_else(|error| {
-                    self.lose(&error);
+                let response = (self.source.decode)(line, &mut points).unwrap_or_else(|error| {
+                    self.count_unreadable(&error);
                     None
                 });
-                if let Some(answer) = answer {
-                    is_gone |= stream.write_all(answer.as_bytes()).await.is_err();
+                if let Some(response) = response {
+                    is_disconnected |= stream.write_all(response.as_bytes()).await.is_err();
                 }
             }
-            if (!points.is_empty() && !self.write(&points).await) || is_end || is_gone {
+            if (!points.is_empty() && !self.write(&points).await) || is_end || is_disconnected {
                 return;
             }
             memory.release();
             input.drain(..whole);
             if input.len() > LINE_BYTES_MAX {
-                return self
-                    .lose(&format!("closed a connection: a line is longer than {LINE_BYTES_MAX} bytes"));
+                return self.count_unreadable(&format!(
+                    "closed a connection: a line is longer than {LINE_BYTES_MAX} bytes"
+                ));
             }
-            if input.len() > LINE_BYTES_FREE && !memory.grow(input.capacity()) {
-                return self.lose("closed a connection: there is no memory for a long line");
+            if input.len() > UNCOUNTED_LINE_BYTES && !memory.grow(input.capacity()) {
+                return self.count_unreadable("closed a connection: there is no memory for a long line");
             }
             if input.is_empty() {
                 input = Vec::new();
@@ -176,14 +180,14 @@ impl Lines {
         }
     }
 
-    /// Says that a connection ended for another one.
-    fn replaced(&self) {
+    /// Logs that a connection was evicted for a new one.
+    fn warn_evicted(&self) {
         self.warn(&format!("closed the connection that was idle longest: there are {CONNECTIONS_MAX}"));
     }
 
-    /// Writes points until they are taken; the sender waits meanwhile. Returns false when the server stops.
+    /// Retries the write until it is accepted, blocking the sender. Returns false when the server is stopping.
     async fn write(&self, points: &[u8]) -> bool {
-        // A write that was not confirmed may have been taken.
+        // The name deduplicates retries: an unconfirmed write may have been accepted.
         let name = uuid::Uuid::new_v4().to_string();
         loop {
             let Some(engine) = self.engine.upgrade() else { return false };
@@ -201,7 +205,7 @@ impl Lines {
                 Err(error) => self.warn(&format!("cannot write; retrying: {error}")),
             }
             drop(engine);
-            sleep(RETRY).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 
@@ -214,20 +218,20 @@ impl Lines {
     }
 }
 
-/// Waits for something to read, and appends what has come. Returns the number of bytes; 0 at the end.
+/// Waits for data and appends what is available. Returns the number of bytes, or 0 at the end of the stream.
 async fn read(stream: &mut BufReader<Box<dyn Stream>>, input: &mut Vec<u8>) -> io::Result<usize> {
-    let mut taken = 0;
-    let mut come = stream.fill_buf().await?;
-    while !come.is_empty() {
-        let bytes = come.len();
-        input.extend_from_slice(come);
+    let mut total = 0;
+    let mut available = stream.fill_buf().await?;
+    while !available.is_empty() {
+        let bytes = available.len();
+        input.extend_from_slice(available);
         stream.consume(bytes);
-        taken += bytes;
+        total += bytes;
         // The buffer is small, because most connections are idle.
-        come = match stream.fill_buf().now_or_never() {
-            Some(Ok(more)) if taken < READ_BYTES => more,
+        available = match stream.fill_buf().now_or_never() {
+            Some(Ok(more)) if total < READ_BYTES => more,
             _ => break,
         };
     }
-    Ok(taken)
+    Ok(total)
 }

@@ -1,5 +1,5 @@
-//! The UDP ports to which InfluxDB sends the points of subscriptions. Each database and retention policy has a port of its
-//! own, because the datagrams name neither. The UDP ports of the configuration work in the same way.
+//! UDP inputs: the configured ports, and those to which InfluxDB sends the points of subscriptions. Each database and
+//! retention policy has its own port, because datagrams name neither.
 
 use crate::Decode;
 use crate::Place;
@@ -20,16 +20,15 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
-/// Longest datagram.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
 
-/// Datagrams that are written together.
-const TOGETHER_MAX: usize = 1000;
+/// Maximum datagrams per write.
+const BATCH_DATAGRAMS_MAX: usize = 1000;
 
-/// Wait after the system has failed to receive.
-const RETRY: Duration = Duration::from_millis(100);
+/// Delay after a receive error.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// All ports, by InfluxDB and place.
+/// The subscription ports, by InfluxDB and [`Place`].
 #[derive(Default)]
 pub struct Ports {
     /// The InfluxDB settings for which the ports were opened.
@@ -68,8 +67,8 @@ impl Ports {
         self.open.lock().keys().any(|(name, _)| name == influxdb)
     }
 
-    /// Opens a port for each place, and closes those for other places. `before` is the port that InfluxDB knows already,
-    /// which is taken again if it is free. Returns the ports in the order of the places, `None` where none can be opened.
+    /// Opens a port for each [`Place`] and closes the InfluxDB's other ports. `before` returns the port that InfluxDB already
+    /// knows, which is reused if free. Returns the ports in the order of `places`, `None` on failure.
     pub fn open(
         &self,
         engine: &Arc<Engine>,
@@ -124,7 +123,7 @@ impl Ports {
 }
 
 impl Port {
-    /// Takes datagrams of line protocol, or of what `decode` turns into it.
+    /// Receives datagrams of line protocol, or of a format that `decode` converts to it.
     pub fn open(
         engine: &Arc<Engine>,
         settings: &UdpSettings,
@@ -156,7 +155,7 @@ pub(crate) fn bind(settings: &UdpSettings, port: u16) -> io::Result<UdpSocket> {
     Ok(socket)
 }
 
-/// Datagrams that the system has dropped because its buffer was full.
+/// Datagrams that the kernel has dropped because the receive buffer was full.
 pub(crate) fn dropped_by_system(port: u16) -> u64 {
     let suffix = format!(":{port:04X}");
     let tables =
@@ -169,7 +168,7 @@ pub(crate) fn dropped_by_system(port: u16) -> u64 {
     dropped.sum()
 }
 
-/// Line protocol that waits to be written.
+/// Line protocol queued for writing.
 struct Datagram {
     text: Vec<u8>,
     _memory: Reservation,
@@ -182,7 +181,7 @@ struct Queue {
     decode: Option<Decode>,
 }
 
-/// Empties the system's buffer as fast as it can: what does not fit there is lost unseen.
+/// Drains the socket as fast as possible: the kernel silently drops what exceeds its buffer.
 async fn receive(socket: UdpSocket, queue: Queue) {
     let Ok(socket) = tokio::net::UdpSocket::from_std(socket) else { return };
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
@@ -191,7 +190,7 @@ async fn receive(socket: UdpSocket, queue: Queue) {
             Ok(bytes) => queue.take(&buffer[..bytes]),
             Err(error) => {
                 tracing::warn!(%error, "cannot receive from a UDP port; retrying");
-                tokio::time::sleep(RETRY).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -231,9 +230,9 @@ struct Writer {
 impl Writer {
     async fn run(self, mut datagrams: mpsc::Receiver<Datagram>) {
         let mut batch = Vec::new();
-        while datagrams.recv_many(&mut batch, TOGETHER_MAX).await > 0 {
+        while datagrams.recv_many(&mut batch, BATCH_DATAGRAMS_MAX).await > 0 {
             let Some(engine) = self.engine.upgrade() else { return };
-            // One that cannot be read must not take the others along.
+            // Retry individually, so that one invalid datagram does not lose the others.
             if self.write(&engine, &batch, batch.len() == 1).await.is_err() {
                 for datagram in &batch {
                     let _ = self.write(&engine, std::slice::from_ref(datagram), true).await;
@@ -243,7 +242,7 @@ impl Writer {
         }
     }
 
-    /// Fails if the datagrams are refused as a whole, unless this is the last attempt.
+    /// Fails if the batch is rejected as a whole, unless this is the last attempt.
     async fn write(&self, engine: &Engine, datagrams: &[Datagram], is_last: bool) -> Result<(), ()> {
         match self.try_write(engine, datagrams).await {
             Ok(points) => {

@@ -1,71 +1,70 @@
-//! One picture out of what each member tells of itself.
+//! Merges the status reports of all members into one.
 
 use crate::{ClusterStatus, GroupView, MemberStatus, Role, ShardView};
 use std::collections::BTreeMap;
 
-/// Puts together what this member knows and what the others answered, each by its UUID; `None`
-/// stands for a member that was asked and did not answer.
+/// Merges this member's status with the responses of the others, keyed by UUID. `None` means that a member did not respond.
 pub fn gathered(
     own: ClusterStatus,
-    answers: impl IntoIterator<Item = (String, Option<ClusterStatus>)>,
+    responses: impl IntoIterator<Item = (String, Option<ClusterStatus>)>,
 ) -> ClusterStatus {
-    let mut whole = own;
+    let mut merged = own;
     let mut shards: BTreeMap<u32, ShardView> =
-        std::mem::take(&mut whole.shards).into_iter().map(|shard| (shard.shard, shard)).collect();
-    name_fatal(&mut whole.control, &whole.member_name);
+        std::mem::take(&mut merged.shards).into_iter().map(|shard| (shard.shard, shard)).collect();
+    prefix_fatal(&mut merged.control, &merged.member_name);
     for shard in shards.values_mut() {
-        name_fatal(&mut shard.group, &whole.member_name);
+        prefix_fatal(&mut shard.group, &merged.member_name);
     }
-    for (id, answer) in answers {
-        note_answer(&mut whole, &id, answer.as_ref());
-        let Some(mut answer) = answer else { continue };
-        name_fatal(&mut answer.control, &answer.member_name);
-        whole.control = better(std::mem::take(&mut whole.control), answer.control);
-        if answer.epoch > whole.epoch {
-            whole.epoch = answer.epoch;
+    for (id, response) in responses {
+        record_response(&mut merged, &id, response.as_ref());
+        let Some(mut response) = response else { continue };
+        prefix_fatal(&mut response.control, &response.member_name);
+        merged.control = better(std::mem::take(&mut merged.control), response.control);
+        if response.epoch > merged.epoch {
+            merged.epoch = response.epoch;
         }
-        for mut shard in answer.shards {
-            name_fatal(&mut shard.group, &answer.member_name);
+        for mut shard in response.shards {
+            prefix_fatal(&mut shard.group, &response.member_name);
             let known = shards.remove(&shard.shard);
             let best = known.map_or_else(|| shard.clone(), |known| better_shard(known, shard.clone()));
             shards.insert(shard.shard, best);
         }
     }
-    whole.shards = shards.into_values().collect();
-    whole.concluded()
+    merged.shards = shards.into_values().collect();
+    merged.concluded()
 }
 
-/// Notes of a member whether it answered, and what its clock says.
-fn note_answer(whole: &mut ClusterStatus, id: &str, answer: Option<&ClusterStatus>) {
-    let here = whole.time_ms;
-    let Some(member) = whole.members.iter_mut().find(|member| member.id == id) else { return };
-    match answer {
-        Some(answer) => {
-            member.clock_ahead_ms = Some(answer.time_ms.saturating_sub(here));
-            if let Some(itself) = answer.members.iter().find(|member| member.this) {
-                member.version.clone_from(&itself.version);
-                member.exposed_handlers.clone_from(&itself.exposed_handlers);
-                member.influxdb.clone_from(&itself.influxdb);
-                member.unusable_services.clone_from(&itself.unusable_services);
-                member.alone.clone_from(&itself.alone);
+/// Records a member's clock offset and self-reported details, or that it did not respond.
+fn record_response(merged: &mut ClusterStatus, id: &str, response: Option<&ClusterStatus>) {
+    let local_time_ms = merged.time_ms;
+    let Some(member) = merged.members.iter_mut().find(|member| member.id == id) else { return };
+    match response {
+        Some(response) => {
+            member.clock_ahead_ms = Some(response.time_ms.saturating_sub(local_time_ms));
+            if let Some(reported) = response.members.iter().find(|member| member.this) {
+                member.version.clone_from(&reported.version);
+                member.exposed_handlers.clone_from(&reported.exposed_handlers);
+                member.influxdb.clone_from(&reported.influxdb);
+                member.unusable_services.clone_from(&reported.unusable_services);
+                member.alone.clone_from(&reported.alone);
             }
         }
         None if member.status == MemberStatus::Alive => {
-            // Since when it is silent nobody knows.
+            // It is unknown when it stopped responding.
             (member.silent, member.since) = (true, 0);
         }
         None => {}
     }
 }
 
-/// Says on whom a group has stopped: by itself the text does not tell.
-fn name_fatal(group: &mut GroupView, member: &str) {
+/// Prefixes a group's fatal error with the name of the member, which the message lacks.
+fn prefix_fatal(group: &mut GroupView, member: &str) {
     if let Some(text) = &mut group.fatal {
         *text = format!("{member}: {text}");
     }
 }
 
-/// Of two views of a group, the one that knows more; a failure of either is kept.
+/// Returns the more reliable of two views of a group, with the fatal errors of both.
 fn better(one: GroupView, other: GroupView) -> GroupView {
     let (mut best, rest) = if rank(&other) > rank(&one) { (other, one) } else { (one, other) };
     best.fatal = match (best.fatal, rest.fatal) {
@@ -90,7 +89,7 @@ fn better_shard(one: ShardView, other: ShardView) -> ShardView {
 /// members' views.
 fn rank(group: &GroupView) -> (u64, bool, bool, bool, u64) {
     let member = group.role != Role::None;
-    // Somebody outside of a group knows its leader at best from hearsay.
+    // A member outside the group has only second-hand knowledge of its leader.
     let term = if member { group.term } else { 0 };
     (term, group.role == Role::Leader, group.leader.is_some(), member, group.committed)
 }
@@ -105,7 +104,7 @@ mod tests {
         GroupView { term, role, leader: leader.map(str::to_owned), voters, ..GroupView::default() }
     }
 
-    fn told(by: &str, control: GroupView, shards: Vec<(u32, GroupView)>) -> ClusterStatus {
+    fn report(by: &str, control: GroupView, shards: Vec<(u32, GroupView)>) -> ClusterStatus {
         let member = |id: &str| MemberView {
             id: id.to_owned(),
             name: format!("k-{id}"),
@@ -132,40 +131,41 @@ mod tests {
     }
 
     #[test]
-    fn leaders_are_believed() {
+    fn the_view_of_the_latest_leader_wins() {
         let own =
-            told("a", group(3, Role::Follower, Some("b")), vec![(0, group(1, Role::Leader, Some("a")))]);
+            report("a", group(3, Role::Follower, Some("b")), vec![(0, group(1, Role::Leader, Some("a")))]);
         let mut leading = group(3, Role::Leader, Some("b"));
         leading.lag.insert("a".to_owned(), 7);
-        let mut b = told(
+        let mut b = report(
             "b",
             leading,
             vec![(0, group(2, Role::Leader, Some("b"))), (1, group(9, Role::Follower, None))],
         );
         b.time_ms = 5_000;
-        let whole = gathered(own, [("b".to_owned(), Some(b)), ("c".to_owned(), None)]);
-        assert_eq!(whole.control.lag["a"], 7);
-        // The one of the higher term leads: the other one was cut off.
-        assert_eq!(whole.shards[0].group.leader.as_deref(), Some("b"));
-        assert_eq!(whole.shards.iter().map(|shard| shard.shard).collect::<Vec<_>>(), [0, 1]);
-        let seen = |id: &str| whole.member(id).expect("a member").clone();
+        let merged = gathered(own, [("b".to_owned(), Some(b)), ("c".to_owned(), None)]);
+        assert_eq!(merged.control.lag["a"], 7);
+        // The leader with the higher term wins: the other one was partitioned.
+        assert_eq!(merged.shards[0].group.leader.as_deref(), Some("b"));
+        assert_eq!(merged.shards.iter().map(|shard| shard.shard).collect::<Vec<_>>(), [0, 1]);
+        let seen = |id: &str| merged.member(id).expect("a member").clone();
         assert_eq!((seen("b").clock_ahead_ms, seen("b").version.as_str()), (Some(5_000), "of b"));
         assert!(seen("c").silent && !seen("a").silent);
         assert_eq!((seen("a").leads, seen("b").leads, seen("a").replicas), (0, 1, 2));
     }
 
     #[test]
-    fn hearsay_counts_least_and_failures_are_kept() {
+    fn outside_views_rank_lowest_and_failures_are_kept() {
         let outside = group(8, Role::None, Some("c"));
-        let own = told("a", group(1, Role::Leader, Some("a")), vec![(0, outside)]);
+        let own = report("a", group(1, Role::Leader, Some("a")), vec![(0, outside)]);
         let mut broken = group(2, Role::Follower, None);
         broken.fatal = Some("the disk is full".to_owned());
-        let b = told("b", group(1, Role::Follower, Some("a")), vec![(0, broken)]);
-        let c = told("c", group(1, Role::Follower, Some("a")), vec![(0, group(2, Role::Leader, Some("c")))]);
-        let whole = gathered(own, [("b".to_owned(), Some(b)), ("c".to_owned(), Some(c))]);
-        let shard = &whole.shards[0].group;
+        let b = report("b", group(1, Role::Follower, Some("a")), vec![(0, broken)]);
+        let c =
+            report("c", group(1, Role::Follower, Some("a")), vec![(0, group(2, Role::Leader, Some("c")))]);
+        let merged = gathered(own, [("b".to_owned(), Some(b)), ("c".to_owned(), Some(c))]);
+        let shard = &merged.shards[0].group;
         assert_eq!((shard.term, shard.leader.as_deref()), (2, Some("c")));
         assert_eq!(shard.fatal.as_deref(), Some("k-b: the disk is full"));
-        assert!(!whole.healthy);
+        assert!(!merged.healthy);
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Least characters of a UUID that may stand for all of it.
+/// Minimum length of an abbreviated UUID.
 const ABBREVIATED_MIN: usize = 4;
 
 /// The cluster as one member sees it, or as all its members together do.
@@ -317,34 +317,32 @@ pub struct RpcView {
     pub rejected_lately: BTreeMap<String, u64>,
 }
 
-/// An order to the cluster is not carried out.
+/// Why a cluster operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterError {
-    /// The server is alone by its configuration.
+    /// The server is configured as standalone.
     #[error("this server is not clustered: set [cluster] enabled = true and a shared-secret, and restart it")]
     NotClustered,
-    /// Nobody has this id or name.
     #[error("no member has the id or name {0:?}: kapacitorctl member list shows all")]
     NoMember(String),
-    /// The order makes no sense.
     #[error("{0}")]
     Invalid(String),
-    /// The cluster cannot do it now; the text says who is missing.
+    /// The cluster cannot do this now. The message names the missing members.
     #[error("{0}")]
     Unavailable(String),
 }
 
 impl ClusterStatus {
-    /// The member with this UUID or name, or the only one whose UUID begins like this.
+    /// The member with this UUID or name, or the only one whose UUID has this prefix.
     pub fn member(&self, text: &str) -> Option<&MemberView> {
         let named = |member: &&MemberView| member.id == text || member.name == text;
         self.members.iter().find(named).or_else(|| {
-            let mut begun = self.members.iter().filter(|member| member.id.starts_with(text));
-            begun.next().filter(|_| text.len() >= ABBREVIATED_MIN && begun.next().is_none())
+            let mut matching = self.members.iter().filter(|member| member.id.starts_with(text));
+            matching.next().filter(|_| text.len() >= ABBREVIATED_MIN && matching.next().is_none())
         })
     }
 
-    /// Name of a member; its UUID when it has none.
+    /// The name of a member, or its UUID if it has none.
     pub fn name<'s>(&'s self, id: &'s str) -> &'s str {
         let member = self.members.iter().find(|member| member.id == id && !member.name.is_empty());
         member.map_or(id, |member| &member.name)

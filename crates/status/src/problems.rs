@@ -17,17 +17,17 @@ use crate::{ClusterStatus, Problem, Severity, ShardView, State};
 /// A rule: adds the problems that it finds.
 type Rule = fn(&ClusterStatus, &mut Vec<Problem>);
 
-/// All rules, in the order in which equally bad problems are shown.
+/// All rules, in the order in which problems of equal severity are shown.
 const RULES: &[Rule] = &[
     members::uninitialized,
     isolation::alone,
     groups::control_without_leader,
     groups::shards_without_leader,
     groups::stopped,
-    groups::too_few_copies,
+    groups::under_replicated,
     members::missing,
     members::silent,
-    groups::no_further_loss,
+    groups::no_failure_tolerance,
     members::joining,
     members::too_few,
     groups::even,
@@ -45,8 +45,7 @@ const RULES: &[Rule] = &[
 ];
 
 impl ClusterStatus {
-    /// The same, with what follows from the rest: how many shards each member keeps and leads,
-    /// what is wrong, and whether all is well.
+    /// Fills in the derived fields: each member's replica and leader counts, the problems, and overall health.
     pub fn concluded(mut self) -> ClusterStatus {
         for member in &mut self.members {
             let keeps = |shard: &&ShardView| shard.group.voters.contains(&member.id);
@@ -61,8 +60,7 @@ impl ClusterStatus {
     }
 }
 
-/// Derives what is wrong from what was gathered, the worst first. Of a server that is alone by its
-/// configuration only InfluxDB, the services for alerts and who reaches it count.
+/// Finds the problems, most severe first. Only the InfluxDB, alert service and API access rules apply to a standalone server.
 pub fn problems(status: &ClusterStatus) -> Vec<Problem> {
     let mut found = Vec::new();
     if status.state == State::Standalone {

@@ -1,8 +1,7 @@
-//! The talk with the agent of one node.
+//! The session with the agent of one node.
 //!
-//! It goes in rounds: the agent gets the input that waits, and then has to give a snapshot. What it has sent until then
-//! is answered together with the snapshot, in one entry of the log. So nobody sees output that an agent would send again
-//! after a restart.
+//! It runs in rounds: the agent receives the queued input and is then asked for a snapshot. Its output up to that point is
+//! logged together with the snapshot, in one entry, so output that a restarted agent would repeat is never visible.
 
 use super::Running;
 use crate::Effects;
@@ -18,10 +17,10 @@ use udf::{Agent, Error, Function, Input, Output};
 /// Bytes of output, or of a snapshot, in one entry of the log.
 const PART_BYTES: usize = 1 << 20;
 
-/// A round takes no further input after this many bytes.
+/// A round accepts no further input after this many bytes.
 const ROUND_BYTES: usize = 128 << 10;
 
-/// Snapshots take no more of the log than this on average. Rounds are rarer if snapshots are large.
+/// Limits the average rate at which snapshots are logged. Large snapshots make rounds less frequent.
 const SNAPSHOT_BYTES_PER_SECOND: f64 = 2e6;
 
 /// Longest pause between two rounds.
@@ -30,14 +29,14 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Interval at which a session checks whether its task still runs.
 const TASK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Wait before something is logged that could not be.
-const LOG_RETRY: Duration = Duration::from_secs(1);
+/// Delay before a failed log append is retried.
+const LOG_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 pub struct Session {
     pub effects: Weak<Effects>,
     /// See [`Effects::term`].
     pub term: u64,
-    /// The call that started it, to which all answers belong.
+    /// The call that started the session. All responses refer to it.
     pub start: Arc<Call>,
     pub calls: mpsc::UnboundedReceiver<Arc<Call>>,
     pub _alive: Arc<()>,
@@ -46,7 +45,7 @@ pub struct Session {
 /// Progress of an agent since the last snapshot that was logged.
 #[derive(Default)]
 struct Round {
-    /// Points and ends of batches that the agent has taken.
+    /// Points and batch ends that the agent has consumed.
     taken: u64,
     /// Output that is not logged yet.
     output: Vec<u8>,
@@ -55,14 +54,14 @@ struct Round {
     snapshot: bytes::Bytes,
 }
 
-/// The engine is gone, or could not log an answer. Whether it did is unknown.
+/// The engine has stopped, or logging a response failed. The response may still have been logged.
 struct NotLogged;
 
 impl Session {
-    /// Talks to an agent until it fails, its task ends, or `stopped` is dropped.
+    /// Drives an agent until it fails, its task ends, or the sender of `stopped` is dropped.
     pub async fn run(mut self, function: Option<Function>, stopped: oneshot::Receiver<()>) {
         let failed = match function {
-            Some(function) => self.talk(&function, stopped).await,
+            Some(function) => self.drive(&function, stopped).await,
             None => Err(Error::Protocol(format!(
                 "this member has no user-defined function of that name: every member that runs the task \
                  needs the section [udf.functions.{}]",
@@ -90,7 +89,7 @@ impl Session {
         }
     }
 
-    async fn talk(&mut self, function: &Function, stopped: oneshot::Receiver<()>) -> Result<(), Error> {
+    async fn drive(&mut self, function: &Function, stopped: oneshot::Receiver<()>) -> Result<(), Error> {
         let start = self.start.clone();
         let Request::Agent { what: ToAgent::Start { restores, .. }, .. } = &start.request else {
             return Ok(());
@@ -109,7 +108,7 @@ impl Session {
         };
         let task_ended = task_ended(self.effects.clone(), start.clone());
         let rounds = async {
-            let saves = match self.round(&mut agent, &input, true, None).await {
+            let snapshots = match self.round(&mut agent, &input, true, None).await {
                 Err(Error::Reported(why)) if !restores => {
                     tracing::warn!(
                         task = &*start.task,
@@ -125,7 +124,7 @@ impl Session {
                 Ok(Ok(_)) => true,
             };
             let mut next = Instant::now();
-            while let Ok(pause) = self.round(&mut agent, &input, saves, Some(next)).await? {
+            while let Ok(pause) = self.round(&mut agent, &input, snapshots, Some(next)).await? {
                 next = Instant::now() + pause;
             }
             Ok(())
@@ -142,22 +141,22 @@ impl Session {
         Ok(())
     }
 
-    /// Has the agent take the input that waits, and logs what comes of it. Waits for input or output, and at least until
-    /// `next`; without that it only asks for a snapshot. Returns how long the next round should wait.
+    /// Sends the queued input to the agent and logs the result. Waits for input or output, and at least until `next`; if that
+    /// is `None`, only requests a snapshot. Returns the delay before the next round.
     ///
-    /// With the snapshot of an agent that keeps a batch open, another one would go on in the middle of the batch. So the
-    /// round goes on with further input until the batch has ended.
+    /// An agent restored from a snapshot taken during a batch would resume mid-batch, so the round continues with further
+    /// input until the batch has ended.
     async fn round(
         &mut self,
         agent: &mut Agent,
         input: &Input,
-        saves: bool,
+        snapshots: bool,
         mut next: Option<Instant>,
     ) -> Result<Result<Duration, NotLogged>, Error> {
         let log = Log { effects: &self.effects, start: &self.start };
         let mut round = Round::default();
         loop {
-            match exchange(&mut self.calls, (agent, input), saves, next, &log, &mut round).await? {
+            match exchange(&mut self.calls, (agent, input), snapshots, next, &log, &mut round).await? {
                 Ok(()) => {}
                 Err(NotLogged) => return Ok(Err(NotLogged)),
             }
@@ -171,11 +170,11 @@ impl Session {
     }
 }
 
-/// Gives the agent input and collects its output until it has made a snapshot.
+/// Sends input to the agent and collects its output up to the next snapshot.
 async fn exchange(
     calls: &mut mpsc::UnboundedReceiver<Arc<Call>>,
     (agent, input): (&mut Agent, &Input),
-    saves: bool,
+    snapshots: bool,
     next: Option<Instant>,
     log: &Log<'_>,
     round: &mut Round,
@@ -186,7 +185,7 @@ async fn exchange(
             Some(next) => feed(calls, input, next, &has_output).await?,
             None => 0,
         };
-        if saves {
+        if snapshots {
             input.request_snapshot().await?
         } else {
             input.mark().await?
@@ -201,28 +200,28 @@ async fn exchange(
         loop {
             tokio::select! {
                 collected = &mut collect => break collected?,
-                // If the agent takes no more, its output ends with the reason.
+                // If the agent stops accepting input, its output ends with the reason.
                 taken = &mut feed, if fed.is_none() => fed = Some(taken.unwrap_or_default()),
             }
         }
     };
     if collected.is_ok() {
-        let unasked = || Error::Protocol("it sent a snapshot that nobody has requested".into());
-        round.taken += fed.ok_or_else(unasked)?;
+        let unrequested = || Error::Protocol("it sent a snapshot that nobody has requested".into());
+        round.taken += fed.ok_or_else(unrequested)?;
     }
     Ok(collected)
 }
 
-/// Sends the input that comes until `next`, and then what still waits. Returns its number.
+/// Sends the input that arrives until `next`, then whatever is still queued. Returns the number of items sent.
 async fn feed(
     calls: &mut mpsc::UnboundedReceiver<Arc<Call>>,
     input: &Input,
     next: Instant,
     has_output: &Notify,
 ) -> Result<u64, udf::Closed> {
-    let (mut taken, mut bytes, mut came) = (0, 0, false);
+    let (mut taken, mut bytes, mut saw_output) = (0, 0, false);
     loop {
-        let has_some = taken > 0 || came;
+        let has_some = taken > 0 || saw_output;
         let is_full = bytes >= ROUND_BYTES || calls.is_empty();
         if has_some && is_full && Instant::now() >= next {
             return Ok(taken);
@@ -236,13 +235,13 @@ async fn feed(
                     taken += 1;
                 }
             }
-            () = has_output.notified(), if !came => came = true,
+            () = has_output.notified(), if !saw_output => saw_output = true,
             () = sleep_until(next), if has_some && Instant::now() < next => {}
         }
     }
 }
 
-/// Collects the output of an agent until its snapshot comes. Logs what is much.
+/// Collects an agent's output until its snapshot arrives. Large output is logged in parts.
 async fn collect(
     agent: &mut Agent,
     log: &Log<'_>,
@@ -272,7 +271,7 @@ async fn collect(
     }
 }
 
-/// Logs answers of an agent.
+/// Logs the responses of an agent.
 struct Log<'s> {
     effects: &'s Weak<Effects>,
     start: &'s Call,
@@ -284,7 +283,7 @@ impl Log<'_> {
         if effects.answer(self.start, false, part.encode()).await { Ok(()) } else { Err(NotLogged) }
     }
 
-    /// The end of a round, in as many parts as its snapshot needs.
+    /// Logs the end of a round, in as many parts as its snapshot needs.
     async fn round(&self, round: Round) -> Result<(), NotLogged> {
         let Round { taken, mut output, snapshot, .. } = round;
         let mut rest = &snapshot[..];
@@ -321,18 +320,18 @@ pub async fn report_gone(effects: &Weak<Effects>, term: u64, start: &Call) {
     report(effects, term, start, End::Gone).await;
 }
 
-/// Tells the node that there is no agent any more, unless the shard has moved or the server stops: then whoever runs the
-/// shard next finds that out.
+/// Notifies the node that its agent has ended, unless the shard has moved or the server is stopping. In that case the shard's
+/// next leader detects it.
 async fn report(effects: &Weak<Effects>, term: u64, start: &Call, end: End) {
     let answer = Part::only(end).encode();
     while let Some(effects) = effects.upgrade() {
-        let is_over = effects.term(start.identity.shard) != term
+        let is_obsolete = effects.term(start.identity.shard) != term
             || effects.home().is_none_or(|home| home.is_stopping());
-        if is_over || effects.answer(start, true, answer.clone()).await {
+        if is_obsolete || effects.answer(start, true, answer.clone()).await {
             return;
         }
         drop(effects);
-        sleep(LOG_RETRY).await;
+        sleep(LOG_RETRY_DELAY).await;
     }
 }
 
@@ -349,7 +348,7 @@ impl Effects {
                 running.insert(key, Running { shard: call.identity.shard, calls, _stop: stop });
                 let function = self.agents.configured.get(function).cloned();
                 let session = Session {
-                    effects: self.own.clone(),
+                    effects: self.weak.clone(),
                     term: self.term(call.identity.shard),
                     start: call.clone(),
                     calls: received,
@@ -358,14 +357,14 @@ impl Effects {
                 self.runtime.spawn(session.run(function, stopped));
             }
             ToAgent::Stop => drop(running.remove(&key)),
-            // A session that has ended says so to the node, which then sends everything again.
+            // A session that has ended notifies the node, which then resends everything.
             _ => drop(running.get(&key).map(|running| running.calls.send(call.clone()))),
         }
     }
 
-    /// Tells a node that its agent of another process, or of another time as leader, is gone.
+    /// Notifies a node that its agent from an earlier process or leadership term is gone.
     pub(crate) fn lose_agent(&self, start: Arc<Call>) {
-        let (effects, term) = (self.own.clone(), self.term(start.identity.shard));
+        let (effects, term) = (self.weak.clone(), self.term(start.identity.shard));
         self.runtime.spawn(async move { report_gone(&effects, term, &start).await });
     }
 }

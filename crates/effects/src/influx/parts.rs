@@ -1,5 +1,5 @@
-//! A write of points that InfluxDB may refuse. When it refuses a write as a whole, the write is halved until the points
-//! at fault are alone, so that all others are stored.
+//! Splits writes that InfluxDB rejects as a whole. A write is bisected until the offending points are found, so that all
+//! others are stored.
 
 use crate::clusters::Named;
 use flate2::Compression;
@@ -12,41 +12,40 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::io::Read;
 
-/// Limits how often a write is halved, and with it the requests: to twice as many and one. It is enough to find eight
-/// points among a thousand.
-const HALVINGS_MAX: usize = 64;
+/// Limits the splits of a write, and so its requests to twice as many plus one. Enough to find eight points in a thousand.
+const SPLITS_MAX: usize = 64;
 
-/// Characters of a refused point that the error shows.
+/// Characters of a rejected point that the error shows.
 const POINT_CHARS_MAX: usize = 200;
 
 pub struct Parts<'w> {
     waiting: VecDeque<Cow<'w, Influx>>,
-    halvings_left: usize,
+    splits_left: usize,
     refused: u64,
-    /// The reason for the first point that was refused.
+    /// The reason for the first rejection.
     why: Option<String>,
 }
 
 impl<'w> Parts<'w> {
-    /// `what` was merged from `writes` writes, each of which may be halved as often as it could alone.
+    /// `what` was merged from `writes` writes, each of which keeps its own allowance of splits.
     pub fn new(what: &'w Influx, writes: usize) -> Parts<'w> {
-        let halvings_left = writes * HALVINGS_MAX + writes.saturating_sub(1);
-        Parts { waiting: VecDeque::from([Cow::Borrowed(what)]), halvings_left, refused: 0, why: None }
+        let splits_left = writes * SPLITS_MAX + writes.saturating_sub(1);
+        Parts { waiting: VecDeque::from([Cow::Borrowed(what)]), splits_left, refused: 0, why: None }
     }
 
-    /// The part that is to be written next.
+    /// The next part to write.
     pub fn current(&self) -> Option<&Influx> {
         self.waiting.front().map(|part| &**part)
     }
 
-    /// Takes the answer to this part.
+    /// Handles the outcome of the current part.
     pub fn settle(&mut self, named: &Named, outcome: &Result<(), Error>) {
         let Some(part) = self.waiting.pop_front() else { return };
         let mut point = None;
         if outcome.as_ref().is_err_and(Error::is_about_whole_write) {
             match halves(&part) {
-                Halves::Two(halves) if self.halvings_left > 0 => {
-                    self.halvings_left -= 1;
+                Halves::Two(halves) if self.splits_left > 0 => {
+                    self.splits_left -= 1;
                     self.waiting.extend(halves.into_iter().map(Cow::Owned));
                     return;
                 }
@@ -83,7 +82,7 @@ fn halves(what: &Influx) -> Halves {
         return Halves::One(String::new());
     };
     let mut text = Vec::new();
-    // What cannot be read to its end was compressed by somebody else. It is left as it is.
+    // Data that cannot be decompressed completely came from elsewhere and is not split.
     let read = GzDecoder::new(&lines[..]).read_to_end(&mut text);
     if *points < 2 || read.is_err() {
         return Halves::One(
@@ -119,14 +118,14 @@ mod tests {
     use influx::{Cluster, Settings};
     use std::collections::BTreeSet;
 
-    /// Writes numbered points to an InfluxDB that refuses every body with one of `bad`. Returns the points that it
-    /// stores, the number of requests, and the outcome.
+    /// Writes numbered points to an InfluxDB that rejects every body containing one of `bad`. Returns the stored points, the
+    /// number of requests, and the outcome.
     fn write(points: u64, bad: &BTreeSet<u64>) -> (BTreeSet<u64>, usize, Result<(), Refused>) {
         let settings = Settings { urls: vec!["http://127.0.0.1:1".to_owned()], ..Settings::default() };
         let mut clusters = Clusters::new("c".to_owned());
         clusters.add("c".to_owned(), Cluster::new(settings).expect("settings"), None);
         let named = clusters.get("c").expect("it is there");
-        // A text may go over several lines.
+        // A string may span several lines.
         let lines: String = (0..points).map(|at| format!("m s=\"a\nb\",v={at} {at}\n")).collect();
         let all = Influx::Write {
             db: "d".into(),
@@ -161,12 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn only_the_points_at_fault_are_lost() {
+    fn only_the_offending_points_are_lost() {
         for bad in [vec![], vec![0], vec![999], vec![500, 501], vec![3, 141, 592, 653, 589, 793, 238, 462]] {
             let bad = BTreeSet::from_iter(bad);
             let (stored, requests, outcome) = write(1000, &bad);
             assert_eq!(stored, (0..1000).filter(|number| !bad.contains(number)).collect());
-            assert!(requests <= 2 * HALVINGS_MAX + 1, "{requests} requests for {bad:?}");
+            assert!(requests <= 2 * SPLITS_MAX + 1, "{requests} requests for {bad:?}");
             let refused = outcome.map_or_else(|refused| refused.points, |()| 0);
             assert_eq!(refused, bad.len() as u64);
         }
@@ -178,7 +177,7 @@ mod tests {
     #[test]
     fn requests_are_bounded() {
         let (stored, requests, outcome) = write(1000, &(0..1000).collect());
-        assert_eq!((stored.len(), requests), (0, 2 * HALVINGS_MAX + 1));
+        assert_eq!((stored.len(), requests), (0, 2 * SPLITS_MAX + 1));
         assert_eq!(outcome.expect_err("all are refused").points, 1000);
     }
 }

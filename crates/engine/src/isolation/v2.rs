@@ -12,33 +12,33 @@ use model::{Level, Name, Time};
 use shard::clock::wall;
 use std::collections::BTreeMap;
 
-/// An alert that waits longer for its receiver is not told again.
-const OLD: Time = 3600 * 1_000_000_000;
+/// An alert whose delivery has been queued for longer than this is not sent again.
+const PENDING_AGE_MAX: Time = 3600 * 1_000_000_000;
 
 impl Engine {
-    /// Tells the cluster what receivers heard from this member since `levels`.
+    /// Reports to the cluster the levels that this member has notified receivers of since `levels`.
     pub(super) async fn report_v2_levels(
         &self,
-        alone: &Host,
+        isolated: &Host,
         levels: &mut Levels,
         last_delivery: u64,
     ) -> Result<(), String> {
         let (me, now) = (self.host.replicated.me, wall());
-        let mut told: Vec<(Name, Name, Heard)> = Vec::new();
+        let mut notified: Vec<(Name, Name, Heard)> = Vec::new();
         {
-            let catalog = alone.replicated.catalog.read_recursive();
+            let catalog = isolated.replicated.catalog.read_recursive();
             let mut now_known = fork::levels(&catalog);
-            // What is still on its way the cluster tells: from the start, or from what was delivered last.
+            // The cluster takes over pending deliveries, from scratch or from the last delivered level.
             let mut waiting = BTreeMap::new();
             for delivery in catalog.deliveries() {
                 let state = &delivery.event.state;
                 let alert = (delivery.topic.clone(), Name::from(&*state.id));
-                let agreed_level = levels.get(&alert).map_or(Level::Ok, |(_, level)| *level);
+                let committed_level = levels.get(&alert).map_or(Level::Ok, |(_, level)| *level);
                 let known = match delivery.id.0 {
                     id if id <= last_delivery => None,
-                    _ if delivery.created < now - OLD => continue,
-                    // Receivers have heard nothing new, or the same again. They may lack what only the others know.
-                    _ if delivery.previous_level == agreed_level => None,
+                    _ if delivery.created < now - PENDING_AGE_MAX => continue,
+                    // Receivers got nothing new, or a repeat. They may lack what only the other members know.
+                    _ if delivery.previous_level == committed_level => None,
                     _ => Some((state.time - 1, delivery.previous_level)),
                 };
                 waiting.entry(alert).or_insert(known);
@@ -53,15 +53,15 @@ impl Engine {
                 if levels.get(&alert) != Some(&(time, level)) {
                     let heard = Heard { member: me, level, time, until: now + catalog::REJOIN_MAX };
                     levels.insert(alert.clone(), (time, level));
-                    told.push((alert.0, alert.1, heard));
+                    notified.push((alert.0, alert.1, heard));
                 }
             }
         }
-        for (topic, id, Heard { level, time, .. }) in &told {
+        for (topic, id, Heard { level, time, .. }) in &notified {
             tracing::debug!(%topic, %id, %level, time, "receivers were notified of this by the isolated member");
         }
-        for heard in told.chunks(EVENTS_MAX) {
-            // A leader that is lost meanwhile must not end it: new points would overtake the older ones.
+        for heard in notified.chunks(EVENTS_MAX) {
+            // A leader change must not abort the rejoin: new points would overtake the older ones.
             self.membership.propose_until_applied(Command::Hear { heard: heard.to_vec() }).await?;
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Has InfluxDB run the script of a task.
+//! Runs a task's script on InfluxDB.
 
 use super::write_back;
 use catalog::{FluxRun, FluxTask};
@@ -11,20 +11,20 @@ use member::host::Host;
 use model::Time;
 use std::sync::Arc;
 
-/// Memory that the answer to a run takes before it counts against the budget of all.
-const ANSWER_BYTES_FREE: usize = 1 << 20;
+/// Memory that a run's response may use before it counts against the shared budget.
+const UNCOUNTED_RESPONSE_BYTES: usize = 1 << 20;
 
 pub struct Failure {
     pub why: String,
-    /// Another attempt may have success.
+    /// A retry may succeed.
     pub is_temporary: bool,
 }
 
-fn final_failure(why: String) -> Failure {
+fn permanent_failure(why: String) -> Failure {
     Failure { why, is_temporary: false }
 }
 
-/// Runs the script once, and waits for its end. What it has to say it writes by itself, as a rule.
+/// Runs the script once and waits for it to finish. A script usually writes its own results.
 pub async fn attempt(
     host: &Host,
     task: &FluxTask,
@@ -33,21 +33,21 @@ pub async fn attempt(
 ) -> Result<(), Failure> {
     let config = host.configuration.current.borrow().clone();
     let settings = &config.fluxtask;
-    let sent = flux::sent(&task.flux, &settings.secrets, succeeded).map_err(final_failure)?;
+    let sent = flux::sent(&task.flux, &settings.secrets, succeeded).map_err(permanent_failure)?;
     let clusters = host.effects.influx.load_full();
-    let cluster = cluster(&clusters, &config, &sent).map_err(final_failure)?;
+    let cluster = cluster(&clusters, &config, &sent).map_err(permanent_failure)?;
     let (org, org_id) = match (&*sent.org, &*sent.org_id) {
         ("", "") => (&*settings.task_run_org, &*settings.task_run_orgid),
         given => given,
     };
-    let answered = async {
+    let executed = async {
         let written = match &sent.written {
             Some(written) if write_back::is_needed(&cluster).await? => Some(written),
             _ => None,
         };
         let query = written.map_or(&sent.query, |written| &written.query);
         let answer = cluster.flux(Flux { query, org, org_id, now: run.scheduled_for }).await?;
-        let mut answer = answer.with_room(room(&clusters.answers, ANSWER_BYTES_FREE));
+        let mut answer = answer.with_room(room(&clusters.answers, UNCOUNTED_RESPONSE_BYTES));
         let Some(written) = written else { return answer.finish().await };
         while let Some(series) = answer.next().await? {
             write_back::write(&cluster, &written.bucket, &series).await?;
@@ -55,7 +55,7 @@ pub async fn attempt(
         }
         Ok(())
     };
-    answered.await.map_err(|error: influx::Error| {
+    executed.await.map_err(|error: influx::Error| {
         let secrets = settings.secrets.values().filter(|secret| !secret.is_empty());
         let why = secrets.fold(error.to_string(), |text, secret| text.replace(secret, "(hidden)"));
         Failure { why, is_temporary: error.is_temporary() }
@@ -63,40 +63,40 @@ pub async fn attempt(
 }
 
 /// The URL or the name of the InfluxDB that runs a script.
-fn place<'a>(settings: &'a Fluxtask, sent: &'a Sent) -> &'a str {
-    let place = if sent.host.is_empty() { &settings.default_influxdb } else { &sent.host };
-    place.trim_end_matches('/')
+fn target<'a>(settings: &'a Fluxtask, sent: &'a Sent) -> &'a str {
+    let target = if sent.host.is_empty() { &settings.default_influxdb } else { &sent.host };
+    target.trim_end_matches('/')
 }
 
-/// Tells the InfluxDBs of tasks apart.
+/// Identifies the InfluxDB that a script runs on.
 pub fn influxdb(settings: &Fluxtask, script: &str) -> Arc<str> {
-    // A script that cannot be read fails before it needs one.
+    // An invalid script fails before it reaches an InfluxDB.
     let sent = flux::sent(script, &settings.secrets, None).unwrap_or_default();
-    place(settings, &sent).into()
+    target(settings, &sent).into()
 }
 
-/// The InfluxDB that the script names, or that of the configuration.
+/// The InfluxDB that the script names, or the configured default.
 fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster, String> {
-    let place = place(&config.fluxtask, sent);
+    let target = target(&config.fluxtask, sent);
     let credentials = match &*sent.token {
         "" => None,
         token => Some(Credentials::Token(token.to_owned())),
     };
-    let is_url = place.starts_with("http://") || place.starts_with("https://");
+    let is_url = target.starts_with("http://") || target.starts_with("https://");
     let known = if is_url {
-        let is_same = |url: &String| url.trim_end_matches('/') == place;
-        let table = config.influxdb.iter().find(|table| table.urls.iter().any(is_same));
-        table.and_then(|table| clusters.get(&table.name))
+        let is_same = |url: &String| url.trim_end_matches('/') == target;
+        let section = config.influxdb.iter().find(|section| section.urls.iter().any(is_same));
+        section.and_then(|section| clusters.get(&section.name))
     } else if sent.host.is_empty() {
-        Some(clusters.find(place)?)
+        Some(clusters.find(target)?)
     } else {
-        return Err(format!("the host {place:?} in the script must begin with http:// or https://"));
+        return Err(format!("the host {target:?} in the script must begin with http:// or https://"));
     };
     match known {
         Some(named) => Ok(named.cluster.with_credentials(credentials)),
         None => {
             let credentials = credentials.unwrap_or_default();
-            let settings = Settings { urls: vec![place.to_owned()], credentials, ..Settings::default() };
+            let settings = Settings { urls: vec![target.to_owned()], credentials, ..Settings::default() };
             Cluster::new(settings).map_err(|error| error.to_string())
         }
     }

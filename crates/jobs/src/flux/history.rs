@@ -1,4 +1,4 @@
-//! The history of runs in a bucket of InfluxDB, as Kapacitor writes it: one point for each run that has ended.
+//! The run history in an InfluxDB bucket, in Kapacitor's format: one point per finished run.
 
 use catalog::{FluxLog, FluxRun, FluxStatus};
 use config::Config;
@@ -14,39 +14,39 @@ use std::time::Duration;
 use template::number::format_time_rfc3339nano;
 use tokio::sync::Semaphore;
 
-/// Runs that are read at a time.
+/// Maximum runs per query.
 pub const RUNS_MAX: usize = 5000;
 
-/// Days that are read.
-const DAYS: u32 = 14;
+/// How far back queries go.
+const LOOKBACK_DAYS: u32 = 14;
 
-const READ_TIME_MAX: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Seconds between the attempts to write a run.
-const RETRIES: [u64; 3] = [1, 5, 20];
+/// Delays between the attempts to write a run.
+const RETRY_DELAY_SECONDS: [u64; 3] = [1, 5, 20];
 
-/// Runs that are written at the same time, or wait for the next attempt.
+/// Limits the writes that are in flight or waiting for a retry.
 static WRITES: Semaphore = Semaphore::const_new(1000);
 
-/// The name for Kapacitor's setting that turns the history off.
+/// The value of Kapacitor's setting that disables the history.
 const NONE: &str = "none";
 
-/// Go's zero time, for runs that nobody asked for.
-const NEVER: &str = "0001-01-01T00:00:00Z";
+/// Go's zero time, for runs that were not requested manually.
+const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// The place of the history. InfluxDB 1.x has a database and maybe a retention policy, 2.x a bucket in an organisation.
-struct Place {
+/// Where the history is stored: a database and optional retention policy in InfluxDB 1.x, an organisation's bucket in 2.x.
+struct Location {
     bucket: String,
     org: String,
     org_id: String,
     measurement: String,
 }
 
-impl Place {
-    /// `None` if there is to be no history.
-    fn of(config: &Config) -> Option<Place> {
+impl Location {
+    /// `None` if the history is disabled.
+    fn of(config: &Config) -> Option<Location> {
         let settings = &config.fluxtask;
-        (settings.task_run_influxdb != NONE).then(|| Place {
+        (settings.task_run_influxdb != NONE).then(|| Location {
             bucket: match &*settings.task_run_bucket {
                 "" => "kapacitor_fluxtask_logs".to_owned(),
                 given => given.to_owned(),
@@ -58,7 +58,7 @@ impl Place {
     }
 
     fn in_org(&self) -> Option<Bucket<'_>> {
-        let Place { bucket, org, org_id, .. } = self;
+        let Location { bucket, org, org_id, .. } = self;
         (!org.is_empty() || !org_id.is_empty()).then_some(Bucket { name: bucket, org, org_id })
     }
 
@@ -92,7 +92,7 @@ impl Place {
         }
     }
 
-    /// Runs of a task, the latest first. InfluxDB 1.x need not know Flux for that.
+    /// The runs of a task, latest first. Uses InfluxQL on InfluxDB 1.x, which may lack Flux.
     async fn read(
         &self,
         named: &Named,
@@ -106,7 +106,7 @@ impl Place {
                 let (bucket, measurement) = (flux::quote(&self.bucket), flux::quote(&self.measurement));
                 let run = run.map(|run| format!("|> filter(fn: (r) => r.runID == \"{run:016x}\")"));
                 let query = format!(
-                    "from(bucket: {bucket}) |> range(start: -{DAYS}d) \
+                    "from(bucket: {bucket}) |> range(start: -{LOOKBACK_DAYS}d) \
                      |> filter(fn: (r) => r._measurement == {measurement} and r.taskID == \"{task}\") \
                      |> pivot(rowKey: [\"_time\"], columnKey: [\"_field\"], valueColumn: \"_value\") {} \
                      |> group() |> sort(columns: [\"_time\"], desc: true) |> limit(n: {limit})",
@@ -121,7 +121,7 @@ impl Place {
                 let (measurement, task) = (quote_name(&self.measurement), quote_text(&task));
                 let run = run.map(|run| format!(" AND runID = '{run:016x}'")).unwrap_or_default();
                 let query = format!(
-                    "SELECT * FROM {policy}{measurement} WHERE taskID = {task}{run} AND time > now() - {DAYS}d \
+                    "SELECT * FROM {policy}{measurement} WHERE taskID = {task}{run} AND time > now() - {LOOKBACK_DAYS}d \
                      ORDER BY time DESC LIMIT {limit}"
                 );
                 cluster.query(&query, database).await?
@@ -137,8 +137,8 @@ impl Place {
     }
 }
 
-fn text_of(time: Option<Time>) -> String {
-    let Some(time) = time else { return NEVER.to_owned() };
+fn format_time(time: Option<Time>) -> String {
+    let Some(time) = time else { return ZERO_TIME.to_owned() };
     let mut text = String::new();
     format_time_rfc3339nano(&mut text, time);
     text
@@ -149,13 +149,13 @@ fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, String> 
     let log = run
         .log
         .iter()
-        .map(|log| json!({"runID": id, "time": text_of(Some(log.time)), "message": log.message}));
+        .map(|log| json!({"runID": id, "time": format_time(Some(log.time)), "message": log.message}));
     let fields = [
         ("runID", id.clone()),
-        ("startedAt", text_of(run.started)),
-        ("finishedAt", text_of(run.finished)),
-        ("scheduledFor", text_of(Some(run.scheduled_for))),
-        ("requestedAt", text_of(run.requested)),
+        ("startedAt", format_time(run.started)),
+        ("finishedAt", format_time(run.finished)),
+        ("scheduledFor", format_time(Some(run.scheduled_for))),
+        ("requestedAt", format_time(run.requested)),
         ("logs", log.collect::<serde_json::Value>().to_string()),
     ];
     let fields = fields.map(|(name, text)| (Name::from(name), Value::str(&text)));
@@ -167,7 +167,7 @@ fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, String> 
     Ok(line)
 }
 
-/// `None` if it is no run of Kapacitor's.
+/// `None` if the row is not a run in Kapacitor's format.
 fn read_row(series: &Series, row: usize) -> Option<FluxRun> {
     let text = |name: &str| match series.fields.iter().find(|(field, _)| field == name) {
         Some((_, column)) => match column.get(row)? {
@@ -197,23 +197,23 @@ fn read_row(series: &Series, row: usize) -> Option<FluxRun> {
     })
 }
 
-/// Writes a run that has ended. Gives up when InfluxDB is away for half a minute: the catalog has the latest runs.
+/// Writes a finished run. Drops it if InfluxDB is unavailable for half a minute: the catalog has the latest runs.
 pub async fn record(host: &Host, task: u64, run: &FluxRun) {
     let Ok(_permit) = WRITES.try_acquire() else {
         tracing::warn!("InfluxDB is too slow for the history of runs of Flux tasks; some are missing there");
         return;
     };
-    for wait in RETRIES.into_iter().map(Some).chain([None]) {
+    for wait in RETRY_DELAY_SECONDS.into_iter().map(Some).chain([None]) {
         let config = host.configuration.current.borrow().clone();
-        let Some(place) = Place::of(&config) else { return };
+        let Some(location) = Location::of(&config) else { return };
         let clusters = host.effects.influx.load_full();
         let written = async {
             let named = clusters.find(&config.fluxtask.task_run_influxdb)?;
-            let line = line(&place.measurement, task, run)?;
-            place.write(&named.cluster, &line).await.map_err(|error| error.to_string())
+            let line = line(&location.measurement, task, run)?;
+            location.write(&named.cluster, &line).await.map_err(|error| error.to_string())
         };
         let Err(why) = written.await else { return };
-        let bucket = &place.bucket;
+        let bucket = &location.bucket;
         tracing::warn!(bucket, why, "cannot write the run of a Flux task to its history");
         match wait {
             Some(wait) => tokio::time::sleep(Duration::from_secs(wait)).await,
@@ -222,23 +222,23 @@ pub async fn record(host: &Host, task: u64, run: &FluxRun) {
     }
 }
 
-/// Runs of a task that have ended in the last days, the latest first.
+/// The finished runs of a task in the last [`LOOKBACK_DAYS`], latest first.
 pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Result<Vec<FluxRun>, String> {
     let config = host.configuration.current.borrow().clone();
-    let Some(place) = Place::of(&config) else { return Ok(Vec::new()) };
+    let Some(location) = Location::of(&config) else { return Ok(Vec::new()) };
     let clusters = host.effects.influx.load_full();
     let named = clusters.find(&config.fluxtask.task_run_influxdb)?;
     let found = async {
-        // Many lists at once must not take all the memory.
+        // Bounds the memory of concurrent list requests.
         let _permit = named.queries.acquire().await;
-        place.read(named, task, run, limit).await
+        location.read(named, task, run, limit).await
     };
-    match tokio::time::timeout(READ_TIME_MAX, found).await {
+    match tokio::time::timeout(READ_TIMEOUT, found).await {
         Ok(Ok(runs)) => Ok(runs),
         // Nothing was written yet.
         Ok(Err(Error::Refused { status: 404, .. })) => Ok(Vec::new()),
         Ok(Err(Error::Query(why))) if why.contains("database not found") => Ok(Vec::new()),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("InfluxDB took longer than {READ_TIME_MAX:?}")),
+        Err(_) => Err(format!("InfluxDB took longer than {READ_TIMEOUT:?}")),
     }
 }

@@ -1,5 +1,5 @@
-//! Has one member carry out each run of a Flux task. The owner of a task begins its runs when they are due, and those that
-//! somebody has asked for. A run that a member leaves unfinished, because it is stopped or gone, is carried out again.
+//! Executes each run of a Flux task on one member. A task's owner starts its scheduled and manual runs. A run that a stopped
+//! or failed member leaves unfinished is executed again.
 
 use super::attempt::{attempt, influxdb};
 use super::history::record;
@@ -16,43 +16,43 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::{AbortHandle, JoinSet};
 
-/// Runs that a member carries out at the same time. An InfluxDB gets no more of them than stay free for others, so that one
-/// that hangs stops only its own tasks.
+/// Maximum concurrent runs on a member. An InfluxDB gets no more slots than remain free for others, so that one that hangs
+/// blocks only its own tasks.
 const RUNS_MAX: usize = 100;
 
-/// Longest sleep: somebody may set the clock.
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+/// Bounds the sleep, because the system clock may be changed.
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// Wait after the members could not agree on a run.
-const RETRY: Duration = Duration::from_secs(1);
+/// Delay after the start of a run could not be committed.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// First and longest wait between two attempts of a run.
-const ATTEMPT_WAIT: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
+/// Delays between the attempts of a run.
+const ATTEMPT_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// Characters of a line in the log of a run.
 const MESSAGE_CHARS_MAX: usize = 1000;
 
-/// A run that this member is to carry out.
+/// A run that this member should start.
 struct Start {
     task: Arc<FluxTask>,
     run: FluxRun,
-    /// Status and member of the run until now; `None` if it is new.
+    /// The run's previous status and member; `None` if it is new.
     before: Option<(FluxStatus, Option<MemberId>)>,
     succeeded: Option<Time>,
     influxdb: Arc<str>,
 }
 
-/// A run that this member carries out.
+/// A run in progress on this member.
 #[derive(Clone)]
-struct Going {
+struct ActiveRun {
     handle: AbortHandle,
     influxdb: Arc<str>,
 }
 
 /// When and where a task is due.
 struct Due {
-    /// What that follows from: the revision of the task, and its last time on the schedule.
-    reason: (u64, Time),
+    /// The cache key: the task's revision and its last scheduled time.
+    key: (u64, Time),
     at: Time,
     influxdb: Arc<str>,
 }
@@ -60,77 +60,77 @@ struct Due {
 struct Runner {
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
-    going: JoinSet<()>,
+    active_runs: JoinSet<()>,
     /// By run.
-    handles: BTreeMap<u64, Going>,
+    handles: BTreeMap<u64, ActiveRun>,
     /// By task.
     due: BTreeMap<u64, Due>,
 }
 
-/// Works until the engine stops.
+/// Runs until the engine stops.
 pub async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
     if host.configuration.current.borrow().fluxtask.enabled {
-        let (going, handles, due) = (JoinSet::new(), BTreeMap::new(), BTreeMap::new());
-        Runner { host, membership, going, handles, due }.work().await;
+        let (active_runs, handles, due) = (JoinSet::new(), BTreeMap::new(), BTreeMap::new());
+        Runner { host, membership, active_runs, handles, due }.work().await;
     }
 }
 
 impl Runner {
     async fn work(&mut self) {
         while !self.host.is_stopping() {
-            let wait = self.look().await;
+            let wait = self.start_due_runs().await;
             tokio::select! {
                 () = self.host.replicated.flux_changed.notified() => {}
-                // Its place is free.
-                Some(_) = self.going.join_next() => {}
+                // A slot has become free.
+                Some(_) = self.active_runs.join_next() => {}
                 () = tokio::time::sleep(wait) => {}
             }
         }
-        // What has begun may come to its end.
-        while self.going.join_next().await.is_some() {}
+        // Let the runs in progress finish.
+        while self.active_runs.join_next().await.is_some() {}
     }
 
-    /// Begins what is due. Returns the time until the next look.
-    async fn look(&mut self) -> Duration {
-        while self.going.try_join_next().is_some() {}
-        self.handles.retain(|_, going| !going.handle.is_finished());
+    /// Starts the runs that are due. Returns the time until the next poll.
+    async fn start_due_runs(&mut self) -> Duration {
+        while self.active_runs.try_join_next().is_some() {}
+        self.handles.retain(|_, active| !active.handle.is_finished());
         let (starts, mut wait) = self.plan(wall());
         for start in starts {
-            let own = self.handles.values().filter(|going| going.influxdb == start.influxdb).count();
+            let own = self.handles.values().filter(|active| active.influxdb == start.influxdb).count();
             if own >= RUNS_MAX.saturating_sub(self.handles.len()) {
                 continue;
             }
             wait = match self.start(start).await {
                 Ok(()) => Duration::ZERO,
-                // Another member was faster, or there is no majority.
-                Err(_) => RETRY,
+                // Another member was faster, or there is no quorum.
+                Err(_) => RETRY_DELAY,
             };
         }
         wait
     }
 
-    /// At most one run for each task, and the time until the next is due. Ends runs that were canceled.
+    /// Returns at most one run to start per task, and the time until the next is due. Aborts canceled runs.
     fn plan(&mut self, now: Time) -> (Vec<Start>, Duration) {
         let (replicated, config) =
             (self.host.replicated.clone(), self.host.configuration.current.borrow().clone());
         let catalog = replicated.catalog.read_recursive();
-        let mut wanted = self.handles.clone();
-        let (mut starts, mut wait) = (Vec::new(), LOOK_INTERVAL);
+        let mut obsolete = self.handles.clone();
+        let (mut starts, mut wait) = (Vec::new(), POLL_INTERVAL_MAX);
         let mut known = std::mem::take(&mut self.due);
         for (task, runs) in catalog.flux_tasks() {
             let is_canceled =
                 |run: &&FluxRun| run.status == FluxStatus::Canceled || run.member != Some(replicated.me);
-            runs.runs.values().filter(|run| !is_canceled(run)).for_each(|run| drop(wanted.remove(&run.id)));
+            runs.runs.values().filter(|run| !is_canceled(run)).for_each(|run| drop(obsolete.remove(&run.id)));
             let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
             let is_free = |run: &FluxRun| match run.member {
                 Some(member) if member == replicated.me => !self.handles.contains_key(&run.id),
                 Some(member) => owned && !is_alive(&catalog, member),
                 None => owned,
             };
-            let reason = (task.revision, runs.scheduled);
-            let due = known.remove(&task.id).filter(|due| due.reason == reason);
+            let key = (task.revision, runs.scheduled);
+            let due = known.remove(&task.id).filter(|due| due.key == key);
             let due = due.unwrap_or_else(|| Due {
-                reason,
+                key,
                 at: due_at(task, runs),
                 influxdb: influxdb(&config.fluxtask, &task.flux),
             });
@@ -148,8 +148,8 @@ impl Runner {
             }
             self.due.insert(task.id, due);
         }
-        // Nobody waits for them any more.
-        wanted.into_values().for_each(|going| going.handle.abort());
+        // These runs were canceled, deleted or reassigned.
+        obsolete.into_values().for_each(|active| active.handle.abort());
         (starts, wait)
     }
 
@@ -165,8 +165,8 @@ impl Runner {
         self.membership.change(command).await?;
         let (host, membership, id) = (self.host.clone(), self.membership.clone(), run.id);
         let handle =
-            self.going.spawn(async move { carry_out(host, membership, &task, run, succeeded).await });
-        self.handles.insert(id, Going { handle, influxdb });
+            self.active_runs.spawn(async move { execute(host, membership, &task, run, succeeded).await });
+        self.handles.insert(id, ActiveRun { handle, influxdb });
         Ok(())
     }
 }
@@ -184,14 +184,14 @@ enum Next {
 
 /// When the next run on the schedule is to begin. `Time::MAX` if there is none.
 fn due_at(task: &FluxTask, runs: &FluxRuns) -> Time {
-    // It was read when the task was defined.
+    // The schedule was validated when the task was defined.
     let schedule = flux::schedule(&task.every, &task.cron);
     let next = schedule.map_or(Time::MAX, |schedule| schedule.after(runs.scheduled, &TimeZone::UTC));
     next.saturating_add(task.offset)
 }
 
-/// What comes next for a task. `due` is the time of its next run on the schedule, if this member owns it; `is_free` tells of
-/// an open run whether this member is to carry it out.
+/// Decides a task's next step. `due` is the time of its next scheduled run, if this member owns the task. `is_free` returns
+/// whether this member should execute an open run.
 fn next(
     task: &FluxTask,
     runs: &FluxRuns,
@@ -200,8 +200,8 @@ fn next(
     now: Time,
 ) -> Next {
     let (free, others): (Vec<&FluxRun>, Vec<&FluxRun>) = runs.open().partition(|run| is_free(run));
-    let going = others.iter().filter(|run| run.status == FluxStatus::Started).count();
-    if going >= task.concurrency as usize {
+    let active_runs = others.iter().filter(|run| run.status == FluxStatus::Started).count();
+    if active_runs >= task.concurrency as usize {
         return Next::Nothing;
     }
     if let Some(run) = free.first() {
@@ -232,8 +232,8 @@ fn next(
     Next::Start(run, None)
 }
 
-/// Runs the script, and tells the other members and the history how it has ended.
-async fn carry_out(
+/// Runs the script, and records the outcome in the catalog and the history.
+async fn execute(
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
     task: &FluxTask,
@@ -241,13 +241,13 @@ async fn carry_out(
     succeeded: Option<Time>,
 ) {
     let mut log = vec![entry(format!("Started task from script: {}", tick::quote(&task.flux)))];
-    let (mut made, mut backoff) = (1, ATTEMPT_WAIT);
+    let (mut attempts, mut backoff) = (1, ATTEMPT_BACKOFF);
     let ended = loop {
         match attempt(&host, task, &run, succeeded).await {
-            Err(failure) if failure.is_temporary && made < task.retry => {
-                log.push(entry(format!("Attempt {made} of {} failed: {}", task.retry, failure.why)));
+            Err(failure) if failure.is_temporary && attempts < task.retry => {
+                log.push(entry(format!("Attempt {attempts} of {} failed: {}", task.retry, failure.why)));
                 tokio::time::sleep(backoff.fail()).await;
-                made += 1;
+                attempts += 1;
             }
             ended => break ended,
         }
@@ -262,10 +262,10 @@ async fn carry_out(
     (run.finished, run.log) = (Some(wall()), log);
     let before = Some((FluxStatus::Started, run.member));
     let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
-    // It is refused if the run was canceled, or belongs to another member by now.
+    // Rejected if the run was canceled or has moved to another member.
     if membership.propose_until_applied(command).await.is_ok() {
         let (writer, id) = (host.clone(), task.id);
-        // The task may go on while InfluxDB does not take it.
+        // In the background, so that an unavailable InfluxDB does not block the task.
         host.spawn(async move { record(&writer, id, &run).await });
     }
 }
@@ -345,10 +345,10 @@ mod tests {
             ..FluxRuns::default()
         };
         let queued = open(7, None, FluxStatus::Scheduled);
-        let going = open(8, Some(2), FluxStatus::Started);
+        let active = open(8, Some(2), FluxStatus::Started);
         assert_eq!(begins(&task(1, 0), &runs(vec![queued.clone()]), true, 60), Ok(7));
-        assert_eq!(begins(&task(1, 0), &runs(vec![queued.clone(), going.clone()]), true, 60), Err(None));
-        assert_eq!(begins(&task(2, 0), &runs(vec![queued, going.clone()]), true, 60), Ok(7));
-        assert_eq!(begins(&task(2, 0), &runs(vec![going]), true, 60), Ok(30));
+        assert_eq!(begins(&task(1, 0), &runs(vec![queued.clone(), active.clone()]), true, 60), Err(None));
+        assert_eq!(begins(&task(2, 0), &runs(vec![queued, active.clone()]), true, 60), Ok(7));
+        assert_eq!(begins(&task(2, 0), &runs(vec![active]), true, 60), Ok(30));
     }
 }

@@ -9,17 +9,17 @@ use std::io::Write as _;
 const FIELD: &str = "_field";
 const VALUE: &str = "_value";
 
-/// Bytes of points in one write, about.
+/// Approximate size of one write.
 const WRITE_BYTES: usize = 1 << 20;
 
 /// The first version with `to()`.
-const FIRST: (u32, u32) = (1, 9);
+const FIRST_VERSION_WITH_TO: (u32, u32) = (1, 9);
 
 /// True if the InfluxDB lacks `to()`.
 pub async fn is_needed(cluster: &Cluster) -> Result<bool, influx::Error> {
     let version = cluster.ping().await?.0;
     let mut numbers = version.trim_start_matches('v').split('.').map_while(|part| part.parse::<u32>().ok());
-    Ok(numbers.next().zip(numbers.next()).is_some_and(|version| version < FIRST))
+    Ok(numbers.next().zip(numbers.next()).is_some_and(|version| version < FIRST_VERSION_WITH_TO))
 }
 
 /// Writes to `DATABASE/POLICY`.
@@ -39,8 +39,8 @@ pub async fn write(cluster: &Cluster, bucket: &str, series: &Series) -> Result<(
     Ok(())
 }
 
-/// The points from a row on, and where the next write begins. All columns with texts are tags, but for the measurement, the
-/// field and its value.
+/// Encodes the rows from `begin` on, and advances `begin` past them. All string columns become tags, except the measurement,
+/// the field and its value.
 fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, String> {
     let column = |name: &str| series.fields.iter().find(|(field, _)| field == name).map(|(_, column)| column);
     let values = column(VALUE).ok_or("it has no column _value")?;
@@ -51,13 +51,13 @@ fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, String> {
         }
         *begin = row + 1;
         let Some(value) = values.get(row) else { continue };
-        let texts = series.fields.iter().filter(|(name, _)| name != VALUE);
-        let texts = texts.filter_map(|(name, column)| match column.get(row)? {
+        let strings = series.fields.iter().filter(|(name, _)| name != VALUE);
+        let strings = strings.filter_map(|(name, column)| match column.get(row)? {
             Value::Str(text) => Some((name.clone(), text.to_string())),
             _ => None,
         });
         let of_series = series.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let (field, tags): (Vec<_>, Vec<_>) = of_series.chain(texts).partition(|(name, _)| name == FIELD);
+        let (field, tags): (Vec<_>, Vec<_>) = of_series.chain(strings).partition(|(name, _)| name == FIELD);
         let (_, field) = field.first().ok_or("it has no column _field")?;
         let field = Name::from(field.as_str());
         let fields = [(&field, value)].into_iter();

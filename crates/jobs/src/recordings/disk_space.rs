@@ -6,30 +6,30 @@ use std::path::{Path, PathBuf};
 /// Bytes that recordings leave free on their disk, which the server's own data may be on.
 const FREE_MIN: u64 = 1 << 30;
 
-/// Bytes between two looks at the disk.
-const CHECK_EVERY: u64 = 16 << 20;
+/// Bytes written between two checks of the free disk space.
+const CHECK_INTERVAL_BYTES: u64 = 16 << 20;
 
-pub struct Room {
+pub struct DiskQuota {
     path: PathBuf,
-    /// Bytes that the new recording may have.
+    /// The size limit for the new recording.
     left: u64,
     bytes_max: u64,
-    /// The disk is looked at again when the recording has so many bytes.
+    /// The recording size at which the disk is checked next.
     next_check: u64,
 }
 
-impl Room {
-    /// Fails if there is no room for a new recording.
-    pub fn new(folder: &Folder, path: &Path, bytes_max: u64) -> Result<Room, String> {
+impl DiskQuota {
+    /// Fails if there is no space for a new recording.
+    pub fn new(folder: &Folder, path: &Path, bytes_max: u64) -> Result<DiskQuota, String> {
         let files = folder.list().map_err(|error| error.to_string())?;
-        let taken: u64 = files.iter().map(|file| file.bytes).sum();
-        let left = if bytes_max == 0 { u64::MAX } else { bytes_max.saturating_sub(taken) };
-        let mut room = Room { path: path.to_owned(), left, bytes_max, next_check: 0 };
-        room.check(0)?;
-        Ok(room)
+        let used: u64 = files.iter().map(|file| file.bytes).sum();
+        let left = if bytes_max == 0 { u64::MAX } else { bytes_max.saturating_sub(used) };
+        let mut quota = DiskQuota { path: path.to_owned(), left, bytes_max, next_check: 0 };
+        quota.check(0)?;
+        Ok(quota)
     }
 
-    /// Fails if a recording of so many bytes is too large.
+    /// Fails if a recording of this size is too large.
     pub fn check(&mut self, bytes: u64) -> Result<(), String> {
         if bytes >= self.left {
             return Err(format!(
@@ -39,7 +39,7 @@ impl Room {
             ));
         }
         if bytes >= self.next_check {
-            self.next_check = bytes + CHECK_EVERY;
+            self.next_check = bytes + CHECK_INTERVAL_BYTES;
             let free = store::free_bytes(&self.path).map_err(|error| error.to_string())?;
             if free < FREE_MIN {
                 return Err(format!(

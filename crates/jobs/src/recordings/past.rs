@@ -1,10 +1,10 @@
-//! Recordings of the past: the points that running tasks have received in the last minutes, from the logs of the shards.
+//! Recordings of the past: the points that running tasks have recently received, read from the shard logs.
 //!
-//! The member with the file asks the leader of each shard for a piece of its log at a time ([`piece`]), and merges the
-//! points in the order in which they came.
+//! The member that writes the file fetches each shard's log from its leader, one piece at a time ([`crate::piece`]), and
+//! merges the points in arrival order.
 
 use super::RecordingView;
-use super::disk_space::Room;
+use super::disk_space::DiskQuota;
 use super::stream::selectors;
 use crate::Jobs;
 use crate::messages::Order;
@@ -21,15 +21,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Longest wait for the answer of a member.
-const PIECE_LIMIT: Duration = Duration::from_secs(10);
+const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest wait for a shard to have a leader that answers.
-const LEADER_LIMIT: Duration = Duration::from_secs(30);
+/// How long to retry until a shard has a responsive leader.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Begins the remark on a recording without points.
+/// The prefix of the remark on a recording without points.
 pub const EMPTY: &str = "it is empty";
 
 const SECOND: Time = 1_000_000_000;
@@ -37,7 +36,7 @@ const SECOND: Time = 1_000_000_000;
 /// The points of one shard that are not in the file yet.
 struct Source {
     points: VecDeque<PastPoint>,
-    /// Asks for those that follow. `None` after the last piece.
+    /// The request for the next piece. `None` after the last one.
     next: Option<PieceRequest>,
 }
 
@@ -49,7 +48,7 @@ impl Jobs {
         task: &str,
         past: Duration,
     ) -> Result<RecordingView, TaskError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let received = self.received_by(task)?;
         let (folder, id, running) = self.begin_recording(id, TaskKind::Stream).await?;
         if let Some(jobs) = self.weak.upgrade() {
@@ -98,7 +97,7 @@ impl Jobs {
     ) {
         let merged = async {
             // The semaphore is never closed.
-            let _turn = self.local.merges.acquire().await;
+            let _permit = self.local.merges.acquire().await;
             self.merge_past(&folder, &id, &received, past, &running.job).await
         };
         let recorded = tokio::select! {
@@ -108,8 +107,8 @@ impl Jobs {
         self.end_recording(&id, recorded).await;
     }
 
-    /// Writes the file in `folder`. Returns its size, and how far back it goes if that is much less than `past`. The caller holds
-    /// one of the turns, [`super::own::Recordings::merges`].
+    /// Writes the file in `folder`. Returns its size, and a remark if it covers much less than `past`. The caller must hold a
+    /// permit of [`crate::local::Local::merges`].
     pub(crate) async fn merge_past(
         &self,
         folder: &Folder,
@@ -118,9 +117,9 @@ impl Jobs {
         past: Duration,
         job: &Job,
     ) -> Result<(u64, String), String> {
-        let own = &self.local;
+        let local = &self.local;
         let all = self.recordings_folder().await.map_err(|error| error.to_string())?;
-        let mut room = Room::new(all, &own.path, own.bytes_max)?;
+        let mut quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
         let mut writer = folder.record_stream(id).map_err(|error| error.to_string())?;
         let past = Time::try_from(past.as_nanos()).unwrap_or(Time::MAX);
         let now = shard::clock::wall();
@@ -142,18 +141,18 @@ impl Jobs {
             job.set_done(next.0.saturating_sub(since) as f64 / past.max(1) as f64);
             tokio::task::block_in_place(|| write_merged(&mut sources, &mut writer))?;
             job.set_bytes(writer.bytes());
-            room.check(writer.bytes())?;
+            quota.check(writer.bytes())?;
         }
         let bytes = writer.finish().map_err(|error| error.to_string())?.bytes;
-        Ok((bytes, reach(first, since, now)))
+        Ok((bytes, coverage_remark(first, since, now)))
     }
 
-    /// Gets points of a shard, unless some are left or there are no more.
+    /// Fetches a shard's next points if its buffer is empty and more exist.
     async fn refill(&self, source: &mut Source) -> Result<(), String> {
         while source.points.is_empty()
             && let Some(request) = &mut source.next
         {
-            let piece = self.ask_leader(request).await?;
+            let piece = self.fetch_piece(request).await?;
             source.points = piece.points.into();
             match piece.next {
                 None => source.next = None,
@@ -163,18 +162,18 @@ impl Jobs {
         Ok(())
     }
 
-    /// Asks the leader of a shard for a piece of its log, whoever that is by now.
-    async fn ask_leader(&self, request: &PieceRequest) -> Result<Piece, String> {
-        let begun = Instant::now();
+    /// Requests a piece of a shard's log from its current leader.
+    async fn fetch_piece(&self, request: &PieceRequest) -> Result<Piece, String> {
+        let started = Instant::now();
         loop {
             let mut why = String::new();
             for member in self.replicas_of(request.shard) {
-                match self.order(member, Order::Past(request.clone()), PIECE_LIMIT).await {
+                match self.order(member, Order::Past(request.clone()), PIECE_TIMEOUT).await {
                     Ok(reply) => return Ok(reply.past),
                     Err(error) => why = format!("{}: {error}", self.member_name(member)),
                 }
             }
-            if begun.elapsed() > LEADER_LIMIT {
+            if started.elapsed() > LEADER_TIMEOUT {
                 return Err(format!(
                     "no member can provide the points of shard {}: {why}; try again",
                     request.shard
@@ -193,7 +192,7 @@ impl Jobs {
     }
 }
 
-/// Writes points in their order until a shard has to be asked for more.
+/// Writes points in order until a shard's buffer needs a refill.
 fn write_merged(sources: &mut [Source], writer: &mut StreamWriter) -> Result<(), String> {
     loop {
         let next = sources.iter_mut().filter(|source| !source.points.is_empty());
@@ -211,15 +210,15 @@ fn write_merged(sources: &mut [Source], writer: &mut StreamWriter) -> Result<(),
     }
 }
 
-/// Says how far back the points go, unless that is about as far as it was asked for.
-fn reach(first: Option<Time>, since: Time, now: Time) -> String {
-    let asked = now - since;
+/// Describes how far back the points go, or returns an empty string if they cover about the requested time.
+fn coverage_remark(first: Option<Time>, since: Time, now: Time) -> String {
+    let requested = now - since;
     match first.map(|first| now - first) {
         None => format!("{EMPTY}: the server has no points that the task received in this time"),
-        Some(there) if there >= asked - asked / 10 => String::new(),
-        Some(there) => format!(
+        Some(covered) if covered >= requested - requested / 10 => String::new(),
+        Some(covered) => format!(
             "it goes back {} only: the server has no earlier points of the task",
-            gofmt::duration((there / SECOND).max(1) * SECOND)
+            gofmt::duration((covered / SECOND).max(1) * SECOND)
         ),
     }
 }
@@ -231,7 +230,9 @@ mod tests {
     #[test]
     fn a_recording_says_how_far_back_it_goes() {
         let now = 10_000 * SECOND;
-        let of = |first: Option<Time>| reach(first.map(|ago| now - ago * SECOND), now - 600 * SECOND, now);
+        let of = |first: Option<Time>| {
+            coverage_remark(first.map(|ago| now - ago * SECOND), now - 600 * SECOND, now)
+        };
         assert_eq!(of(Some(600)), "");
         assert_eq!(of(Some(541)), "");
         assert_eq!(of(Some(200)), "it goes back 3m20s only: the server has no earlier points of the task");

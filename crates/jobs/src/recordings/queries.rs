@@ -1,6 +1,6 @@
-//! Recordings of what InfluxDB answers: to the queries of a batch task in a time that has passed, or to one query.
+//! Recordings of InfluxDB query results: of a batch task's queries over a past time range, or of a single query.
 
-use super::disk_space::Room;
+use super::disk_space::DiskQuota;
 use super::{RecordingView, new_id, typed};
 use crate::Jobs;
 use crate::points::Points;
@@ -16,11 +16,11 @@ use recording::{BatchHead, BatchPoint, BatchWriter, Folder, QueryWriter, StreamW
 use replay::past;
 use std::sync::Arc;
 
-/// The queries whose answers are recorded.
-pub enum Questions {
-    /// The queries of a task that would have been made after `start` and up to `stop`.
+/// The queries whose results are recorded.
+pub enum Queries {
+    /// The queries that a task would have run after `start` and up to `stop`.
     Task { task: Arc<Task>, start: Time, stop: Time },
-    /// One query, whose answer becomes the points of a stream or the batches of a query.
+    /// One query, whose result is recorded as stream points or as batches.
     Query { text: String, cluster: String, kind: TaskKind },
 }
 
@@ -33,9 +33,9 @@ impl Jobs {
         start: Time,
         stop: Time,
     ) -> Result<RecordingView, TaskError> {
-        self.know_latest().await?;
-        let questions = self.past_queries(&*self.engine.stored_task(task)?, start, stop).await?;
-        self.record_answers(id, TaskKind::Batch, questions).await
+        self.catch_up().await?;
+        let queries = self.past_queries(&*self.engine.stored_task(task)?, start, stop).await?;
+        self.record_results(id, TaskKind::Batch, queries).await
     }
 
     /// Records what InfluxDB returns for a query.
@@ -47,7 +47,7 @@ impl Jobs {
         kind: TaskKind,
     ) -> Result<RecordingView, TaskError> {
         check_query(&text, kind)?;
-        self.record_answers(id, kind, Questions::Query { text, cluster, kind }).await
+        self.record_results(id, kind, Queries::Query { text, cluster, kind }).await
     }
 
     pub(crate) async fn past_queries(
@@ -55,36 +55,36 @@ impl Jobs {
         task: &catalog::Task,
         start: Time,
         stop: Time,
-    ) -> Result<Questions, TaskError> {
+    ) -> Result<Queries, TaskError> {
         if task.kind != TaskKind::Batch {
             return Err(TaskError::Invalid(format!(
                 "task {} is a stream task and makes no queries: record what is written, with kapacitor record stream",
                 task.id
             )));
         }
-        // There is nothing yet of what comes after.
+        // There is no data for the future.
         let stop = stop.min(shard::clock::wall());
         if start >= stop {
             return Err(TaskError::Invalid("the recording must stop after it starts".to_owned()));
         }
         let (task, _) = self.engine.build_alone(task, "main").await?;
-        Ok(Questions::Task { task, start, stop })
+        Ok(Queries::Task { task, start, stop })
     }
 
-    async fn record_answers(
+    async fn record_results(
         &self,
         id: String,
         kind: TaskKind,
-        questions: Questions,
+        queries: Queries,
     ) -> Result<RecordingView, TaskError> {
         let (folder, id, running) = self.begin_recording(id, kind).await?;
         if let Some(jobs) = self.weak.upgrade() {
-            tokio::spawn(jobs.record(folder, id.clone(), running, questions));
+            tokio::spawn(jobs.record(folder, id.clone(), running, queries));
         }
         self.begun_recording(&id).await
     }
 
-    /// Begins a recording of data that is there already. Its file does not exist yet.
+    /// Registers a recording of existing data. Does not create its file.
     pub(super) async fn begin_recording(
         &self,
         id: String,
@@ -111,40 +111,40 @@ impl Jobs {
         Ok((folder, id, running))
     }
 
-    async fn record(self: Arc<Self>, folder: Folder, id: Name, running: Running, questions: Questions) {
+    async fn record(self: Arc<Self>, folder: Folder, id: Name, running: Running, queries: Queries) {
         let recorded = tokio::select! {
-            recorded = self.ask_influx(&folder, &id, &questions, &running.job) => recorded,
+            recorded = self.write_query_results(&folder, &id, &queries, &running.job) => recorded,
             () = running.job.stopped() => return,
         };
         self.end_recording(&id, recorded.map(|size| (size, String::new()))).await;
     }
 
-    /// Writes a file with the answers of InfluxDB. Returns its size.
-    pub(crate) async fn ask_influx(
+    /// Writes the query results to a file. Returns its size.
+    pub(crate) async fn write_query_results(
         &self,
         folder: &Folder,
         id: &str,
-        questions: &Questions,
+        queries: &Queries,
         job: &Job,
     ) -> Result<u64, String> {
-        let (influx, own) = (&*self.engine.host.effects.influx.load_full(), &self.local);
+        let (influx, local) = (&*self.engine.host.effects.influx.load_full(), &self.local);
         let all = self.recordings_folder().await.map_err(text)?;
-        let room = Room::new(all, &own.path, own.bytes_max)?;
-        match questions {
-            Questions::Task { task, start, stop } => {
+        let quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
+        match queries {
+            Queries::Task { task, start, stop } => {
                 let writer = folder.record_batches(id, task.queries.len()).map_err(text)?;
-                record_task(influx, task, (*start, *stop), Batches { writer, room, job }).await
+                record_task(influx, task, (*start, *stop), Batches { writer, quota, job }).await
             }
-            Questions::Query { text: query, cluster, kind: TaskKind::Batch } => {
+            Queries::Query { text: query, cluster, kind: TaskKind::Batch } => {
                 let writer = folder.record_batches(id, 1).map_err(text)?;
-                let mut batches = Batches { writer, room, job };
+                let mut batches = Batches { writer, quota, job };
                 let what = Influx::Select { query: query.clone() };
                 batches.ask(influx, (0, false), cluster, &what, |last| last).await?;
                 batches.writer.finish().map(|summary| summary.bytes).map_err(text)
             }
-            Questions::Query { text: query, cluster, kind: TaskKind::Stream } => {
+            Queries::Query { text: query, cluster, kind: TaskKind::Stream } => {
                 let writer = folder.record_stream(id).map_err(text)?;
-                record_points(influx, query, cluster, writer, room).await
+                record_points(influx, query, cluster, writer, quota).await
             }
         }
     }
@@ -155,15 +155,15 @@ fn text(error: impl ToString) -> String {
 }
 
 /// The database and the retention policy that a query reads.
-fn place_of(query: &str) -> Result<(Name, Name), String> {
+fn dbrp_of(query: &str) -> Result<(Name, Name), String> {
     let select =
         influxql::parse(query).map_err(|error| format!("failed to parse InfluxQL query: {error}"))?;
-    let place = |source: &&influxql::Measurement| {
+    let dbrp = |source: &&influxql::Measurement| {
         (source.database.clone().unwrap_or_default(), source.retention_policy.clone().unwrap_or_default())
     };
     let measurements = select.measurements();
-    let mut places = measurements.iter().map(place);
-    match places.next().filter(|first| places.all(|other| other == *first)) {
+    let mut dbrps = measurements.iter().map(dbrp);
+    match dbrps.next().filter(|first| dbrps.all(|other| other == *first)) {
         Some((db, rp)) if !db.is_empty() && !rp.is_empty() => Ok((db.as_str().into(), rp.as_str().into())),
         _ => Err("the points need a database and a retention policy: name one of each in the query, as in \
                   SELECT usage_idle FROM \"telegraf\".\"autogen\".\"cpu\""
@@ -173,7 +173,7 @@ fn place_of(query: &str) -> Result<(Name, Name), String> {
 
 pub(crate) fn check_query(query: &str, kind: TaskKind) -> Result<(), TaskError> {
     let checked = match kind {
-        TaskKind::Stream => place_of(query).map(drop),
+        TaskKind::Stream => dbrp_of(query).map(drop),
         TaskKind::Batch => influxql::parse(query)
             .map(drop)
             .map_err(|error| format!("failed to parse InfluxQL query: {error}")),
@@ -181,10 +181,10 @@ pub(crate) fn check_query(query: &str, kind: TaskKind) -> Result<(), TaskError> 
     checked.map_err(TaskError::Invalid)
 }
 
-/// A batch recording under way.
+/// A batch recording in progress.
 struct Batches<'j> {
     writer: BatchWriter,
-    room: Room,
+    quota: DiskQuota,
     job: &'j Job,
 }
 
@@ -208,8 +208,8 @@ async fn record_task(
 }
 
 impl Batches<'_> {
-    /// Writes the answer to a question as batches of a query, which may group by measurement. `time` returns the time
-    /// of a batch from that of its last point.
+    /// Writes the result of a request as batches of a query, which may group by measurement. `time` derives a batch's time
+    /// from that of its last point.
     async fn ask(
         &mut self,
         influx: &Clusters,
@@ -226,7 +226,7 @@ impl Batches<'_> {
         }
         let bytes = self.writer.queries().iter().map(QueryWriter::bytes).sum();
         self.job.set_bytes(bytes);
-        self.room.check(bytes)
+        self.quota.check(bytes)
     }
 }
 
@@ -238,15 +238,15 @@ fn write(writer: &mut QueryWriter, head: &BatchHead, series: &Series) -> Result<
     writer.write(head, (0..series.times.len()).map(point)).map_err(text)
 }
 
-/// Writes the answer to a query as points, in the order of their times.
+/// Writes the result of a query as points, in time order.
 async fn record_points(
     influx: &Clusters,
     query: &str,
     cluster: &str,
     mut writer: StreamWriter,
-    mut room: Room,
+    mut quota: DiskQuota,
 ) -> Result<u64, String> {
-    let (db, rp) = place_of(query)?;
+    let (db, rp) = dbrp_of(query)?;
     let series = typed::query(influx.find(cluster)?, query, (&db, &rp)).await?;
     tokio::task::block_in_place(|| {
         let rows = |(at, of): (usize, &Series)| {
@@ -261,14 +261,14 @@ async fn record_points(
             // Infinite numbers, for example, cannot be recorded.
             if point.push(&of.name, &of.tags, fields, time) {
                 point.lines().try_for_each(|line| writer.write(&db, &rp, line)).map_err(text)?;
-                room.check(writer.bytes())?;
+                quota.check(writer.bytes())?;
             }
         }
         writer.finish().map(|summary| summary.bytes).map_err(text)
     })
 }
 
-/// Rows without a value are left out, as when a task asks.
+/// Rows without a value are omitted, as in a task's own queries.
 async fn answer(influx: &Clusters, cluster: &str, what: &Influx) -> Result<Vec<Series>, String> {
     influx.find(cluster)?;
     past::answer(|| async { influx.ask(cluster, what).await.map_err(influx::Error::Settings)? }).await

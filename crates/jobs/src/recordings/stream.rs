@@ -1,6 +1,6 @@
-//! Stream recordings: what clients write to all members, until a certain time.
+//! Stream recordings: the points that clients write to any member until a stop time.
 
-use super::disk_space::Room;
+use super::disk_space::DiskQuota;
 use super::{RecordingView, new_id, unavailable};
 use crate::Jobs;
 use crate::local::ToFile;
@@ -18,11 +18,11 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-/// Messages with points that wait for the disk, of 1 MB each.
-const POINTS_MAX: usize = 16;
+/// Capacity of the file writer's queue, in messages of 1 MB.
+const QUEUE_CAPACITY: usize = 16;
 
-/// Longest wait for the last points of the other members.
-const LAST_POINTS_LIMIT: Duration = Duration::from_secs(20);
+/// Timeout for the other members to flush their last points.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 
 type Written = JoinHandle<Result<u64, String>>;
 
@@ -34,16 +34,16 @@ impl Jobs {
         task: &str,
         stop: Time,
     ) -> Result<RecordingView, TaskError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let folder = self.recordings_folder().await?;
         let id = new_id(id);
         let reads = self.selectors(&*self.stored_stream_task(task)?).await?;
         self.check_taps()?;
         let running = self.local.recordings.begin(&id, "recordings")?;
-        let own = &self.local;
-        let room = Room::new(folder, &own.path, own.bytes_max).map_err(TaskError::Unavailable)?;
+        let local = &self.local;
+        let quota = DiskQuota::new(folder, &local.path, local.bytes_max).map_err(TaskError::Unavailable)?;
         let writer = folder.record_stream(&id).map_err(unavailable)?;
-        let (sender, points) = mpsc::channel(POINTS_MAX);
+        let (sender, points) = mpsc::channel(QUEUE_CAPACITY);
         let id: Name = id.as_str().into();
         let begun = shard::clock::wall();
         let recording = Recording {
@@ -56,13 +56,13 @@ impl Jobs {
             error: String::new(),
             reads,
         };
-        own.writers.lock().insert(id.clone(), sender);
+        local.writers.lock().insert(id.clone(), sender);
         let applied = self.engine.propose(Command::BeginRecording { recording }).await;
-        let applied = applied.inspect_err(|_| drop(own.writers.lock().remove(&id)))?;
-        // From now on all members send what they get.
+        let applied = applied.inspect_err(|_| drop(local.writers.lock().remove(&id)))?;
+        // After this, all members forward the points that they receive.
         self.engine.membership.settle(applied.index, Settled::InForce).await;
         let job = running.job.clone();
-        let written = tokio::task::spawn_blocking(move || write(writer, points, room, &job));
+        let written = tokio::task::spawn_blocking(move || write(writer, points, quota, &job));
         tokio::spawn(end(self.weak.clone(), id.clone(), running, written, (begun, stop)));
         self.begun_recording(&id).await
     }
@@ -105,25 +105,27 @@ impl Jobs {
         )))
     }
 
-    /// Waits for the points that all members have got so far. Returns a sentence about missing ones.
+    /// Waits for all members to flush their points. Returns a remark about missing ones.
     async fn last_points(&self, id: &Name) -> String {
         let me = self.engine.host.replicated.me;
         let mut members = vec![me];
         members.extend(self.engine.catalog().members().map(|member| member.id).filter(|id| *id != me));
-        let asked = members.into_iter().map(|member| async move {
+        let requests = members.into_iter().map(|member| async move {
             let order = Order::EndTap { recording: id.clone() };
-            (member, self.order(member, order, LAST_POINTS_LIMIT).await)
+            (member, self.order(member, order, FLUSH_TIMEOUT).await)
         });
-        let (mut missed, mut silent) = (0, Vec::new());
-        for (member, reply) in futures::future::join_all(asked).await {
+        let (mut missed, mut unresponsive) = (0, Vec::new());
+        for (member, reply) in futures::future::join_all(requests).await {
             match reply {
                 Ok(reply) => missed += reply.missed,
-                Err(_) => silent.push(self.member_name(member)),
+                Err(_) => unresponsive.push(self.member_name(member)),
             }
         }
-        match (missed, silent.is_empty()) {
+        match (missed, unresponsive.is_empty()) {
             (0, true) => String::new(),
-            (0, false) => format!("points may be missing: {} did not respond at the end", silent.join(", ")),
+            (0, false) => {
+                format!("points may be missing: {} did not respond at the end", unresponsive.join(", "))
+            }
             (missed, _) => {
                 format!("{missed} points are missing: the recording did not keep up with the writes")
             }
@@ -139,7 +141,7 @@ pub(super) fn selectors(task: &Task) -> impl Iterator<Item = Selector> {
     })
 }
 
-/// Waits for the end of a recording, and gathers the last points. Does not keep the engine meanwhile.
+/// Waits for the end of a recording and collects the last points. Holds no strong reference to the engine while waiting.
 async fn end(
     jobs: Weak<Jobs>,
     id: Name,
@@ -156,14 +158,14 @@ async fn end(
     let Some(jobs) = jobs.upgrade() else { return };
     let writers = &jobs.local.writers;
     if job.is_stopped() {
-        // It was deleted, or the server stops. The next start knows that.
+        // It was deleted, or the server is stopping and the next start cleans up.
         writers.lock().remove(&id);
         return;
     }
     let missing = if failed.is_none() { jobs.last_points(&id).await } else { String::new() };
     let writer = writers.lock().remove(&id);
     if let Some(writer) = writer {
-        // Whoever does not listen has failed, and says why.
+        // A writer that has dropped its receiver has failed, and returns the error.
         let _ = writer.send(ToFile::End).await;
     }
     let ended = match failed {
@@ -174,16 +176,16 @@ async fn end(
     jobs.end_recording(&id, ended.map(|size| (size, missing))).await;
 }
 
-/// Waits until `stop`, and tells the job how much of the time is over.
+/// Waits until `stop`, updating the job's progress.
 async fn wait(job: &Job, begun: Time, stop: Time) {
-    const STEP: Duration = Duration::from_millis(200);
+    const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
     loop {
         let now = shard::clock::wall();
         if now >= stop {
             return;
         }
         job.set_done((now - begun) as f64 / (stop - begun).max(1) as f64);
-        tokio::time::sleep(STEP.min(Duration::from_nanos((stop - now).unsigned_abs()))).await;
+        tokio::time::sleep(PROGRESS_INTERVAL.min(Duration::from_nanos((stop - now).unsigned_abs()))).await;
     }
 }
 
@@ -191,7 +193,7 @@ async fn wait(job: &Job, begun: Time, stop: Time) {
 fn write(
     mut writer: StreamWriter,
     mut received: mpsc::Receiver<ToFile>,
-    mut room: Room,
+    mut quota: DiskQuota,
     job: &Job,
 ) -> Result<u64, String> {
     loop {
@@ -207,7 +209,7 @@ fn write(
             }
         }
         job.set_bytes(writer.bytes());
-        room.check(writer.bytes())?;
+        quota.check(writer.bytes())?;
     }
     writer.finish().map(|summary| summary.bytes).map_err(|error| error.to_string())
 }

@@ -22,7 +22,7 @@ pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Resu
             integer_fields.insert(series.name.clone(), fields);
         }
         for (name, column) in &mut series.fields {
-            // A float anywhere in the column, as `fill(0.5)` makes, decides for all of it.
+            // A single float, such as one from `fill(0.5)`, makes the whole column float.
             let has_float = (0..column.len()).any(|row| column.kind_at(row) == Some(model::Kind::Float));
             if has_float || !select.is_integer(name, &integer_fields[&series.name]) {
                 *column = integers_to_floats(column);

@@ -9,18 +9,18 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Outcome {
-    /// The figures of each node by Kapacitor's names.
+    /// The statistics of each node, under Kapacitor's names.
     pub nodes: BTreeMap<String, BTreeMap<String, u64>>,
     pub report: Report,
 }
 
 impl Outcome {
     pub fn of(task: &Task, report: Report) -> Outcome {
-        let figures = node_figures_of(task, |node| task.stats(node)).into_iter();
-        let named = |(node, figures): (String, BTreeMap<&'static str, u64>)| {
-            (node, figures.into_iter().map(|(name, figure)| (name.to_owned(), figure)).collect())
+        let stats = node_figures_of(task, |node| task.stats(node)).into_iter();
+        let named = |(node, stats): (String, BTreeMap<&'static str, u64>)| {
+            (node, stats.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
         };
-        Outcome { nodes: figures.map(named).collect(), report }
+        Outcome { nodes: stats.map(named).collect(), report }
     }
 
     pub fn encode(&self) -> Arc<[u8]> {

@@ -1,5 +1,5 @@
-//! Tries a script before it is saved. The saved script, if there is one, and the changed one run over the same data, one after
-//! the other, and their alerts are compared. Nobody is told of them.
+//! Tries a script before it is saved. The saved script, if any, and the changed one run in turn over the same data, and their
+//! alerts are compared. No notifications are sent.
 
 use super::Prepared;
 use crate::Jobs;
@@ -17,23 +17,23 @@ use std::time::Duration;
 use timeline::{Compared, Difference, Timeline, compare};
 use tokio::time::timeout;
 
-/// Longest wait for the trials and recordings of others.
-const TURN_MAX: Duration = Duration::from_secs(20);
+/// Timeout for waiting behind other trials and recordings.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Longest time for the data and both scripts together.
-const TRIAL_TIME_MAX: Duration = Duration::from_secs(60);
+/// Timeout for fetching the data and running both scripts.
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a member with the data may take longer, so that its own answer arrives.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+/// Extra time for the member with the data, so that its own timeout error arrives first.
+const RESPONSE_MARGIN: Duration = Duration::from_secs(5);
 
-/// Changes of levels in all alerts that are returned.
+/// Limit on the total level changes of the returned alerts.
 const CHANGES_MAX: usize = 2_000;
 
-/// Bytes of an alert's id that are returned.
+/// Longer alert ids are truncated.
 const ID_BYTES_MAX: usize = 300;
 
 impl Comparison {
-    /// There was no data in the time that was asked for.
+    /// True if there was no data in the requested time range.
     pub fn is_without_data(&self) -> bool {
         self.remark.starts_with(EMPTY)
     }
@@ -48,11 +48,11 @@ impl Comparison {
         alerts.iter().for_each(|one| *counts.entry(one.difference).or_default() += 1);
         alerts.sort_by_key(|one| one.difference == Difference::Same);
         let mut changes = 0;
-        let has_room = |one: &&Compared| {
+        let within_limit = |one: &&Compared| {
             changes += one.changes();
             changes <= CHANGES_MAX
         };
-        alerts.truncate(alerts.iter().take_while(has_room).count());
+        alerts.truncate(alerts.iter().take_while(within_limit).count());
         for one in alerts.iter_mut().filter(|one| one.id.len() > ID_BYTES_MAX) {
             one.id = format!("{}…", alert::clip(&one.id, ID_BYTES_MAX));
         }
@@ -60,23 +60,22 @@ impl Comparison {
     }
 }
 
-/// What tasks have received, in a file that is removed when nobody needs it any more. The next start removes what a crash
-/// leaves of it.
-struct Temporary {
+/// A recording of the points that tasks have received, removed on drop. After a crash, the next start removes it.
+struct TemporaryRecording {
     folder: Folder,
     id: String,
-    /// Says what is missing.
+    /// Describes missing data.
     remark: String,
 }
 
-impl Drop for Temporary {
+impl Drop for TemporaryRecording {
     fn drop(&mut self) {
-        // What cannot be removed goes with the next start.
+        // If removal fails, the next start cleans up.
         let _ = self.folder.remove(&self.id);
     }
 }
 
-/// Stops a replay when nobody waits for it any more.
+/// Stops a replay when its caller is cancelled.
 struct StopOnDrop(Arc<Job>);
 
 impl Drop for StopOnDrop {
@@ -86,9 +85,9 @@ impl Drop for StopOnDrop {
 }
 
 impl Jobs {
-    /// Compares the alerts of a script with those of the `saved` one, or with none. `task` has the variables and the databases of
-    /// both, and need not be stored. `who` is a user or an address, and tries one script at a time. Dropping the future ends the
-    /// trial.
+    /// Compares the alerts of a script with those of the `saved` one, if any. `task` supplies the variables and databases for
+    /// both, and need not be stored. `who` is a user or an address, limited to one trial at a time. Dropping the future
+    /// cancels the trial.
     pub async fn try_script(
         &self,
         who: &str,
@@ -97,9 +96,9 @@ impl Jobs {
         script: &str,
         data: &TrialData,
     ) -> Result<Comparison, TaskError> {
-        self.know_latest().await?;
+        self.catch_up().await?;
         let me = self.engine.host.replicated.me;
-        // Mistakes are told before any data is collected.
+        // Report script errors before collecting any data.
         let check = self.engine.begin_check().await?;
         let changed = self.engine.with_script(task, script).await?;
         let saved = match saved {
@@ -112,7 +111,7 @@ impl Jobs {
             TrialData::Last(_) => me,
         };
         let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone() });
-        let limit = TURN_MAX + TRIAL_TIME_MAX + ANSWER_TIME_MAX;
+        let limit = QUEUE_TIMEOUT + TRIAL_TIMEOUT + RESPONSE_MARGIN;
         let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| match member == me {
             true => TaskError::Invalid(why),
             false => TaskError::Invalid(format!("member {}: {why}", self.member_name(member))),
@@ -122,15 +121,15 @@ impl Jobs {
 
     /// Runs both scripts on this member, which has the data.
     pub(crate) async fn try_here(&self, trial: Trial) -> Result<Comparison, TaskError> {
-        let own = &self.local;
-        if own.trials.get(&trial.who).is_some() {
+        let local = &self.local;
+        if local.trials.get(&trial.who).is_some() {
             let text = "you already have a trial running: wait until it has finished";
             return Err(TaskError::Unavailable(text.to_owned()));
         }
-        let running = own.trials.begin(&trial.who, "trials").map_err(|_| busy())?;
-        let _turn = timeout(TURN_MAX, own.trial_turns.acquire()).await.map_err(|_| busy())?;
-        timeout(TRIAL_TIME_MAX, self.run_both(trial, &running.job)).await.unwrap_or_else(|_| {
-            let text = format!("the two scripts take more than {TRIAL_TIME_MAX:?}: choose less data");
+        let running = local.trials.begin(&trial.who, "trials").map_err(|_| busy())?;
+        let _permit = timeout(QUEUE_TIMEOUT, local.trial_permits.acquire()).await.map_err(|_| busy())?;
+        timeout(TRIAL_TIMEOUT, self.run_both(trial, &running.job)).await.unwrap_or_else(|_| {
+            let text = format!("the two scripts take more than {TRIAL_TIMEOUT:?}: choose less data");
             Err(TaskError::Invalid(text))
         })
     }
@@ -178,7 +177,7 @@ impl Jobs {
         scripts: &[&Task],
         past: Duration,
         job: &Job,
-    ) -> Result<Temporary, TaskError> {
+    ) -> Result<TemporaryRecording, TaskError> {
         let mut wanted = Vec::new();
         for script in scripts {
             wanted.extend(self.selectors(script).await?);
@@ -193,12 +192,12 @@ impl Jobs {
                  enable the script and try changes later"
             )));
         }
-        // The first call removes what the last process has left in the other one.
+        // The first call clears the temporary files of the previous process.
         self.recordings_folder().await?;
-        let own = &self.local;
-        let folder = own.live_folder().map_err(TaskError::Unavailable)?;
-        let _turn = timeout(TURN_MAX, own.merges.acquire()).await.map_err(|_| busy())?;
-        let mut recorded = Temporary { folder, id: new_id(String::new()), remark: String::new() };
+        let local = &self.local;
+        let folder = local.live_folder().map_err(TaskError::Unavailable)?;
+        let _permit = timeout(QUEUE_TIMEOUT, local.merges.acquire()).await.map_err(|_| busy())?;
+        let mut recorded = TemporaryRecording { folder, id: new_id(String::new()), remark: String::new() };
         let merged = self.merge_past(&recorded.folder, &recorded.id, &received, past, job);
         let merged = job.unless_stopped(merged).await.ok_or_else(stopped)?;
         recorded.remark = merged.map_err(TaskError::Unavailable)?.1;
@@ -238,7 +237,7 @@ mod tests {
     use model::Level;
 
     #[test]
-    fn what_differs_is_returned_first() {
+    fn differing_alerts_are_returned_first() {
         let (mut old, mut new) = (Timeline::default(), Timeline::default());
         let long = "x".repeat(ID_BYTES_MAX + 1);
         new.change(&long, 5, Level::Warning);

@@ -1,4 +1,4 @@
-//! The world outside of a replay. What the task sends goes there only if the request asks for it.
+//! The environment of a replay. The task's side effects are executed only if the request asks for that.
 
 use crate::registry::Job;
 use crate::requests::NewReplay;
@@ -17,41 +17,46 @@ use std::time::{Duration, Instant};
 use timeline::Timeline;
 use udf::ReplayAgents;
 
-pub struct Effects {
+pub struct ReplayWorld {
     engine: Arc<Engine>,
     /// Id of the replay.
     id: String,
     job: Arc<Job>,
     real_clock: bool,
-    /// When the replay began, by the clock on the wall and by its own.
-    begun: Option<(Instant, Time)>,
+    /// When the replay started, in real time and in replay time.
+    started: Option<(Instant, Time)>,
     agents: ReplayAgents,
-    /// Gets the alerts of a trial.
+    /// Collects the alerts of a trial.
     pub timeline: Option<Timeline>,
 }
 
-impl Effects {
-    pub fn new(engine: Arc<Engine>, new: &NewReplay, job: Arc<Job>, timeline: Option<Timeline>) -> Effects {
+impl ReplayWorld {
+    pub fn new(
+        engine: Arc<Engine>,
+        new: &NewReplay,
+        job: Arc<Job>,
+        timeline: Option<Timeline>,
+    ) -> ReplayWorld {
         let (id, real_clock, agents) = (new.id.clone(), new.real_clock, ReplayAgents::default());
-        Effects { engine, id, job, real_clock, begun: None, agents, timeline }
+        ReplayWorld { engine, id, job, real_clock, started: None, agents, timeline }
     }
 
     fn influx(&self) -> Arc<Clusters> {
         self.engine.host.effects.influx.load_full()
     }
 
-    /// Sleeps, but no longer than until the job is stopped.
+    /// Returns early if the job is stopped.
     fn sleep(&self, time: Duration) {
         let _ = self.engine.runtime.block_on(tokio::time::timeout(time, self.job.stopped()));
     }
 }
 
-impl World for Effects {
+impl World for ReplayWorld {
     fn wait_until(&mut self, clock: Time) -> bool {
         if self.real_clock {
-            let (begun, first) = *self.begun.get_or_insert_with(|| (Instant::now(), clock));
+            let (started, first) = *self.started.get_or_insert_with(|| (Instant::now(), clock));
             let after = Duration::from_nanos(clock.saturating_sub(first).max(0).unsigned_abs());
-            let left = after.saturating_sub(begun.elapsed());
+            let left = after.saturating_sub(started.elapsed());
             if !left.is_zero() {
                 self.sleep(left);
             }
@@ -98,16 +103,16 @@ impl World for Effects {
                 });
                 (influxdb_out::answer_bytes(&written), written.map_err(|refused| refused.why))
             }
-            // Agents take another way, and a replay scales nothing.
+            // Agent calls go through `call_agent`, and a replay never scales anything.
             Request::Scale { .. } | Request::Agent { .. } => (Vec::new(), Ok(())),
         }
     }
 
     fn write(&mut self, write: &Write) -> Result<(), String> {
         let written = async {
-            let mut taking = self.engine.write(&write.db, &write.rp, Precision::Nano);
-            taking.feed(&write.lines);
-            taking.finish().await
+            let mut writer = self.engine.write(&write.db, &write.rp, Precision::Nano);
+            writer.feed(&write.lines);
+            writer.finish().await
         };
         self.engine.runtime.block_on(written).map(drop).map_err(|error| error.to_string())
     }

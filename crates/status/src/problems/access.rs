@@ -1,14 +1,14 @@
-//! A rule about who reaches the API, which asks for no password.
+//! A rule about APIs that are exposed without authentication.
 
 use super::format::{list, warning};
 use crate::{ClusterStatus, Problem};
 use std::collections::BTreeMap;
 
-/// The harm that people can do to the server's machine with a kind of handler or node.
+/// What each kind of handler or node lets a client do on the server's machine.
 const ABILITIES: &[(&str, &str)] =
     &[("exec", "run programs"), ("log", "write files"), ("sideload", "read files")];
 
-/// That whoever reaches the API of `servers` can use these kinds, and what to do about it.
+/// The warning that any client of the API of `servers` can use these kinds.
 pub fn open_api(servers: &str, kinds: &[String]) -> Problem {
     let able = ABILITIES.iter().filter(|(kind, _)| kinds.iter().any(|open| open == kind));
     let able: Vec<&str> = able.map(|(_, ability)| *ability).collect();

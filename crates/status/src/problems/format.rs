@@ -1,8 +1,8 @@
-//! Words and sentences of problems.
+//! Helpers for formatting problems.
 
 use crate::{MemberStatus, MemberView, Problem, Severity};
 
-/// Names that one sentence lists; more are counted.
+/// Maximum number of names in a list. The rest are counted.
 const LISTED_MAX: usize = 8;
 
 pub fn critical(what: impl Into<String>, advice: impl Into<String>) -> Problem {
@@ -13,9 +13,9 @@ pub fn warning(what: impl Into<String>, advice: impl Into<String>) -> Problem {
     Problem { severity: Severity::Warning, what: what.into(), advice: advice.into() }
 }
 
-/// True if a member can take part in a vote, as far as anybody knows. A member that does not answer cannot,
-/// whatever its status: without a quorum nobody can mark it as down.
-pub fn is_there(member: &MemberView) -> bool {
+/// True if a member is believed able to vote. An unresponsive member cannot, whatever its status: without quorum it cannot be
+/// marked as down.
+pub fn is_available(member: &MemberView) -> bool {
     matches!(member.status, MemberStatus::Alive | MemberStatus::Joining) && !member.silent
 }
 
@@ -43,7 +43,7 @@ pub fn are(number: usize) -> &'static str {
     if number == 1 { "is" } else { "are" }
 }
 
-/// A time span as people say it: the two largest units.
+/// Formats a duration in its two largest units.
 pub fn span(seconds: i64) -> String {
     let seconds = seconds.max(0);
     let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);

@@ -1,30 +1,30 @@
-//! Rules about Raft groups: leaders, quorums, replicas, and how far everybody is.
+//! Rules about Raft groups: leaders, quorum, replicas and lag.
 
-use super::format::{are, count, critical, is_there, list, span, warning};
+use super::format::{are, count, critical, is_available, list, span, warning};
 use crate::{ClusterStatus, GroupView, Problem, ShardView, State};
 use std::collections::BTreeMap;
 
-/// Entries that a follower may miss before it is worth a word.
+/// Warning threshold for a follower's lag, in entries.
 const LAG_MAX: u64 = 10_000;
 
-/// Entries that may wait for the pipelines before it is worth a word.
+/// Warning threshold for the entries queued for the pipelines.
 const BEHIND_MAX: u64 = 10_000;
 
-/// Age of a checkpoint in seconds that is worth a word.
+/// Warning threshold for the age of a checkpoint, in seconds.
 const CHECKPOINT_AGE_MAX: u64 = 900;
 
-/// Names of the voters that are not there.
+/// Names of the unavailable voters.
 fn missing<'s>(status: &'s ClusterStatus, group: &'s GroupView) -> Vec<&'s str> {
-    let gone = |id: &&String| !status.members.iter().any(|member| member.id == **id && is_there(member));
+    let gone = |id: &&String| !status.members.iter().any(|member| member.id == **id && is_available(member));
     group.voters.iter().filter(gone).map(|id| status.name(id)).collect()
 }
 
-/// Voters that are still needed before the group can decide; 0 when enough are there.
+/// The number of additional voters that the group needs for quorum.
 fn needed(group: &GroupView, missing: usize) -> usize {
     (group.quorum() + missing).saturating_sub(group.voters.len())
 }
 
-/// True if a group cannot decide anything because too many of its voters are missing.
+/// True if any group has lost quorum.
 pub(super) fn lacks_quorum(status: &ClusterStatus) -> bool {
     let shards = status.shards.iter().map(|shard| &shard.group);
     let mut leaderless = shards.chain([&status.control]).filter(|group| group.leader.is_none());
@@ -32,7 +32,7 @@ pub(super) fn lacks_quorum(status: &ClusterStatus) -> bool {
 }
 
 /// The advice for missing voters.
-fn bring_back(needed: usize, missing: &[&str]) -> String {
+fn restart_advice(needed: usize, missing: &[&str]) -> String {
     let whom = if needed == missing.len() {
         format!("start {} again", list(missing, "and"))
     } else {
@@ -48,22 +48,22 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
     }
     let missing = missing(status, control);
     let voters = control.voters.len();
-    let consequence = match is_alone(status) {
+    let consequence = match any_isolated(status) {
         true => "until then no task can be changed",
         false => "until then no task can be changed, and alerts wait",
     };
     let needed = needed(control, missing.len());
     if needed > 0 {
-        let there = voters - missing.len();
+        let available = voters - missing.len();
         found.push(critical(
             format!(
-                "the control group has no leader: {there} of {voters} voters {} there, {} {} needed; missing: {}",
-                are(there),
+                "the control group has no leader: {available} of {voters} voters {} there, {} {} needed; missing: {}",
+                are(available),
                 control.quorum(),
                 are(control.quorum()),
                 list(&missing, "and")
             ),
-            format!("{}; {consequence}", bring_back(needed, &missing)),
+            format!("{}; {consequence}", restart_advice(needed, &missing)),
         ));
     } else {
         let addresses: Vec<&str> = control
@@ -82,16 +82,16 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
     }
 }
 
-/// A member goes on without the others.
-fn is_alone(status: &ClusterStatus) -> bool {
+/// True if any member is isolated.
+fn any_isolated(status: &ClusterStatus) -> bool {
     status.members.iter().any(|member| member.alone.as_ref().is_some_and(|alone| alone.until.is_none()))
 }
 
 pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    if is_alone(status) {
+    if any_isolated(status) {
         return;
     }
-    // Shards that miss the same members have one cause.
+    // Shards that lack the same members are reported together.
     let mut causes: BTreeMap<(usize, Vec<&str>), Vec<&ShardView>> = BTreeMap::new();
     for shard in status.shards.iter().filter(|shard| shard.group.leader.is_none()) {
         let missing = missing(status, &shard.group);
@@ -108,13 +108,13 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
             let missed = list(&missing, "and");
             found.push(critical(
                 format!("{what}; too many of their members are missing: {missed}"),
-                bring_back(needed, &missing),
+                restart_advice(needed, &missing),
             ));
         }
     }
 }
 
-/// A group whose Raft met an error that it cannot go on after.
+/// Groups that a fatal Raft error has stopped.
 pub(super) fn stopped(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let shards = status.shards.iter().map(|shard| (format!("shard {}", shard.shard), &shard.group));
     for (name, group) in [("the control group".to_owned(), &status.control)].into_iter().chain(shards) {
@@ -127,15 +127,15 @@ pub(super) fn stopped(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// The cluster was built to survive a loss, and would not survive the next one.
-pub(super) fn no_further_loss(status: &ClusterStatus, found: &mut Vec<Problem>) {
+/// The cluster is sized to tolerate a failure, but would not survive another one.
+pub(super) fn no_failure_tolerance(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let control = &status.control;
     let missing = missing(status, control);
-    let there = control.voters.len() - missing.len();
-    if control.leader.is_some() && control.voters.len() > 2 && there == control.quorum() {
+    let available = control.voters.len() - missing.len();
+    if control.leader.is_some() && control.voters.len() > 2 && available == control.quorum() {
         found.push(critical(
             format!(
-                "the control group cannot tolerate another failure: {there} of {} voters are up",
+                "the control group cannot tolerate another failure: {available} of {} voters are up",
                 control.voters.len()
             ),
             format!(
@@ -156,20 +156,21 @@ pub(super) fn even(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// A new shard is with one member at first. Until others have copies, its loss is the loss of the shard.
-fn lacks_copies(status: &ClusterStatus, shard: &ShardView) -> bool {
+/// A new shard starts on one member. Until it is replicated, losing that member loses the shard.
+fn is_under_replicated(status: &ClusterStatus, shard: &ShardView) -> bool {
     let voters = shard.group.voters.len();
     (1..3).contains(&voters) && voters < status.members.len().min(status.replication_factor as usize)
 }
 
-pub(super) fn too_few_copies(status: &ClusterStatus, found: &mut Vec<Problem>) {
+pub(super) fn under_replicated(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state == State::Initialized && status.shards.is_empty() {
         found.push(critical(
             "the cluster is new, and has no shards yet",
             "wait a few seconds and check again",
         ));
     }
-    let few: Vec<&ShardView> = status.shards.iter().filter(|shard| lacks_copies(status, shard)).collect();
+    let few: Vec<&ShardView> =
+        status.shards.iter().filter(|shard| is_under_replicated(status, shard)).collect();
     if !few.is_empty() {
         found.push(critical(
             format!(
@@ -181,10 +182,10 @@ pub(super) fn too_few_copies(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// Shards whose replicas are not where the placement wants them.
+/// Shards whose replicas do not match the placement.
 pub(super) fn moving(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let elsewhere = |shard: &&ShardView| {
-        if lacks_copies(status, shard) {
+        if is_under_replicated(status, shard) {
             return false;
         }
         let group = &shard.group;
@@ -201,7 +202,7 @@ pub(super) fn moving(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// Followers that miss many entries. Of one that is not there this is no news.
+/// Followers that lag by many entries. Unavailable members are reported by other rules.
 pub(super) fn lagging(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let control = ("the control group".to_owned(), &status.control);
     let shards = status.shards.iter().map(|shard| (format!("shard {}", shard.shard), &shard.group));
@@ -216,7 +217,7 @@ pub(super) fn lagging(status: &ClusterStatus, found: &mut Vec<Problem>) {
         }
     }
     for (id, (lag, name, groups)) in worst {
-        if !status.member(id).is_some_and(is_there) {
+        if !status.member(id).is_some_and(is_available) {
             continue;
         }
         found.push(warning(
@@ -259,7 +260,7 @@ pub(super) fn old_checkpoints(status: &ClusterStatus, found: &mut Vec<Problem>) 
     }
 }
 
-/// `shard 3 is`... without the verb: `shard 3` or `shards 0, 3 and 7`.
+/// `shard 3` or `shards 0, 3 and 7`.
 fn numbered(shards: &[&ShardView]) -> String {
     let numbers: Vec<String> = shards.iter().map(|shard| shard.shard.to_string()).collect();
     format!("{} {}", if shards.len() == 1 { "shard" } else { "shards" }, list(&numbers, "and"))

@@ -1,16 +1,18 @@
-//! A rule about points that wait for InfluxDB.
+//! A rule about points queued for InfluxDB.
 
 use super::format::{count, list, span, warning};
 use crate::{ClusterStatus, InfluxView, Problem};
 use std::collections::BTreeMap;
 
-/// A restart of InfluxDB takes less, in seconds.
-const PATIENCE: u64 = 60;
+/// Warning threshold, longer than a restart of InfluxDB takes.
+const WAITING_SECONDS_MAX: u64 = 60;
 
 pub(super) fn waiting(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let mut by_name: BTreeMap<&str, Vec<(&str, &InfluxView)>> = BTreeMap::new();
     for member in &status.members {
-        for influxdb in member.influxdb.iter().filter(|influxdb| influxdb.waiting_seconds >= PATIENCE) {
+        for influxdb in
+            member.influxdb.iter().filter(|influxdb| influxdb.waiting_seconds >= WAITING_SECONDS_MAX)
+        {
             by_name.entry(&influxdb.name).or_default().push((status.name(&member.id), influxdb));
         }
     }

@@ -1,10 +1,10 @@
-//! A rule about members that went on without a majority.
+//! A rule about members that are or were isolated.
 
 use super::format::{count, critical, span, warning};
 use crate::{AloneView, ClusterStatus, MemberStatus, Problem};
 
-/// Seconds for which it is told that a member was alone.
-const TOLD: i64 = 3600;
+/// How long a past isolation is still reported.
+const REPORT_SECONDS: i64 = 3600;
 
 pub(super) fn alone(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let now = status.time_ms / 1000;
@@ -20,7 +20,7 @@ pub(super) fn alone(status: &ClusterStatus, found: &mut Vec<Problem>) {
                 format!("{name} has been isolated for {}: it continues without quorum", span(now - since)),
                 "restart the other members: it will backfill the points that it has accepted. Until then its notifications are based on its own points, and no task can be changed. If they will never come back: kapacitorctl recover",
             )),
-            Some(until) if now - until < TOLD => found.push(warning(
+            Some(until) if now - until < REPORT_SECONDS => found.push(warning(
                 format!(
                     "{name} was isolated for {} and backfilled {}; {} differed from what it had reported",
                     span(until - since),

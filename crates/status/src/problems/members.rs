@@ -1,21 +1,21 @@
-//! Rules about members: those that are not there, not yet there, or differ from the others.
+//! Rules about members that are unavailable, still joining, or inconsistent with the others.
 
-use super::format::{count, critical, is_there, list, span, warning};
+use super::format::{count, critical, is_available, list, span, warning};
 use super::groups::lacks_quorum;
 use crate::{ClusterStatus, MemberStatus, MemberView, Problem, State};
 use std::collections::BTreeMap;
 
 /// Seconds that a member may take to join.
-const JOINING_MAX: i64 = 120;
+const JOINING_SECONDS_MAX: i64 = 120;
 
-/// Milliseconds by which clocks may differ. This is more than a slow member takes to answer.
-const CLOCKS_DIFFER_MAX: i64 = 5_000;
+/// Tolerated clock skew. It exceeds the response time of a slow member.
+const CLOCK_SKEW_MS_MAX: i64 = 5_000;
 
 pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state != State::Uninitialized {
         return;
     }
-    let others = status.members.iter().filter(|member| !member.this && is_there(member)).count();
+    let others = status.members.iter().filter(|member| !member.this && is_available(member)).count();
     let rpc = status.members.iter().find(|member| member.this).map(|member| member.rpc_address.as_str());
     found.push(critical(
         format!("{} belongs to no cluster yet; it sees {}", status.member_name, count(others, "other member")),
@@ -26,9 +26,9 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     ));
 }
 
-/// Members that are down are an alarm; those that were stopped in order only a note.
+/// A member that is down is critical; one that shut down gracefully is a warning.
 pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    // Without a quorum nobody can agree on a removal.
+    // A removal needs quorum.
     let removable = !lacks_quorum(status);
     for member in &status.members {
         let since = age(status, member).map(|age| format!(" for {}", span(age))).unwrap_or_default();
@@ -84,7 +84,7 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
 pub(super) fn joining(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let joining = status.members.iter().filter(|member| member.status == MemberStatus::Joining);
     for member in joining {
-        let Some(age) = age(status, member).filter(|age| *age > JOINING_MAX) else { continue };
+        let Some(age) = age(status, member).filter(|age| *age > JOINING_SECONDS_MAX) else { continue };
         found.push(warning(
             format!("{} has been joining for {}", status.name(&member.id), span(age)),
             format!(
@@ -95,7 +95,7 @@ pub(super) fn joining(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// Fewer members than the configuration wants replicas, or too few to lose one.
+/// Too few members to tolerate a failure.
 pub(super) fn too_few(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let members = status.members.iter().filter(|member| member.status != MemberStatus::Joining).count();
     let advice = "add members until there are three: kapacitorctl member add HOST:9091";
@@ -110,22 +110,22 @@ pub(super) fn too_few(status: &ClusterStatus, found: &mut Vec<Problem>) {
 }
 
 pub(super) fn clocks(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    let apart: Vec<String> = status
+    let skewed: Vec<String> = status
         .members
         .iter()
         .filter_map(|member| {
             let ahead = member.clock_ahead_ms?;
-            if ahead.unsigned_abs() <= CLOCKS_DIFFER_MAX.unsigned_abs() {
+            if ahead.unsigned_abs() <= CLOCK_SKEW_MS_MAX.unsigned_abs() {
                 return None;
             }
-            let way = if ahead > 0 { "ahead" } else { "behind" };
+            let direction = if ahead > 0 { "ahead" } else { "behind" };
             let span = span(i64::try_from(ahead.unsigned_abs() / 1000).unwrap_or(i64::MAX));
-            Some(format!("{} by {span} {way}", status.name(&member.id)))
+            Some(format!("{} by {span} {direction}", status.name(&member.id)))
         })
         .collect();
-    if !apart.is_empty() {
+    if !skewed.is_empty() {
         found.push(warning(
-            format!("clocks differ from that of {}: {}", status.member_name, list(&apart, "and")),
+            format!("clocks differ from that of {}: {}", status.member_name, list(&skewed, "and")),
             "synchronise the clocks of all members (NTP, chrony): points without a time, barriers and deadmen follow the clocks of the members that accept the writes",
         ));
     }
@@ -146,7 +146,7 @@ pub(super) fn versions(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// Seconds since a member has its status; `None` when nobody knows.
+/// Seconds since the member's status last changed, if known.
 fn age(status: &ClusterStatus, member: &MemberView) -> Option<i64> {
     (member.since > 0).then(|| (status.time_ms / 1000).saturating_sub(member.since).max(0))
 }

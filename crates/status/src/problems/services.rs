@@ -1,10 +1,10 @@
-//! A rule about services that alerts cannot be sent through, because of the configuration of members.
+//! A rule about alert services that a member's configuration makes unusable.
 
 use super::format::{critical, list, warning};
 use crate::{ClusterStatus, Problem, ServiceView};
 use std::collections::BTreeMap;
 
-/// That `servers` cannot use a service, and what to do about it.
+/// The problem that `servers` cannot use a service.
 pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
     let ServiceView { name, why, off, handlers } = service;
     let handlers = list(handlers, "and");

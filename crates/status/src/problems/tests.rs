@@ -1,4 +1,4 @@
-//! The rules as a table: what is changed in a healthy cluster of three, and what is then found.
+//! Table-driven tests of the rules: a change to a healthy cluster, and the problems expected from it.
 
 use super::format::{list, span};
 use super::*;
@@ -69,7 +69,7 @@ fn service(off: bool, handlers: &[&str]) -> ServiceView {
     ServiceView { name: "slack".to_owned(), why: "no file".to_owned(), off, handlers: ids(handlers) }
 }
 
-/// Members, what happens, and of each problem: whether it is critical, words of it and of the advice.
+/// The members, the change, and for each problem: whether it is critical, and substrings of its description and advice.
 type Row = (&'static [&'static str], Change, &'static [(bool, &'static str, &'static str)]);
 
 const THREE: &[&str] = &["a", "b", "c"];
@@ -219,7 +219,7 @@ const ROWS: &[Row] = &[
         ],
     ),
     (
-        // Nobody is left who could agree that the others are down.
+        // Without quorum the others cannot be marked as down.
         THREE,
         |status| {
             status.control.leader = None;
@@ -318,7 +318,7 @@ const ROWS: &[Row] = &[
             let lately = gossip.map(|(reason, number)| (reason.to_owned(), number)).into();
             status.gossip = Some(GossipView { rejected_lately: lately, ..GossipView::default() });
             let lately = [("certificate".to_owned(), 4)].into();
-            // Earlier refusals are over.
+            // Earlier rejections are no longer reported.
             let rejected = [("certificate".to_owned(), 9), ("secret".to_owned(), 9)].into();
             status.rpc = Some(RpcView { rejected, rejected_lately: lately });
         },
@@ -348,7 +348,7 @@ fn each_fault_is_found_with_advice() {
 }
 
 #[test]
-fn nobody_is_told_to_remove_members_without_a_quorum() {
+fn removal_is_not_advised_without_quorum() {
     let mut status = healthy(THREE);
     down(&mut status, "b");
     down(&mut status, "c");
@@ -381,7 +381,7 @@ fn members_are_found() {
 }
 
 #[test]
-fn words() {
+fn lists_and_durations_are_formatted() {
     let many: Vec<String> = (0..12).map(|n| n.to_string()).collect();
     assert_eq!(list(&many, "and"), "0, 1, 2, 3, 4, 5, 6, 7 and 4 more");
     for (seconds, text) in [(-5, "0s"), (59, "59s"), (61, "1m1s"), (7322, "2h2m"), (200_000, "2d7h")] {
@@ -390,7 +390,7 @@ fn words() {
 }
 
 #[test]
-fn json_is_read_back() {
+fn json_round_trips() {
     let status = healthy(THREE);
     let json = serde_json::to_value(&status).expect("JSON");
     assert_eq!((&json["state"], &json["members"][0]["status"]), (&"initialized".into(), &"alive".into()));

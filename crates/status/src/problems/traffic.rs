@@ -1,10 +1,10 @@
-//! Rules about what a member refused from others: wrong secrets, clocks, clusters, versions.
+//! Rules about rejected peer traffic: mismatched secrets, clocks, clusters or versions.
 
 use super::format::warning;
 use crate::{ClusterStatus, Problem};
 use std::collections::BTreeMap;
 
-/// Advice for reasons of refusal. Each is found by a part of the reason's name.
+/// Advice for each rejection reason, matched by substring.
 const HINTS: &[(&str, &str)] = &[
     (
         "key",
@@ -36,8 +36,8 @@ const HINTS: &[(&str, &str)] = &[
     ("version", "a member speaks another protocol: run compatible versions on all members"),
 ];
 
-/// For reasons that hint at nothing in particular.
-const OTHERS: &str = "something else sends to this port: close it to all but the members";
+/// Advice for all other reasons.
+const DEFAULT_HINT: &str = "something else sends to this port: close it to all but the members";
 
 pub(super) fn gossip(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if let Some(gossip) = &status.gossip {
@@ -53,7 +53,8 @@ pub(super) fn rpc(status: &ClusterStatus, found: &mut Vec<Problem>) {
 
 fn refused(status: &ClusterStatus, what: &str, reasons: &BTreeMap<String, u64>, found: &mut Vec<Problem>) {
     for (reason, number) in reasons {
-        let hint = HINTS.iter().find(|(part, _)| reason.contains(part)).map_or(OTHERS, |(_, advice)| advice);
+        let hint =
+            HINTS.iter().find(|(part, _)| reason.contains(part)).map_or(DEFAULT_HINT, |(_, advice)| advice);
         found.push(warning(
             format!(
                 "{} refused {number} {what} in the last minutes: {}",
