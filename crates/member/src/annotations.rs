@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// Memory for the annotations of all alerts.
 const BYTES_MAX: usize = 32 << 20;
 
-/// Memory of an entry besides its strings, about.
+/// Approximate memory of an entry, excluding its strings.
 const ENTRY_BYTES: usize = 150;
 
 #[derive(Default)]

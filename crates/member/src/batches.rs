@@ -3,10 +3,9 @@
 use effects::outlet::EVENTS_MAX;
 use model::Event;
 
-/// Bytes of the events in one command. A Raft group takes no command above 32 MiB.
+/// Maximum size of the events in one command. Raft rejects commands above 32 MiB.
 const COMMAND_BYTES_MAX: u64 = 8 << 20;
 
-/// Cuts a list into parts with the events for one command each.
 pub fn command_parts<T>(list: Vec<T>, event: impl Fn(&T) -> &Event) -> Vec<Vec<T>> {
     let mut parts: Vec<Vec<T>> = Vec::new();
     let mut bytes = 0;
@@ -30,7 +29,7 @@ mod tests {
     use model::{EventState, Level, TagSet};
 
     #[test]
-    fn events_are_cut_into_commands() {
+    fn events_are_split_into_commands() {
         let event = |bytes: u64| {
             let details = "x".repeat(bytes as usize);
             let message = String::new();

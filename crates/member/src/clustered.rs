@@ -1,10 +1,10 @@
-//! A member of a cluster: its part in the control group and in the groups of its shards, and its
-//! ways to the other members.
+//! A cluster member: its part in the control group and the shard groups, and its connections to other members.
 //!
-//! [`machine`] is the catalog under Raft, [`propose`] changes it from anywhere. [`shards`] keeps the
-//! [`replica`]s that the catalog wants here; [`leadership`] looks after each. Points go through a [`sender`] to the
-//! leader of their shard; [`backfill`] sends those that the member took alone. [`checkpoint`] is how checkpoints travel. [`join`] joins, [`bootstrap`] founds; [`placement`] says who
-//! keeps what, on the control group's leader. [`serve`] answers other members, [`gather`] asks them.
+//! [`machine`] replicates the catalog and [`propose`] changes it. [`shards`] runs the [`replica`]s assigned to this member,
+//! [`leadership`] supervises each, and [`checkpoint`] replicates their checkpoints. A [`sender`] forwards points to the
+//! shard leader; [`backfill`] sends those accepted while isolated. [`bootstrap`] and [`join`] form the cluster,
+//! [`placement`] assigns replicas, and [`admin`] serves operators. [`serve`] handles peer requests; [`gather`] queries
+//! peers.
 
 mod admin;
 mod backfill;
@@ -56,8 +56,8 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use unsent::Sender;
 
-/// Longest wait of a stopping member until the others have applied its last reports.
-const CONFIRMATION_MAX: Duration = Duration::from_secs(2);
+/// How long a stopping member waits for the others to apply its last reports.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct Member {
     host: Arc<Host>,
@@ -74,26 +74,25 @@ pub struct Member {
     carrier: Arc<dyn Carrier>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
     senders: Vec<Arc<Sender>>,
-    /// It knows what is agreed on.
+    /// Whether the local catalog is up to date.
     current: watch::Sender<bool>,
-    /// It has known that at some time since its start.
+    /// Whether it has been up to date at any time since startup.
     caught_up: AtomicBool,
-    /// Since when it hears no majority of its cluster.
+    /// When quorum was lost.
     lost: Mutex<Option<Instant>>,
-    /// No other member has to bring points first.
-    in_order: watch::Sender<bool>,
-    /// Where its writes go.
+    /// False while writes must wait for another member's backfill.
+    backfill_done: watch::Sender<bool>,
     write_target: watch::Sender<WriteTarget>,
-    /// It leads no shard, and publishes no events.
+    /// While set, this member leads no shard and publishes no events.
     isolated: watch::Sender<bool>,
-    /// Why the member must not go on.
+    /// The reason why the member must shut down.
     ended: watch::Sender<Option<String>>,
     stopping: AtomicBool,
-    /// Runs the groups and the traffic with other members.
+    /// Runs the Raft groups and peer traffic.
     runtime: Mutex<Option<Runtime>>,
 }
 
-/// The number of a member, from the id in its data directory.
+/// Derives the member ID from the UUID in the data directory.
 pub fn member_id(uuid: &str) -> Result<MemberId, Error> {
     let parsed = uuid::Uuid::parse_str(uuid.trim()).map_err(|error| {
         Error::Cluster(format!("the file server.id of the data directory holds {uuid:?}, which is not a UUID ({error}); remove it to get a new one"))
@@ -102,8 +101,7 @@ pub fn member_id(uuid: &str) -> Result<MemberId, Error> {
     Ok(high ^ low)
 }
 
-/// The address that connections to other members are made from: that of the peer port, where it is
-/// bound to one.
+/// The source address for peer connections: that of the peer port, if it is bound to a specific one.
 fn local_ip(bind: &str) -> Option<IpAddr> {
     let host = bind.rsplit_once(':').map_or(bind, |(host, _)| host);
     let ip: IpAddr = host.trim_start_matches('[').trim_end_matches(']').parse().ok()?;
@@ -111,14 +109,14 @@ fn local_ip(bind: &str) -> Option<IpAddr> {
 }
 
 impl Member {
-    /// Opens the peer ports and the control group. What the member had alone becomes the beginning of the cluster.
+    /// Opens the peer ports and the control group. Existing standalone data becomes the cluster's initial state.
     pub fn open(
         host: &Arc<Host>,
         mut options: ClusterOptions,
         runtime: Runtime,
     ) -> Result<Arc<Member>, Error> {
         if options.is_witness() {
-            // The others are asked for votes first.
+            // A longer election timeout lets the other members campaign first.
             let election = options.raft.election.clone();
             options.raft.election = election.end..election.end * 2;
         }
@@ -176,7 +174,7 @@ impl Member {
             current: watch::Sender::new(false),
             caught_up: AtomicBool::new(false),
             lost: Mutex::default(),
-            in_order: watch::Sender::new(true),
+            backfill_done: watch::Sender::new(true),
             write_target: watch::Sender::default(),
             isolated: watch::Sender::default(),
             ended: watch::Sender::new(None),
@@ -211,7 +209,6 @@ impl Member {
         &self.control
     }
 
-    /// The way to other members.
     fn carrier(&self) -> &(impl Carrier + ?Sized) {
         &*self.carrier
     }
@@ -220,12 +217,11 @@ impl Member {
         &*self.network
     }
 
-    /// Since the process started.
     fn age(&self) -> Duration {
         self.started.elapsed()
     }
 
-    /// Folder for snapshots on their way.
+    /// Directory for snapshots in transit.
     fn spool(&self) -> PathBuf {
         spool(&self.host)
     }
@@ -238,13 +234,12 @@ impl Member {
         self.stopping.load(Relaxed)
     }
 
-    /// Has the server stop, because the member has no part in the cluster any more. What it took it
-    /// still brings to where it belongs.
+    /// Requests a shutdown because the member has left the cluster. Accepted writes are still forwarded.
     fn end(&self, why: String) {
         self.ended.send_if_modified(|ended| ended.is_none() && ended.replace(why).is_none());
     }
 
-    /// Hands over all that this member leads, says farewell, and takes part no more.
+    /// Transfers leadership of all groups, then leaves gossip.
     async fn transfer_all_leadership(&self, limit: Duration) {
         self.stopping.store(true, Relaxed);
         let begun = Instant::now();
@@ -260,11 +255,12 @@ impl Member {
         if self.no_quorum().is_none() {
             // The other member of a pair continues in isolation from what it has applied.
             let applied = *self.replicated().applied.borrow();
-            let _ = tokio::time::timeout(CONFIRMATION_MAX, self.settle_all(applied, Settled::InForce)).await;
+            let _ =
+                tokio::time::timeout(CONFIRMATION_TIMEOUT, self.settle_all(applied, Settled::InForce)).await;
         }
         let all = self.groups.all();
-        let handed = futures::future::join_all(all.iter().map(|group| self.transfer_leadership(group)));
-        if tokio::time::timeout(limit, handed).await.is_err() {
+        let transfers = futures::future::join_all(all.iter().map(|group| self.transfer_leadership(group)));
+        if tokio::time::timeout(limit, transfers).await.is_err() {
             tracing::warn!(
                 "leadership was not transferred in time; the other members will elect new leaders"
             );
@@ -273,14 +269,14 @@ impl Member {
         tracing::info!(took = ?begun.elapsed(), "transferred leadership");
     }
 
-    /// Lets another member lead a group if this one is a witness. It led only because it had the most of the log.
-    async fn rest(&self, group: &Group) {
+    /// Transfers leadership if this member is a witness, which is only elected for having the longest log.
+    async fn yield_if_witness(&self, group: &Group) {
         if self.options.is_witness() {
             self.transfer_leadership(group).await;
         }
     }
 
-    /// Hands a group over to the first of its voters that is there.
+    /// Transfers leadership to the most up-to-date reachable voter that accepts it.
     async fn transfer_leadership(&self, group: &Group) {
         let status = group.status();
         if !status.leads() {
@@ -308,7 +304,7 @@ fn spool(host: &Host) -> PathBuf {
     host.options.data_dir.join("snapshots")
 }
 
-/// Starts gossip and the connections of a real member.
+/// Starts gossip and peer connections on real sockets.
 fn open_sockets(
     options: &ClusterOptions,
     identity: &Identity,
@@ -334,7 +330,7 @@ fn start_gossip(options: &ClusterOptions, me: MemberId, uuid: &str, cluster: &st
         version: catalog::version::advertise(&options.version),
         started: shard::clock::wall() / 1_000_000,
     };
-    let told = gossip::Options {
+    let gossip_options = gossip::Options {
         bind: options.gossip_bind.clone(),
         advertise: options.gossip_advertise.clone(),
         peers: options.peers.clone(),
@@ -342,5 +338,5 @@ fn start_gossip(options: &ClusterOptions, me: MemberId, uuid: &str, cluster: &st
         cluster: cluster.to_owned(),
         ..gossip::Options::default()
     };
-    Gossip::start(told, about).map_err(|error| Error::Cluster(error.to_string()))
+    Gossip::start(gossip_options, about).map_err(|error| Error::Cluster(error.to_string()))
 }

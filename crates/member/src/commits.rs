@@ -1,5 +1,5 @@
-//! Follow-ups of catalog commands besides deliveries: redefines handlers at the deliverer, corrects the
-//! counts of inhibited alerts, and warns operators of broken match expressions and of circles between topics.
+//! Side effects of catalog commands other than deliveries: updates handlers in the deliverer, corrects the counts of
+//! inhibited alerts, and warns about failing match expressions and cycles between topics.
 
 use alert::{Decision, Reason, Role, Verdict};
 use catalog::{Catalog, Command};
@@ -11,23 +11,21 @@ use pipeline::task::Task;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// Match expressions that fail are told so often a second at most.
+/// Maximum log lines per second about failing match expressions.
 const LINES_MAX: u32 = 20;
 
-/// Handlers whose circles are remembered, so that each is told once.
-const CIRCLES_MAX: usize = 1000;
+/// Maximum handlers remembered so that each cycle is logged once.
+const CYCLES_MAX: usize = 1000;
 
-/// Handlers that commands touched.
 #[derive(Default)]
 pub struct ChangedHandlers {
-    /// Topics whose handlers may be others now.
+    /// Topics whose handlers may have changed.
     topics: Vec<Name>,
-    /// Handlers that are gone: topic, id.
-    gone: Vec<(Name, Name)>,
+    /// Topic and ID of each removed handler.
+    removed: Vec<(Name, Name)>,
 }
 
 impl ChangedHandlers {
-    /// Notes what a command touches.
     pub fn note(&mut self, command: &Command) {
         match command {
             Command::SetTopicHandlers { topic, .. } => self.topics.push(topic.clone()),
@@ -41,18 +39,18 @@ impl ChangedHandlers {
             }
             Command::ReplaceHandler { topic, id, handler, .. } => {
                 if *id != handler.id {
-                    self.gone.push((topic.clone(), id.clone()));
+                    self.removed.push((topic.clone(), id.clone()));
                 }
                 self.topics.push(topic.clone());
             }
-            Command::DeleteHandler { topic, id, .. } => self.gone.push((topic.clone(), id.clone())),
+            Command::DeleteHandler { topic, id, .. } => self.removed.push((topic.clone(), id.clone())),
             _ => {}
         }
     }
 
-    /// Lets what waits for the handlers go where they lead now.
-    pub fn carry_out(self, catalog: &RwLock<Catalog>, deliverer: &Deliverer) {
-        for (topic, id) in &self.gone {
+    /// Redirects queued deliveries to the handlers' new definitions.
+    pub fn execute(self, catalog: &RwLock<Catalog>, deliverer: &Deliverer) {
+        for (topic, id) in &self.removed {
             deliverer.retire_handler(topic, id);
         }
         if self.topics.is_empty() {
@@ -68,40 +66,43 @@ impl ChangedHandlers {
     }
 }
 
-/// Which events of a command are held back, by their places.
+/// The positions of a command's inhibited events.
 pub fn inhibited(decisions: &[Decision]) -> Vec<u32> {
     let decisions = decisions.iter().enumerate();
     let held = decisions.filter(|(_, decision)| decision.reason == Reason::Inhibited);
     held.map(|(at, _)| at as u32).collect()
 }
 
-/// Takes back that an alert's event was counted as triggered, on the member that counted it.
+/// Recounts a triggered event as inhibited, on the member that counted it.
 pub fn count_inhibited(task: Option<&Task>, node: &str, level: Level) {
-    // A task that stopped in the meantime has taken its figures along.
+    // A task that has stopped has no statistics left.
     let Some(task) = task else { return };
     if let Some(at) = task.names.iter().position(|name| **name == *node) {
         pipeline::nodes::alert::count_inhibited(task.stats(at), level);
     }
 }
 
-/// Tells what is wrong with handlers, so often as is of use.
+/// Rate-limited warnings about misconfigured handlers.
 #[derive(Default)]
-pub struct HandlerWarnings(Mutex<Told>);
+pub struct HandlerWarnings(Mutex<WarningState>);
 
-struct Told {
+struct WarningState {
     throttle: LogThrottle,
-    circles: BTreeSet<(Name, Name)>,
+    cycles: BTreeSet<(Name, Name)>,
 }
 
-impl Default for Told {
-    fn default() -> Told {
-        Told { throttle: LogThrottle::new(LINES_MAX, Duration::from_secs(1)), circles: BTreeSet::new() }
+impl Default for WarningState {
+    fn default() -> WarningState {
+        WarningState {
+            throttle: LogThrottle::new(LINES_MAX, Duration::from_secs(1)),
+            cycles: BTreeSet::new(),
+        }
     }
 }
 
 impl HandlerWarnings {
-    /// Tells what decisions show, of the topics that are this member's to tell of.
-    pub fn tell(&self, decisions: &[Decision], mine: impl Fn(&Name) -> bool) {
+    /// Logs the problems in `decisions`, for the topics that this member owns.
+    pub fn log(&self, decisions: &[Decision], mine: impl Fn(&Name) -> bool) {
         for topic in decisions.iter().flat_map(|decision| &decision.topics) {
             for (handler, verdict) in &topic.offer.handlers {
                 let fine = match verdict {
@@ -114,28 +115,28 @@ impl HandlerWarnings {
                     Verdict::MatchFailed(_) | Verdict::Circle => false,
                 };
                 if !fine && mine(&topic.topic) {
-                    self.complain(&topic.topic, &handler.id, verdict);
+                    self.log_problem(&topic.topic, &handler.id, verdict);
                 }
             }
         }
     }
 
-    fn complain(&self, topic: &Name, handler: &Name, verdict: &Verdict) {
-        let mut told = self.0.lock();
+    fn log_problem(&self, topic: &Name, handler: &Name, verdict: &Verdict) {
+        let mut state = self.0.lock();
         match verdict {
             Verdict::MatchFailed(error) => {
-                if told.may_tell() {
+                if state.may_log() {
                     tracing::error!(service = "alert", %handler, %topic, err = error, "failed to evaluate match expression");
                 }
             }
             Verdict::Published { again, .. } => {
-                if told.is_new_circle(topic, handler) {
+                if state.is_new_cycle(topic, handler) {
                     let again: Vec<&str> = again.iter().map(|topic| &**topic).collect();
                     tracing::warn!(service = "alert", %handler, %topic, again = again.join(","), "a handler publishes events to topics that already have them; each topic accepts an event once. Do the handlers of these topics publish in a cycle?");
                 }
             }
             Verdict::Circle => {
-                if told.is_new_circle(topic, handler) {
+                if state.is_new_cycle(topic, handler) {
                     tracing::warn!(service = "alert", %handler, %topic, "an aggregate receives its own events and ignores them. Change its topic, or give it a match expression");
                 }
             }
@@ -148,8 +149,8 @@ impl HandlerWarnings {
     }
 }
 
-impl Told {
-    fn may_tell(&mut self) -> bool {
+impl WarningState {
+    fn may_log(&mut self) -> bool {
         let suppressed = self.throttle.due(Instant::now());
         if let Some(lines @ 1..) = suppressed {
             tracing::warn!(lines, "log lines about match expressions suppressed: too many per second");
@@ -157,7 +158,7 @@ impl Told {
         suppressed.is_some()
     }
 
-    fn is_new_circle(&mut self, topic: &Name, handler: &Name) -> bool {
-        self.circles.len() < CIRCLES_MAX && self.circles.insert((topic.clone(), handler.clone()))
+    fn is_new_cycle(&mut self, topic: &Name, handler: &Name) -> bool {
+        self.cycles.len() < CYCLES_MAX && self.cycles.insert((topic.clone(), handler.clone()))
     }
 }

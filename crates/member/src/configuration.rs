@@ -1,4 +1,4 @@
-//! The configuration in force: files and environment, with the overrides that the members have agreed on.
+//! The effective configuration: files and environment, plus the replicated overrides.
 
 use crate::options::{Configure, Configured, Options};
 use arc_swap::ArcSwap;
@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// Time after which sections that were refused are tried again: the file that they lack may be there.
-const RETRY: Duration = Duration::from_secs(5);
+/// Rejected sections are retried, because a missing file may have appeared.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// The sections whose overrides this member does without, and why.
+/// The sections whose overrides this member ignores, with the reasons.
 #[derive(Default)]
 struct Refused {
     sections: BTreeMap<String, String>,
@@ -29,16 +29,16 @@ pub struct Configuration {
     configure: Configure,
     /// For tasks that are built from now on.
     pub server: ArcSwap<Server>,
-    /// The configuration in force.
+    /// The effective configuration.
     pub current: watch::Sender<Arc<Config>>,
-    /// Of the overrides that were applied last.
+    /// Revision of the last applied overrides.
     revision: Mutex<u64>,
     refused: Mutex<Refused>,
     pub unusable: LastSearch,
 }
 
 impl Configuration {
-    /// Brings overrides into the options of an engine.
+    /// Applies the overrides to `options`.
     pub fn open(options: &mut Options, overrides: &ConfigOverrides) -> Configuration {
         let base = options.services.config.clone();
         let skipped = if base.skip_config_overrides { overrides.revision } else { 0 };
@@ -60,22 +60,21 @@ impl Configuration {
     }
 
     /// The overrides, if the API may change the configuration.
-    pub fn overrides(&self, replicated: &ConfigOverrides) -> Option<Overrides> {
-        let overrides = match replicated.revision {
+    pub fn overrides(&self, stored: &ConfigOverrides) -> Option<Overrides> {
+        let overrides = match stored.revision {
             0 => Overrides::default(),
-            // Another version has written what this one cannot read.
-            _ => serde_json::from_str(&replicated.json).unwrap_or_default(),
+            // Another version may have written overrides that this one cannot parse.
+            _ => serde_json::from_str(&stored.json).unwrap_or_default(),
         };
         self.base.config_override.enabled.then_some(overrides)
     }
 
-    /// What overrides lead to, if they are new, or if a section that was refused can be used now.
-    pub(crate) fn follow(&self, replicated: &ConfigOverrides) -> Option<(Arc<Config>, Configured)> {
-        let overrides = self.overrides(replicated)?;
-        let is_new =
-            std::mem::replace(&mut *self.revision.lock(), replicated.revision) != replicated.revision;
+    /// Returns the resulting configuration if the overrides are new, or if a rejected section has become valid.
+    pub(crate) fn follow(&self, stored: &ConfigOverrides) -> Option<(Arc<Config>, Configured)> {
+        let overrides = self.overrides(stored)?;
+        let is_new = std::mem::replace(&mut *self.revision.lock(), stored.revision) != stored.revision;
         let mut refused = self.refused.lock();
-        let is_due = refused.tried.is_some_and(|tried| tried.elapsed() >= RETRY);
+        let is_due = refused.tried.is_some_and(|tried| tried.elapsed() >= RETRY_DELAY);
         if !is_new && (refused.sections.is_empty() || !is_due) {
             return None;
         }
@@ -105,7 +104,7 @@ impl Configuration {
         refused.collect()
     }
 
-    /// Leaves out the sections that this member refuses.
+    /// Omits the sections that this member rejects.
     pub fn accepted(&self, overrides: &Overrides, refused: impl Fn(&str, &str)) -> Overrides {
         if self.try_out(overrides, "").is_ok() {
             return overrides.clone();
@@ -122,7 +121,7 @@ impl Configuration {
         })
     }
 
-    /// Checks a configuration, and makes what it describes. `place` is the element that has changed, for errors.
+    /// Validates a configuration and builds its services. `place` names the changed element in errors.
     pub fn try_out(&self, overrides: &Overrides, place: &str) -> Result<(Arc<Config>, Configured), String> {
         let config = self.base.with(overrides)?;
         let hidden = |text| config.without_secrets(text);
@@ -136,7 +135,7 @@ impl Configuration {
     }
 }
 
-/// The result of the last search, and when the next one is due.
+/// The last search for unusable services, and when the next one is due.
 #[derive(Default)]
 pub struct LastSearch(pub(crate) Mutex<Option<(Vec<ServiceView>, Instant)>>);
 

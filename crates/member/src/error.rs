@@ -4,21 +4,20 @@ use shard::entry::POINTS_BYTES_MAX;
 use status::ClusterError;
 use std::time::Duration;
 
-/// The engine cannot be opened or go on.
+/// The member cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The store.
     #[error(transparent)]
     Store(#[from] store::Error),
-    /// The control state does not read.
+    /// The catalog cannot be read.
     #[error(transparent)]
     Catalog(#[from] catalog::Error),
     #[error(transparent)]
     Migration(#[from] Box<migrate::Error>),
-    /// A shard cannot be brought back.
+    /// A shard cannot be restored.
     #[error("{0}")]
     Shard(String),
-    /// The data directory was made for another number of shards.
+    /// The data directory was created with a different number of shards.
     #[error(
         "the data directory has {found} shards, the configuration says {wanted}: set [cluster] shards = {found}"
     )]
@@ -26,7 +25,6 @@ pub enum Error {
     /// The member cannot take part in its cluster.
     #[error("{0}")]
     Cluster(String),
-    /// A thread does not start.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
 }
@@ -40,21 +38,20 @@ pub fn needs_newer_build(index: u64, error: impl std::fmt::Display) -> String {
     )
 }
 
-/// A write is not taken.
+/// A write failed.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
     /// The body is not line protocol.
     #[error(transparent)]
     Line(#[from] line::Error),
-    /// The tasks do not keep up, and there is no room to queue more.
+    /// The tasks are behind and their queues are full.
     #[error(
         "timeout: tasks have been behind for {0:?}, their queues hold {1} bytes; slow down, or look for the slow task with kapacitor show"
     )]
     Busy(Duration, usize),
-    /// The log does not take it.
     #[error("cannot log the write: {0}")]
     Log(#[from] store::Error),
-    /// A shard has no leader, or it does not answer.
+    /// A shard has no leader, or the leader does not respond.
     #[error(
         "timeout: the cluster did not confirm the write within {0:?}: {1}; it may have been accepted, so retrying it may count points twice"
     )]
@@ -62,28 +59,27 @@ pub enum WriteError {
     /// The member cannot route writes now.
     #[error("{0}; nothing was accepted, retry on another member or later")]
     NotReady(String),
-    /// The server is stopping.
     #[error("the server is stopping: retry on another member or later")]
     Stopping,
 }
 
 impl WriteError {
-    /// The refusal of a write that would leave too large an entry in a shard's log.
+    /// Returns an error if the entry is too large for a shard's log.
     pub fn too_large(entry_bytes: usize) -> Option<WriteError> {
         let (bytes, limit) = (entry_bytes as u64, POINTS_BYTES_MAX as u64);
         (bytes > limit).then_some(WriteError::Log(store::Error::TooLarge { bytes, limit }))
     }
 }
 
-/// Why a change of the catalog was not made.
+/// Why a catalog change failed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
 pub enum ChangeError {
-    /// The catalog rejects it.
+    /// The catalog rejected it.
     Rejected(String),
-    /// It was not made, because it cannot be agreed on now.
+    /// It was not applied, because it cannot be committed now.
     Unavailable(String),
-    /// It may have been made.
+    /// It may have been applied.
     Unknown(String),
 }
 

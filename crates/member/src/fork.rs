@@ -1,5 +1,5 @@
-//! Makes the data that a member begins with when it goes on alone: the catalog with this member as the only one, and of each
-//! shard that it keeps the last checkpoint and the log behind it.
+//! Creates the initial data of an isolated member: the catalog with no other members, and the last checkpoint and subsequent
+//! log of each local shard.
 
 use crate::host::Host;
 use crate::replica::Replica;
@@ -21,37 +21,37 @@ use std::io::ErrorKind::NotFound;
 use std::path::Path;
 use store::{Batch, DataDir, Family, Log, State};
 
-/// The file that stands for whole data. It holds the time in seconds since the Unix epoch.
+/// Marker file that shows the copy is complete. Contains the time in Unix seconds.
 const BEGUN: &str = "begun";
 
-/// Key of a [`Begin`], where a member without others has nothing else.
+/// Key of a [`Begin`], in the Raft family, which a standalone member does not otherwise use.
 const BEGIN: &[u8] = b"begin";
 
 /// The last level of each alert, with the time of its event: by topic and event id.
 pub type Levels = BTreeMap<(Name, Name), (Time, Level)>;
 
-/// What was agreed on when the member went on alone.
+/// The committed state at the start of isolation.
 #[derive(Serialize, Deserialize)]
 pub struct Begin {
-    /// Index of the first entry behind the copy, by shard.
+    /// Index of the first entry after the copy, by shard.
     pub first: Vec<u64>,
     /// Empty from cluster version 3 on, where the catalog keeps a journal.
     pub levels: Levels,
-    /// The number of the last delivery that is agreed on.
+    /// ID of the last committed delivery.
     pub last_delivery: u64,
 }
 
-/// There is data of this member alone.
+/// Whether `dir` holds data from an isolation.
 pub fn exists(dir: &Path) -> bool {
     dir.join(BEGUN).exists()
 }
 
-/// When it went on alone, in seconds since the Unix epoch.
+/// When the isolation began, in Unix seconds.
 pub fn since(dir: &Path) -> Option<i64> {
     fs::read_to_string(dir.join(BEGUN)).ok()?.trim().parse().ok()
 }
 
-/// Forgets the data of this member alone.
+/// Deletes the data from an isolation.
 pub fn forget(dir: &Path) -> std::io::Result<()> {
     match fs::remove_file(dir.join(BEGUN)).and_then(|()| fs::remove_dir_all(dir)) {
         Err(error) if error.kind() != NotFound => Err(error),
@@ -67,7 +67,7 @@ pub fn make(host: &Host, dir: &Path) -> Result<(), String> {
     }
     fill(host, dir).map_err(|error| format!("cannot copy the committed state: {error}"))?;
     let now = (wall() / 1_000_000_000).to_string();
-    // It must survive a power failure, or the next start would drop what was taken.
+    // The marker must survive a power failure, or the next start would discard accepted points.
     let begun = DataDir::open(dir).and_then(|data_dir| data_dir.read_or_create(BEGUN, &now));
     begun.map(drop).map_err(|error| error.to_string())
 }
@@ -82,14 +82,14 @@ fn fill(host: &Host, dir: &Path) -> Result<(), crate::error::Error> {
     for shard in 0..host.options.shards {
         first.push(match host.replica(shard) {
             Some(replica) => copy_log(host, &replica, &state, &log)?,
-            // Others keep it: here it begins with nothing, behind the last event that is known of it.
+            // No local replica: start empty, after the shard's last known event.
             None => {
                 begin_log(host, &state, &log, shard, catalog.taken_of(shard).map_or(0, |last| last.index))?
             }
         });
     }
     for shard in 0..host.options.shards {
-        // This member may lack the last entries of a shard whose alerts it knows. What it takes now gets their indexes.
+        // The local log may lack the last entries whose alerts are in the catalog. New entries reuse their indexes.
         catalog.forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
     let levels = if catalog.has_reconciler() { Levels::new() } else { levels(&catalog) };
@@ -107,24 +107,24 @@ fn fill(host: &Host, dir: &Path) -> Result<(), crate::error::Error> {
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);
     commands.extend(others.map(|id| Command::RemoveMember { id, now }));
     for command in commands {
-        // None of them can be rejected: the others are members, and this one stays.
+        // These cannot be rejected: the others are members, and this one remains.
         let _ = catalog.apply(catalog.applied() + 1, &command);
     }
     let mut batch = Batch::new();
-    // Whoever finds Raft's marks takes it for a member of a cluster.
+    // Raft's keys would identify the copy as a cluster member's data.
     batch.delete_prefix(Family::Raft, b"");
     batch.append(changes(&mut catalog));
     state.write(&batch, false)?;
     let mut batch = Batch::new();
     batch.put(Family::Raft, BEGIN, crate::wire::encode(&Begin { first, levels, last_delivery }));
     state.write(&batch, true)?;
-    // The merge reports them, in their order with the later ones.
+    // The merge reports them, in order with later deliveries.
     host.replicated.forget_reported(delivered);
     Ok(())
 }
 
-/// Copies the log of a shard behind its checkpoint. What is not committed may have been confirmed to a writer, so it counts here
-/// too. Returns the index of the next entry.
+/// Copies a shard's log after its checkpoint, including entries not known to be committed: they may have been acknowledged.
+/// Returns the next index.
 fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<u64, crate::error::Error> {
     let (me, shard) = (host.replicated.me, replica.shard);
     let number = group(shard);
@@ -139,7 +139,7 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
     for record in host.recovery.log.read(number, next..u64::MAX) {
         let record = record?;
         let (index, content) = (record.index, read_committed(record).map(|entry| entry.content));
-        // What only the others of the group need becomes an entry that nobody looks at.
+        // Entries that only matter for replication become no-ops.
         let (kind, bytes) = match &content {
             Ok(Content::Proposal(proposal)) if !is_checkpoint(proposal.kind) => {
                 (proposal.kind, &*proposal.bytes)
@@ -153,7 +153,7 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
     Ok(next)
 }
 
-/// Begins the log of a shard that this member does not keep. Events at or before `last` would be taken for repetitions.
+/// Starts the log of a shard without a local replica. Events at or before `last` would be treated as duplicates.
 fn begin_log(
     host: &Host,
     state: &State,
@@ -179,7 +179,7 @@ fn is_checkpoint(kind: u8) -> bool {
     matches!(kind, kind::CHECKPOINT | kind::CHECKPOINT_PART)
 }
 
-/// The levels that the handlers know.
+/// The alert levels as last seen by handlers.
 pub fn levels(catalog: &Catalog) -> Levels {
     let mut levels = Levels::new();
     for (name, topic) in catalog.topics() {
@@ -200,7 +200,7 @@ impl Begin {
     }
 }
 
-/// What a member has still to bring from before a restart. Others ask for it before they take points.
+/// An isolation from before a restart that still needs backfilling. Peers check for it before they accept points.
 pub fn left_over(dir: &Path) -> Option<AloneView> {
     since(dir).map(|since| AloneView { since, ..AloneView::default() })
 }

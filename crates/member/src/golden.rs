@@ -1,4 +1,4 @@
-//! Golden bytes of the calls between engines, and of what an engine stores beside the catalog and the shards.
+//! Golden bytes of the calls between members, and of data stored outside the catalog and the shards.
 
 use crate::calls::{self, Call};
 use crate::clustered::gather::{GetCrashes, GetStatus, SaveShards};

@@ -1,5 +1,4 @@
-//! The parts that a member has alone and in a cluster: the catalog, the tasks, the router and the shards that
-//! run here.
+//! The components common to standalone and clustered members: catalog, tasks, router and local shards.
 
 pub mod queries;
 mod reconfigure;
@@ -35,18 +34,18 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Longest wait until a member has a change in force.
+/// Timeout for a catalog change to take effect on a member.
 pub const SETTLE: Duration = Duration::from_secs(3);
 
-/// Longest wait until a member has run its queue and published the events. Up to ten seconds of work may be in the
-/// queue before writers wait, so a busy member never gets there within [`SETTLE`].
-const PUBLISH: Duration = Duration::from_secs(60);
+/// Timeout for a member to drain its queue and publish the events. The queue can hold ten seconds of work before writers
+/// block, so [`SETTLE`] is too short for a busy member.
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Longest wait for the deliveries that the previous owner of a topic has in flight.
-const RELEASE: Duration = Duration::from_secs(10);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long the figures of a task wait for busy workers.
-const FIGURES_WAIT_MAX: Duration = Duration::from_millis(100);
+/// How long task statistics wait for busy workers.
+const STATS_TIMEOUT: Duration = Duration::from_millis(100);
 
 pub struct Host {
     pub options: Arc<Options>,
@@ -59,24 +58,24 @@ pub struct Host {
     pub workers: Vec<Arc<Worker>>,
     pub backlog: Arc<Backlog>,
     pub statuses: Arc<ShardStatuses>,
-    /// Carries out what tasks want outside of their shards.
+    /// Executes the side effects of tasks.
     pub effects: Arc<Effects>,
     pub throughput: Throughput,
     pub trends: Trends,
-    /// The nodes whose results somebody looks at.
+    /// The nodes whose results a user is watching.
     pub watched: Watched,
     pub arrivals: Arrivals,
     pub calls: Calls,
     pub publisher: mpsc::Sender<Published>,
     /// By shard.
     pub replicas: RwLock<BTreeMap<u32, Arc<Replica>>>,
-    /// Runs what this member does in the background.
+    /// Runs background tasks.
     pub runtime: Handle,
-    /// When this member of a cluster was last without a majority, and what came of it.
+    /// The most recent isolation and its outcome.
     pub alone: Mutex<Option<AloneView>>,
     /// Set when the server begins to stop.
     pub stopping: watch::Sender<bool>,
-    /// Set when nothing may run in the background any more.
+    /// Set when background tasks must stop.
     pub closed: watch::Sender<bool>,
 }
 
@@ -84,14 +83,14 @@ impl Settled {
     pub fn limit(self) -> Duration {
         match self {
             Settled::InForce => SETTLE,
-            Settled::Published => PUBLISH,
-            Settled::Released => RELEASE,
+            Settled::Published => PUBLISH_TIMEOUT,
+            Settled::Released => RELEASE_TIMEOUT,
         }
     }
 }
 
 impl Host {
-    /// This member has points that it took alone.
+    /// Whether this member is isolated or still has points to backfill.
     pub fn is_isolated(&self) -> bool {
         self.alone.lock().as_ref().is_some_and(|alone| alone.until.is_none())
     }
@@ -115,12 +114,11 @@ impl Host {
         });
     }
 
-    /// Ends what runs in the background.
+    /// Stops the background tasks.
     pub fn close(&self) {
         self.closed.send_replace(true);
     }
 
-    /// The worker that runs a shard.
     pub fn worker(&self, shard: u32) -> &Arc<Worker> {
         &self.workers[shard as usize % self.workers.len()]
     }
@@ -141,14 +139,14 @@ impl Host {
         self.replicas.write().remove(&shard);
     }
 
-    /// The shards that run here.
+    /// The shards that this member leads.
     pub fn led(&self) -> Vec<u32> {
         let replicas = self.replicas.read();
         replicas.values().filter(|replica| replica.feed.is_leading()).map(|replica| replica.shard).collect()
     }
 
-    /// Waits until this member has a change of the catalog in force: its router knows the tasks, and the shards that
-    /// it leads have logged what it led to. Returns false if that takes too long.
+    /// Waits until a catalog change has taken effect here: the router knows the tasks, and the shards that this member leads
+    /// have logged the resulting entries. Returns false on timeout.
     pub async fn settle(&self, index: u64, wanted: Settled) -> bool {
         let settled = async {
             if wanted == Settled::Released {
@@ -169,8 +167,8 @@ impl Host {
         tokio::time::timeout(wanted.limit(), settled).await.is_ok()
     }
 
-    /// Waits until all entries that are committed now are run, and their events are in the topics. The future does not
-    /// keep the host.
+    /// Waits until all entries committed so far are processed and their events published. The future does not keep the host
+    /// alive.
     pub fn published(&self) -> impl Future<Output = ()> + Send + use<> {
         let (passed, publisher) = (self.passed(), self.publisher.clone());
         async move {
@@ -182,7 +180,7 @@ impl Host {
         }
     }
 
-    /// Waits until all entries that are committed now are run.
+    /// Waits until all entries committed so far are processed.
     fn passed(&self) -> impl Future<Output = ()> + Send + use<> {
         let passed: Vec<oneshot::Receiver<()>> = self
             .workers
@@ -195,20 +193,20 @@ impl Host {
             .collect();
         async move {
             for wait in passed {
-                // A worker that has ended does nothing more, so there is nothing to wait for.
+                // A stopped worker has nothing left to wait for.
                 let _ = wait.await;
             }
         }
     }
 
-    /// Has all shards save a checkpoint, and waits until they have.
+    /// Checkpoints all shards and waits for completion.
     pub async fn checkpoint(&self) {
         let (waiting, mut saved) = mpsc::channel(1);
         for worker in &self.workers {
             worker.push(Job::Checkpoint { interval: None, waiting: Some(waiting.clone()) });
         }
         drop(waiting);
-        // Nobody sends: it ends with the last sender.
+        // Nothing is sent; this returns when the last sender is dropped.
         let _ = saved.recv().await;
     }
 
@@ -227,16 +225,16 @@ impl Host {
         shown
     }
 
-    /// The latest results of a node on this member. All are kept for a while from now on.
+    /// A node's latest results on this member. Also makes the node retain all results for a while.
     pub fn recent(&self, task: &str, node: usize) -> Vec<Shown> {
         let running = self.router.task(task).filter(|running| node < running.names.len());
         let Some(running) = running else { return Vec::new() };
         let stats = running.stats(node);
-        self.watched.look(stats);
+        self.watched.watch(stats);
         stats.recent.results()
     }
 
-    /// About how many bytes these rows take.
+    /// Approximate size of those rows.
     pub async fn shown_bytes(&self, task: &str, node: usize) -> usize {
         self.shown(task, node).await.iter().map(Shown::bytes).sum()
     }
@@ -257,11 +255,11 @@ impl Host {
         found
     }
 
-    /// The figures of this member, of all tasks when none is named. Those of a named task count every point that was
-    /// written before, unless a worker is busy for long: tests of scripts write points and look at once.
+    /// Local statistics of the named tasks, or of all if none is named. For named tasks they include every earlier write,
+    /// unless a worker stays busy: script tests write points and read the statistics immediately.
     pub async fn figures(&self, tasks: &[String]) -> BTreeMap<String, TaskStats> {
         if tasks.iter().any(|id| self.router.task(id).is_some()) {
-            let _ = tokio::time::timeout(FIGURES_WAIT_MAX, self.passed()).await;
+            let _ = tokio::time::timeout(STATS_TIMEOUT, self.passed()).await;
         }
         let running = self.router.tasks();
         let wanted =

@@ -15,13 +15,13 @@ use shard::sequencer::Sequencer;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Nanoseconds by which the clock of a write may be ahead of this member's clock. Later times are reduced to that.
-const AHEAD_MAX: Time = 1_000_000_000;
+/// Maximum nanoseconds by which a write's clock may be ahead of the local clock. Later times are clamped.
+const CLOCK_SKEW_MAX: Time = 1_000_000_000;
 
 /// Resolves when a write is committed.
 pub type Pending = Shared<BoxFuture<'static, Result<(), NotTaken>>>;
 
-/// The shard cannot take the write here: it must be sent again, maybe to another leader.
+/// The write was not accepted and must be retried, possibly on another leader.
 #[derive(Clone, Debug)]
 pub struct NotTaken;
 
@@ -38,17 +38,17 @@ pub struct Open {
     journal: Arc<dyn Journal>,
     /// The Raft term in which this member leads. In a later term other leaders may have added to the log.
     term: u64,
-    /// Proposed writes by identity. A sender may send one again before it is committed.
+    /// Proposed writes by identity. A sender may retry one before it is committed.
     in_flight: BTreeMap<(u64, u64), Pending>,
-    /// The runs of the tasks, as the shard's log has them.
+    /// The task runs recorded in the shard's log.
     pub runs: BTreeMap<String, Run>,
     /// The resets that were last logged for the tasks that run.
     pub resets: Arc<catalog::resets::Resets>,
-    /// The log has the starts of the tasks that run. Points before that would be missing in them.
+    /// Set once the starts of all running tasks are logged. The tasks would miss earlier points.
     pub takes_points: bool,
 }
 
-/// The numbers that the shard has for the series of a sender.
+/// Maps a sender's series numbers to the shard's.
 #[derive(Default)]
 pub struct Session {
     epoch: u64,
@@ -56,7 +56,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Number of series that are known of the sender.
+    /// Number of the sender's series that are mapped.
     pub fn known(&self) -> u32 {
         self.numbers.len() as u32
     }
@@ -67,8 +67,8 @@ impl Intake {
         Intake { clock, open: Arc::default() }
     }
 
-    /// Takes tasks from now on, for as long as this member leads in `term`, and points after
-    /// [`Intake::admit_points`]. The series get their numbers from `directory`, which has those of the log.
+    /// Accepts task entries while this member leads in `term`, and points after [`Intake::admit_points`]. `directory`
+    /// numbers the series and must contain those in the log.
     pub fn open(&self, journal: Arc<dyn Journal>, term: u64, led: &Led, directory: Arc<Mutex<Directory>>) {
         let epoch = uuid::Uuid::new_v4().as_u64_pair().0;
         let sequencer = Sequencer::new(epoch, directory, led);
@@ -78,12 +78,12 @@ impl Intake {
             Some(Open { sequencer, epoch, journal, term, in_flight, runs, resets, takes_points });
     }
 
-    /// Takes points from now on. Call this when the log has the starts of the tasks that run.
+    /// Starts accepting points. Call this once the starts of all running tasks are logged.
     pub fn admit_points(&self) {
         self.with(|open| open.takes_points = true);
     }
 
-    /// Takes no more points. Those that it has taken stay in its log.
+    /// Stops accepting points. Those already accepted stay in the log.
     pub fn refuse_points(&self) {
         self.with(|open| {
             open.takes_points = false;
@@ -95,7 +95,7 @@ impl Intake {
         self.with(|open| open.takes_points).unwrap_or_default()
     }
 
-    /// Takes nothing more. What is on its way may or may not be committed.
+    /// Stops accepting entries. Those in flight may or may not commit.
     pub fn close(&self) {
         *self.open.lock() = None;
     }
@@ -109,8 +109,8 @@ impl Intake {
         self.open.lock()
     }
 
-    pub fn with<T>(&self, look: impl FnOnce(&mut Open) -> T) -> Option<T> {
-        self.open.lock().as_mut().map(look)
+    pub fn with<T>(&self, action: impl FnOnce(&mut Open) -> T) -> Option<T> {
+        self.open.lock().as_mut().map(action)
     }
 
     /// Number of series of the shard, while this member leads it.
@@ -124,7 +124,7 @@ impl Intake {
         self.with(|open| open.journal.propose(open.term, proposal))
     }
 
-    /// Proposes an entry with neither points nor a task, at its place in the order of the clock.
+    /// Proposes an entry other than points or a task, ordered by the shard's clock.
     pub fn propose_other(&self, other: impl FnOnce(Time) -> Other) -> Option<Proposed> {
         self.with(|open| {
             let other = other(open.sequencer.tick(self.clock.now()));
@@ -132,23 +132,23 @@ impl Intake {
         })
     }
 
-    /// Begins to listen to a sender. `None` while another member leads, or this one does not take points yet.
+    /// Opens a session for a sender. `None` unless this member leads and accepts points.
     pub fn session(&self) -> Option<Session> {
         let open = self.open.lock();
         let open = open.as_ref().filter(|open| open.takes_points)?;
         Some(Session { epoch: open.epoch, numbers: Vec::new() })
     }
 
-    /// Learns series of a sender.
+    /// Registers a sender's series.
     pub fn define(&self, session: &mut Session, series: &[Series]) -> Result<(), NotTaken> {
-        let mut place = self.open.lock();
-        let open = place.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotTaken)?;
+        let mut slot = self.open.lock();
+        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotTaken)?;
         open.learn(session, series);
         Ok(())
     }
 
-    /// Takes a write of a sender, once. Its series have the numbers of the session; `series` are those that the session
-    /// does not know yet. The entry is the same afterwards.
+    /// Accepts a write, deduplicated by `identity`. `entry` uses the session's series numbers and is left unchanged;
+    /// `series` are those new to the session.
     pub fn offer(
         &self,
         session: &mut Session,
@@ -156,12 +156,12 @@ impl Intake {
         series: &[Series],
         entry: &mut Entry,
     ) -> Result<Pending, NotTaken> {
-        let mut place = self.open.lock();
-        let open = place.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotTaken)?;
+        let mut slot = self.open.lock();
+        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotTaken)?;
         open.learn(session, series);
         let is_taken = open.sequencer.has_taken(identity);
         if is_taken && !(open.journal.repeats_writes() && open.defines(session, entry)) {
-            return Ok(open.sent_again(identity));
+            return Ok(open.duplicate(identity));
         }
         let mut own = Vec::with_capacity(entry.runs.len());
         for run in &mut entry.runs {
@@ -171,7 +171,7 @@ impl Intake {
         }
         let (clock, first_series) = (entry.clock, entry.first_series);
         let mut sequenced =
-            open.sequencer.next(identity, clock.min(self.clock.now().saturating_add(AHEAD_MAX)), entry);
+            open.sequencer.next(identity, clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX)), entry);
         (entry.clock, entry.first_series) = (clock, first_series);
         entry.new_series = Vec::new();
         for (run, series) in entry.runs.iter_mut().zip(own) {
@@ -180,7 +180,7 @@ impl Intake {
         let proposal = Proposal { kind: kind::POINTS, bytes: std::mem::take(&mut sequenced.bytes).into() };
         let mut proposed = open.journal.propose(open.term, proposal);
         proposed = match (&mut proposed).now_or_never() {
-            // The log has no room, for instance. The next entry must not build on this one.
+            // For example, the disk is full. The next entry must not build on this one.
             Some(Err(error)) => {
                 tracing::debug!(%error, "a write was not logged; retrying");
                 return Err(NotTaken);
@@ -198,16 +198,16 @@ impl Intake {
     }
 
     fn pending(&self, epoch: u64, proposed: Proposed) -> Pending {
-        let place = self.open.clone();
+        let slot = self.open.clone();
         let pending = async move {
             let why = match proposed.await {
-                Ok((_, answer)) if answer.is_empty() => return Ok(()),
+                Ok((_, response)) if response.is_empty() => return Ok(()),
                 Ok(_) => "an earlier write was not accepted".to_owned(),
                 Err(error) => error.to_string(),
             };
             tracing::debug!(why, "a write proposal failed; retrying");
-            // What follows builds on it, so the shard is led anew from what was committed.
-            place.lock().take_if(|open| open.epoch == epoch);
+            // Later entries build on this one, so close the intake to restore the shard from the committed log.
+            slot.lock().take_if(|open| open.epoch == epoch);
             Err(NotTaken)
         };
         pending.boxed().shared()
@@ -220,15 +220,15 @@ impl Open {
         session.numbers.extend(series.iter().map(|one| directory.number(&one.origin, &one.tags)));
     }
 
-    /// The log has the series of a write.
+    /// Whether the log already defines all series of the write.
     fn defines(&self, session: &Session, entry: &Entry) -> bool {
         let logged = self.sequencer.directory.lock().logged();
         let mut series = entry.runs.iter().flat_map(|run| &run.series);
         series.all(|series| session.numbers.get(*series as usize).is_some_and(|number| *number < logged))
     }
 
-    /// A write that was taken before: committed, or still on its way.
-    fn sent_again(&self, identity: (u64, u64)) -> Pending {
+    /// The result of a duplicate write, whose original is committed or in flight.
+    fn duplicate(&self, identity: (u64, u64)) -> Pending {
         match self.in_flight.get(&identity) {
             Some(pending) => pending.clone(),
             None => async { Ok(()) }.boxed().shared(),
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_the_others_may_lack_is_logged_again_and_not_run_again() {
+    fn a_duplicate_write_is_logged_for_backfill_but_not_rerun() {
         for (repeats_writes, expected) in [(false, vec![true, true]), (true, vec![true, false, true])] {
             let log = Arc::new(TestLog { repeats_writes, ..TestLog::default() });
             let intake = open(&log);

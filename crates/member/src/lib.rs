@@ -2,7 +2,7 @@
 //! shards that it leads, and publishes their events.
 //!
 //! [`open`] assembles a [`host::Host`], which has the parts that both modes share, and a [`membership::Membership`], which
-//! commits changes: [`standalone`] on a single server, [`clustered`] through Raft. Other members are asked through [`calls`].
+//! commits changes: [`standalone`] on a single server, [`clustered`] through Raft. Peer requests use [`calls`].
 
 mod annotations;
 pub mod batches;

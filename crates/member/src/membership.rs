@@ -1,5 +1,5 @@
-//! Agreement on the catalog and on the logs of the shards. A member reaches it alone ([`crate::standalone`]) or
-//! with the others of its cluster ([`crate::clustered`]). `Engine::open` chooses; nothing else asks which it is.
+//! Consensus on the catalog and the shard logs, either [`crate::standalone`] or [`crate::clustered`]. [`crate::open`] picks
+//! the implementation; no other code depends on which.
 
 use crate::calls::{Call, decode_response, encode_request};
 use crate::error::{ChangeError, Error, WriteError};
@@ -40,37 +40,35 @@ pub enum WriteTarget {
     /// To the leaders of the shards.
     #[default]
     Cluster,
-    /// They wait.
+    /// Writes wait.
     Paused,
-    /// Into shards that this member alone decides on.
+    /// To the local shards of the isolated engine.
     Isolated(Arc<Host>),
 }
 
 /// Methods that only a cluster needs have a default.
 pub trait Membership: Send + Sync + 'static {
-    /// Recovers the shards, or starts to look for the other members. The publisher must run already. Call
-    /// this from a thread that may block.
+    /// Recovers the shards, or starts peer discovery. The publisher must already be running. May block.
     fn begin(self: Arc<Self>) -> Result<(), Error>;
 
-    /// Makes a change of the catalog, and waits until this member has it too.
+    /// Commits a catalog change and waits until it is applied locally.
     fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>>;
 
-    /// Makes a change that may be made twice without harm, however long it takes. The error is a rejection.
+    /// Retries an idempotent change until it is applied. The error is the catalog's rejection.
     fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>>;
 
-    /// Waits until all live members have a change of the catalog in force. Returns false if one did not
-    /// confirm it in time.
+    /// Waits until a catalog change has taken effect on all live members. Returns false if any did not confirm in time.
     fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool>;
 
-    /// Logs a write. Each shard takes only the first write with a given identity (sender and number). Returns
-    /// the position in this member's log, for callers that wait until it is on disk.
+    /// Logs a write. Each shard accepts only the first write with a given identity (sender and number). Returns the local
+    /// log position, for callers that wait for durability.
     fn write(
         &self,
         lanes: Lanes,
         identity: Option<(u64, u64)>,
     ) -> BoxFuture<'_, Result<Option<Position>, WriteError>>;
 
-    /// Fails if the logs of the shards have no room for the start or the end of a task.
+    /// Fails if the shard logs have no space for a task start or stop.
     fn check_room(&self) -> store::Result<()> {
         Ok(())
     }
@@ -85,13 +83,12 @@ pub trait Membership: Send + Sync + 'static {
         ready(Ok(())).boxed()
     }
 
-    /// This member has known all that was agreed on at some time since its start. Without a majority it goes on with what it
-    /// knows after a while.
+    /// Whether the catalog has been up to date at any time since startup. Without quorum, becomes true after a timeout.
     fn has_caught_up(&self) -> bool {
         true
     }
 
-    /// The reason why the cluster cannot agree on changes at the moment. `None` if it can.
+    /// Explains why there is no quorum. `None` if there is one.
     fn no_quorum(&self) -> Option<String> {
         None
     }
@@ -118,22 +115,22 @@ pub trait Membership: Send + Sync + 'static {
     /// The cluster as this member sees it.
     fn local_status(&self) -> ClusterStatus;
 
-    /// The cluster as all its members together see it.
+    /// The cluster status merged from all members.
     fn status(&self) -> BoxFuture<'_, ClusterStatus> {
         ready(self.local_status()).boxed()
     }
 
-    /// Has the member whose peer port is at `address` join the cluster.
+    /// Asks the member whose peer port is at `address` to join the cluster.
     fn add_member<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, Result<MemberView, ClusterError>> {
         ready(Err(ClusterError::NotClustered)).boxed()
     }
 
-    /// Removes a member for good.
+    /// Removes a member permanently.
     fn remove_member<'a>(&'a self, _id_or_name: &'a str) -> BoxFuture<'a, Result<(), ClusterError>> {
         ready(Err(ClusterError::NotClustered)).boxed()
     }
 
-    /// Hands over the leadership of a shard, or of the control group if no shard is given.
+    /// Transfers leadership of a shard, or of the control group if no shard is given.
     fn hand_over<'a>(
         &'a self,
         _shard: Option<u32>,
@@ -152,13 +149,13 @@ pub trait Membership: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Time without a majority of the cluster that this member belongs to. `None` while there is one.
+    /// Time since quorum was lost. `None` while there is one.
     fn lost(&self) -> Option<Duration> {
         None
     }
 
-    /// Has all writes go another way from now on, also those that wait for an answer.
-    fn set_write_target(&self, _way: WriteTarget) {}
+    /// Redirects all writes, including unacknowledged ones.
+    fn set_write_target(&self, _target: WriteTarget) {}
 
     /// Stops deliveries until this member has caught up with a quorum again, and waits briefly for those in flight.
     fn hold_deliveries(&self) -> BoxFuture<'_, ()> {
@@ -166,10 +163,10 @@ pub trait Membership: Send + Sync + 'static {
     }
 
     /// While set, this member leads no shard, and holds back the events of those that it led.
-    fn set_isolated(&self, _apart: bool) {}
+    fn set_isolated(&self, _isolated: bool) {}
 
-    /// Sends the points of a range of a shard's log, which this member wrote alone, to the leader of the shard in their order.
-    /// Those that the shard has are skipped there. Returns the number of points.
+    /// Sends the points that this member logged while isolated to the shard's leader, in order. The leader skips duplicates.
+    /// Returns the number of points.
     fn backfill<'a>(
         &'a self,
         _from: &'a Host,
@@ -179,17 +176,17 @@ pub trait Membership: Send + Sync + 'static {
         ready(Ok(0)).boxed()
     }
 
-    /// Reads the certificates of the peer port again.
+    /// Reloads the peer port's certificates.
     fn reload(&self) -> Result<(), String> {
         Ok(())
     }
 
-    /// Hands over the leadership of all groups that this member leads.
+    /// Transfers leadership of all groups that this member leads.
     fn leave(&self, _limit: Duration) -> BoxFuture<'_, ()> {
         ready(()).boxed()
     }
 
-    /// Resolves with the reason when this member must not go on.
+    /// Resolves with the reason when this member must shut down.
     fn ended(&self) -> BoxFuture<'_, String> {
         pending().boxed()
     }
@@ -197,7 +194,7 @@ pub trait Membership: Send + Sync + 'static {
     /// Stops everything that still runs. Nothing touches the store after that.
     fn close(&self) -> BoxFuture<'_, ()>;
 
-    /// The same for a member that was not stopped in order.
+    /// Like `close`, without a graceful shutdown.
     fn abort(&self);
 }
 
@@ -229,7 +226,7 @@ impl dyn Membership {
         responses
     }
 
-    /// Has all other members carry out a call whose response is an optional error. `own` is this member's result.
+    /// Runs a call on all other members, whose response is an optional error. `own` is this member's result.
     pub async fn command_all<C>(&self, call: &C, own: Result<(), String>) -> Result<(), String>
     where
         C: Call<Response = Option<String>>,

@@ -44,10 +44,10 @@ use store::{Batch, DataDir, Family, Log, State};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Key of the number of shards, in the family of checkpoints, where no shard has such a number.
+/// Key of the shard count. It is in the checkpoint family, where it matches no shard's prefix.
 pub const SHARDS: &[u8] = b"shards";
 
-/// Reports of deliveries that wait.
+/// Capacity of the delivery report queue.
 const REPORTS_MAX: usize = 1024;
 
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -58,7 +58,7 @@ pub struct Opened {
     pub membership: Arc<dyn Membership>,
     pub threads: Vec<JoinHandle<()>>,
     pub requests: mpsc::UnboundedReceiver<ServerRequest>,
-    /// Each message is answered once all delivery reports so far are committed.
+    /// Each message is acknowledged once all delivery reports so far are committed.
     pub reported: mpsc::Sender<oneshot::Sender<()>>,
 }
 
@@ -67,7 +67,7 @@ pub struct Opened {
 pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Error> {
     let cluster = options.cluster.take();
     let is_witness = cluster.as_ref().is_some_and(ClusterOptions::is_witness);
-    // Without a cluster nobody else has to know the number.
+    // A standalone server does not need a valid member ID.
     let me = member_id(&options.server.server_id);
     let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
     migrate::migrate(data_dir, me, &options.server)?;
@@ -100,7 +100,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let backlog = Arc::new(Backlog::new(options.queue_bytes_max, threads));
     let statuses = Arc::new(ShardStatuses::new(options.shards));
     let (published, messages) = mpsc::channel(publisher::MESSAGES_MAX);
-    // Events may take as much room as points.
+    // Events get the same queue capacity as points.
     let outlet = Outlet::new(published.clone(), backlog.clone(), options.queue_bytes_max);
     let (shards, bytes_max) = (options.shards, options.queue_bytes_max);
     let router = Arc::new(Router::new(shards, SeriesMemory::new(options.memory.max(Share::Series))));
@@ -142,7 +142,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     });
     queries::serve(&host);
     let opened: Result<Arc<dyn Membership>, Error> = match cluster.zip(peers) {
-        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).map(|local| local as _),
+        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).map(|standalone| standalone as _),
         Some((options, runtime)) => Member::open(&host, options, runtime).map(|member| member as _),
     };
     let stopped = |_: &Error| {
@@ -150,13 +150,13 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         host.workers.iter().for_each(|worker| worker.push(Job::End));
     };
     let membership = opened.inspect_err(stopped)?;
-    let (reported, asked) = mpsc::channel(1);
+    let (reported, flush_requests) = mpsc::channel(1);
     host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
     host.spawn(publisher::run_timers(host.clone(), membership.clone()));
     if !is_witness {
         host.spawn(publisher::bound_alerts(host.clone(), membership.clone()));
     }
-    host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, asked));
+    host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, flush_requests));
     host.spawn(runs::follow(host.clone()));
     let effects = host.effects.clone();
     host.spawn(async move { effects.agents.ask_all().await });
@@ -204,7 +204,7 @@ fn settings(options: &Options) -> Settings {
     }
 }
 
-/// Builds tasks with the facts of this member, in its cluster.
+/// Builds tasks with this member's server details and cluster ID.
 fn tasks(
     options: &Options,
     replicated: &Arc<ReplicatedState>,
@@ -235,31 +235,30 @@ fn start(workers: &[Arc<Worker>]) -> Result<Vec<JoinHandle<()>>, Error> {
     Ok(workers.iter().enumerate().map(start).collect::<std::io::Result<_>>()?)
 }
 
-/// The runtime of the groups and of the traffic with other members: one thread, so that its many small
-/// steps do not wake each other across cores, and clients' requests do not hold up heartbeats.
+/// The runtime for Raft and peer traffic. A single thread avoids cross-core wakeups, and a separate runtime keeps client
+/// requests from delaying heartbeats.
 fn peer_runtime() -> Result<tokio::runtime::Runtime, Error> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     Ok(builder.worker_threads(1).thread_name("peers").enable_all().build()?)
 }
 
-/// The deliverer, and what it reports.
 fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<Report>) {
     let (reports, receiver) = mpsc::channel(REPORTS_MAX);
     let handlers = Handlers::new(std::mem::take(&mut options.services));
     (Deliverer::new(options.deliveries, handlers, reports, Handle::current()), receiver)
 }
 
-/// The number of shards: the data directory keeps the one that it was made with.
+/// The shard count is fixed when the data directory is created.
 fn number_of_shards(state: &State, wanted: u32, clustered: bool) -> Result<u32, Error> {
     match state.get(Family::Checkpoints, SHARDS)? {
         Some(found) => {
             let found = found.try_into().map_or(0, u32::from_be_bytes);
-            let fits = found > 0 && (wanted == 0 || found == wanted);
-            if fits { Ok(found) } else { Err(Error::Shards { found, wanted }) }
+            let is_valid = found > 0 && (wanted == 0 || found == wanted);
+            if is_valid { Ok(found) } else { Err(Error::Shards { found, wanted }) }
         }
         None => {
             let number = match wanted {
-                // All members must come to the same number, whatever machines they have.
+                // All members must use the same number, regardless of hardware.
                 0 if clustered => options::cluster::SHARDS,
                 0 => (2 * options::cores()).clamp(4, 16) as u32,
                 wanted => wanted,
@@ -272,7 +271,7 @@ fn number_of_shards(state: &State, wanted: u32, clustered: bool) -> Result<u32, 
     }
 }
 
-/// Asks for checkpoints of the shards that are due; of all when the log grows beyond its limit.
+/// Requests checkpoints of the shards that are due, or of all shards when the log exceeds its limit.
 async fn checkpoint_regularly(host: Arc<Host>) {
     loop {
         tokio::time::sleep(CHECKPOINT_POLL_INTERVAL).await;

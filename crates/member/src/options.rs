@@ -19,91 +19,89 @@ use std::sync::Arc;
 use std::time::Duration;
 use store::{DataDir, Sync};
 
-/// Thirty days: no clock is so wrong by accident, while forecasts are rarely further ahead.
+/// Thirty days: beyond any accidental clock skew, and beyond most forecasts.
 pub const FUTURE_LIMIT: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(Debug)]
 pub struct Options {
     pub data_dir: PathBuf,
-    /// Number of shards, fixed when the data directory is made; 0 takes the number that it has, or
-    /// twice the cores, 4 to 16, for a new one.
+    /// Fixed when the data directory is created. 0 keeps the existing number, or uses twice the cores (4 to 16) for a new
+    /// directory.
     pub shards: u32,
-    /// Threads that run the shards; 0 takes one a core.
+    /// Threads that run the shards; 0 means one per core.
     pub workers: usize,
     /// When writes are flushed to disk.
     pub sync: Sync,
     pub log_segment_bytes: u64,
     /// Longest time between two checkpoints of a shard that has work.
     pub checkpoint_interval: Duration,
-    /// Bytes of log on disk above which checkpoints are made at once; 0 for no such limit.
+    /// Log size that triggers immediate checkpoints; 0 for no limit.
     pub log_bytes_max: u64,
-    /// Bytes of log that stay on disk for recordings of the past when a checkpoint has them.
+    /// Bytes of checkpointed log retained for recordings of past data.
     pub past_log_bytes_max: u64,
-    /// Bytes of entries that may wait for the pipeline before writers are slowed.
+    /// Bytes queued for the pipeline before writers get backpressure.
     pub queue_bytes_max: usize,
-    /// Longest time that a writer waits for room before it is refused.
+    /// How long a write waits for queue capacity before it is rejected.
     pub write_timeout: Duration,
-    /// Time that groups live after their last point, unless a script says otherwise; zero is for ever.
+    /// Time that groups live after their last point, unless a script overrides it; zero is forever.
     pub group_ttl: Duration,
     pub memory: MemoryPlan,
-    /// Memory of the process above which the groups that are idle longest are forgotten; 0 for no limit.
+    /// Process memory above which the longest-idle groups are evicted; 0 for no limit.
     pub group_memory_max: u64,
-    /// Memory that a task that is started here may take, in bytes, each shard an equal part; 0 is a quarter of
-    /// what the process can have.
+    /// Memory limit in bytes of a task started here, split evenly among shards; 0 is a quarter of the process's limit.
     pub task_memory_max: u64,
-    /// Measures the memory that a thread takes. Without it tasks have no limit.
+    /// Measures a thread's memory use. Without it, tasks have no limit.
     pub memory_meter: Option<pipeline::memory::Meter>,
-    /// The memory that all tasks together may hold when it is short.
+    /// The budget that all tasks share under memory pressure.
     pub memory_budget: Arc<Budget>,
-    /// The memory of everything that comes in and is not written yet.
+    /// The budget for input that is not written yet.
     pub incoming_memory: Arc<MemoryBudget>,
-    /// Points further ahead of the clock reach no task; zero for no such limit.
+    /// Points further in the future reach no task; zero for no limit.
     pub future_limit: Duration,
     /// Retention policy of writes that name none.
     pub default_retention_policy: String,
-    /// The `deadman` table of the configuration.
+    /// The `deadman` section of the configuration.
     pub deadman: pipeline::nodes::deadman::Settings,
-    /// The zone in which tasks that are started here read times: a name or the rules of a POSIX `TZ`.
+    /// Time zone of tasks started here: a name or a POSIX `TZ` rule.
     pub time_zone: String,
-    /// Facts about the server that templates may name.
+    /// Server details available to templates.
     pub server: Server,
-    /// The member's clock. Each engine needs one of its own.
+    /// The member's clock. Engines must not share one.
     pub clock: Arc<Clock>,
-    /// Limits and pauses of the deliveries to handlers.
+    /// Limits and retry delays for deliveries.
     pub deliveries: handler::Settings,
-    /// `None` for a member alone.
+    /// `None` for a standalone server.
     pub cluster: Option<ClusterOptions>,
-    /// Settings for going on without a majority. `None` means that the member waits for one.
+    /// Settings for continuing without quorum. With `None`, the member waits for quorum.
     pub alone: Option<Alone>,
-    /// Set in the inner engine of a member without a majority.
+    /// Set in the inner engine of an isolated member.
     pub provisional: Option<Provisional>,
-    /// The folder of this member's recordings.
     pub recordings_dir: PathBuf,
-    /// Bytes of all recordings of this member together; 0 for no limit but the disk.
+    /// Total size limit of this member's recordings; 0 for no limit.
     pub recordings_bytes_max: u64,
-    /// Endpoints and HTTP clients that handlers share, and the kinds of handlers that are switched off.
+    /// Endpoints and HTTP clients shared by handlers, and the disabled handler kinds.
     pub services: handler::Services,
     pub influx: Clusters,
     pub scalers: Scalers,
-    /// Makes the services, InfluxDBs and scalers anew when the configuration in `services` is overridden.
+    /// Rebuilds the services, InfluxDB clients and scalers when the configuration in `services` is overridden.
     pub configure: Configure,
     /// The user-defined functions, by name.
     pub functions: BTreeMap<String, udf::Function>,
-    /// The kinds of handlers and nodes with which other machines can reach into this one through the API.
+    /// The handler and node kinds that give remote API clients access to this machine.
     pub exposed_handlers: Vec<String>,
 }
 
-/// Makes the options of an engine whose data is in another folder.
+/// Builds the options of an engine with a different data directory.
 pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, String> + Send + std::marker::Sync>;
 
-/// How a member of a cluster goes on without a majority.
+/// Settings for continuing without quorum.
 #[derive(Clone)]
 pub struct Alone {
-    /// Time without a majority before it does. `None`: only when an operator has it recover.
+    /// Time without quorum before isolation. `None`: only on an operator's recovery command.
     pub after: Option<Duration>,
-    /// Bytes of log that it keeps for the others. Older points are given up then.
+    /// Bytes of log retained for backfill. Older points are dropped.
     pub log_bytes_max: u64,
-    /// Makes the options of the engine that it runs meanwhile.
+    /// Builds the options of the isolated engine.
     pub options: MakeOptions,
 }
 
@@ -115,18 +113,17 @@ impl std::fmt::Debug for Alone {
 
 #[derive(Clone, Copy, Debug)]
 pub struct Provisional {
-    /// Bytes of log that stay behind the checkpoints.
+    /// Bytes of checkpointed log to retain.
     pub log_bytes_max: u64,
-    /// It only gives back what it has: no timer runs, and nobody is told anything.
+    /// Backfill only: no timers run and no notifications are sent.
     pub quiet: bool,
 }
 
-/// The least that a task may take in a shard unless the configuration says otherwise, or less where all threads
-/// together would then take more than a quarter of the memory. Machines with many cores and little memory have many
-/// shards.
+/// Lower bound of the default per-shard task memory, because machines with many cores and little memory have many shards.
+/// Reduced if all threads together would exceed a quarter of the memory.
 const TASK_MEMORY_MIN: u64 = 128 << 20;
 
-/// The bytes that a task may take in each of `shards`, which `threads` run, of the memory of the process.
+/// The default per-shard memory limit of a task, given the process's `memory`.
 fn task_bytes(memory: u64, shards: u64, threads: u64) -> u64 {
     let quarter = memory / 4;
     (quarter / shards).max(TASK_MEMORY_MIN.min(quarter / threads))
@@ -138,12 +135,11 @@ pub fn memory_budget(release: fn()) -> Arc<Budget> {
     Arc::new(Budget::new(max, limits::process::is_memory_short, release))
 }
 
-/// The processor cores that the process may use.
 pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Takes nothing but the tables of handlers from a configuration.
+/// A default [`Configure`] that uses only the handler sections.
 fn only_handlers(config: &Config, server: &Server) -> Result<Configured, String> {
     let services = handler::Services { config: Arc::new(config.clone()), ..handler::Services::default() };
     let (influx, scalers) = (Clusters::default(), Scalers::default());
@@ -151,18 +147,17 @@ fn only_handlers(config: &Config, server: &Server) -> Result<Configured, String>
 }
 
 impl Options {
-    /// Sets what follows from a configuration.
     pub fn set(&mut self, configured: Configured) {
         let Configured { server, services, influx, scalers } = configured;
         (self.server, self.services, self.influx, self.scalers) = (server, services, influx, scalers);
     }
 
-    /// The memory that a task that is started here may take in one shard.
+    /// The per-shard memory limit of a task started here.
     pub fn task_memory(&self) -> Option<pipeline::memory::Limit> {
         self.task_memory_in(self.shards)
     }
 
-    /// The memory that a task may take in each of `shards`.
+    /// The per-shard memory limit of a task that runs in `shards` shards.
     pub fn task_memory_in(&self, shards: u32) -> Option<pipeline::memory::Limit> {
         let shards = u64::from(shards.max(1));
         let bytes = match self.task_memory_max {
@@ -178,7 +173,7 @@ impl Options {
         wanted.clamp(1, self.shards.max(1) as usize)
     }
 
-    /// The engine only gives back what it has.
+    /// Whether the engine only backfills.
     pub fn is_quiet(&self) -> bool {
         self.provisional.is_some_and(|provisional| provisional.quiet)
     }
@@ -240,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_task_may_take_less_on_a_small_server() {
+    fn task_memory_is_lower_on_a_small_server() {
         let mib = |memory: u64, shards, threads| task_bytes(memory << 20, shards, threads) >> 20;
         assert_eq!(mib(64 << 10, 16, 8), 1024);
         assert_eq!(mib(4 << 10, 16, 8), 128);

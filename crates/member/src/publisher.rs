@@ -1,5 +1,5 @@
-//! Brings to the catalog what the shards produce: events in their order, and checkpoints behind the events that led to
-//! them. Each is retried until it is committed; what is committed twice counts once.
+//! Commits shard output: events in order, and each checkpoint after the events that precede it. Proposals are retried until
+//! committed; duplicates count once.
 
 use crate::batches::command_parts;
 use crate::commits::count_inhibited;
@@ -13,28 +13,27 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Messages of shards that wait. When the catalog is behind, the shards wait too.
+/// Capacity of the queue from the shards, which block when the catalog falls behind.
 pub const MESSAGES_MAX: usize = 1024;
 
-/// Interval at which the memory of the topics is looked at.
+/// Interval between checks of the topics' memory use.
 const ALERTS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Publishes until nobody is left who could send. One after the other: an event must not overtake one that came before
-/// it, or the earlier would count as taken.
+/// Publishes until all senders are dropped. Sequential, because an event that was overtaken would count as a duplicate.
 pub async fn publish(
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
     mut messages: mpsc::Receiver<Published>,
 ) {
-    let mut together = Vec::new();
+    let mut received = Vec::new();
     loop {
-        // What comes after a pause goes at once. What comes meanwhile goes together.
+        // Send immediately when idle; batch under load.
         let limit = if messages.is_empty() { 1 } else { MESSAGES_MAX };
-        if messages.recv_many(&mut together, limit).await == 0 {
+        if messages.recv_many(&mut received, limit).await == 0 {
             return;
         }
-        let mut events = Waiting::default();
-        for message in together.drain(..) {
+        let mut events = EventBatch::default();
+        for message in received.drain(..) {
             match message {
                 Published::Events(more) => {
                     events.list.extend(more.events);
@@ -46,7 +45,7 @@ pub async fn publish(
                 Published::Checkpoint(checkpoint) => {
                     publish_events(&host, &*membership, std::mem::take(&mut events)).await;
                     if let Some(replica) = host.replica(checkpoint.shard) {
-                        // Events go on meanwhile. The shard makes no other checkpoint until this one is saved.
+                        // Events continue meanwhile. The shard makes no other checkpoint until this one is saved.
                         host.spawn(async move { replica.save(checkpoint).await });
                     }
                 }
@@ -60,26 +59,25 @@ pub async fn publish(
     }
 }
 
-/// Events that are published together.
 #[derive(Default)]
-struct Waiting {
+struct EventBatch {
     list: Vec<(Arc<Event>, u64)>,
-    /// Dropped when they are agreed on.
+    /// Released once the events are committed.
     reservations: Vec<Reservation>,
 }
 
-async fn publish_events(host: &Host, membership: &dyn Membership, mut waiting: Waiting) {
+async fn publish_events(host: &Host, membership: &dyn Membership, mut batch: EventBatch) {
     {
         // After a restart the log is replayed from the last checkpoint, and most of its events are known.
         let catalog = host.replicated.catalog.read_recursive();
         let is_new = |(event, _): &(Arc<Event>, u64)| {
             catalog.taken_of(event.identity.shard).is_none_or(|taken| taken < event.identity)
         };
-        waiting.list.retain(is_new);
+        batch.list.retain(is_new);
     }
-    let alerts = waiting.list.iter().filter(|(event, _)| event.purpose == Purpose::Alert);
+    let alerts = batch.list.iter().filter(|(event, _)| event.purpose == Purpose::Alert);
     alerts.for_each(|(event, _)| log_triggered(event));
-    for events in command_parts(waiting.list, |(event, _)| event) {
+    for events in command_parts(batch.list, |(event, _)| event) {
         let limits = host.replicated.outbox_limits();
         let now = host.recovery.clock.wall();
         let command = if host.replicated.catalog.read_recursive().has_reconciler() {
@@ -89,8 +87,8 @@ async fn publish_events(host: &Host, membership: &dyn Membership, mut waiting: W
             Command::PublishEvents { events, now, limits }
         };
         let applied = retry_until_applied(membership, command, "alert events").await;
-        // When the leader was lost and asked twice, what it held back the first time is not known: the
-        // figures then count a few alerts as triggered that were not.
+        // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
+        // few inhibited alerts as triggered.
         let held = applied.map(|applied| applied.inhibited).unwrap_or_default();
         for (event, _) in held.iter().filter_map(|at| events.get(*at as usize)) {
             let task = host.router.task(&event.task);
@@ -99,7 +97,7 @@ async fn publish_events(host: &Host, membership: &dyn Membership, mut waiting: W
     }
 }
 
-/// Shows an alert to whoever watches its task.
+/// Logs an alert for users who watch its task.
 fn log_triggered(event: &Event) {
     let EventState { id, message, level, .. } = &event.state;
     let (task, node) = (&*event.task, &*event.node);
@@ -115,23 +113,23 @@ fn log_triggered(event: &Event) {
     );
 }
 
-/// Proposes what is due in the catalog, as far as this member owns it: see [`crate::timers`].
+/// Proposes the due timer commands that this member owns: see [`crate::timers`].
 pub async fn run_timers(host: Arc<Host>, membership: Arc<dyn Membership>) {
     loop {
-        let look = host.replicated.due_timers(host.recovery.clock.wall(), host.options.provisional.is_some());
-        for command in look.close {
+        let due = host.replicated.due_timers(host.recovery.clock.wall(), host.options.provisional.is_some());
+        for command in due.commands {
             retry_until_applied(&*membership, command, "a timed command").await;
         }
         let changed = host.replicated.timers_changed.notified();
-        match look.again {
-            Some(again) => drop(tokio::time::timeout(again, changed).await),
+        match due.next_check {
+            Some(next_check) => drop(tokio::time::timeout(next_check, changed).await),
             None => changed.await,
         }
     }
 }
 
-/// Has the topics forget their oldest alerts when they exceed their share of the memory. In a cluster, the smallest
-/// member that is not a witness decides.
+/// Evicts the oldest alerts when the topics exceed their memory share. In a cluster, the non-witness member with the least
+/// memory sets the limit.
 pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     let max = host.options.memory.max(limits::Share::Alerts);
     loop {

@@ -1,4 +1,4 @@
-//! This member's part in one shard.
+//! This member's replica of one shard.
 
 use crate::intake::Intake;
 use crate::journal::Journal;
@@ -14,10 +14,10 @@ use tokio::sync::watch;
 pub struct Replica {
     pub shard: u32,
     pub journal: Arc<dyn Journal>,
-    /// Takes writes while this member leads.
+    /// Accepts writes while this member leads.
     pub intake: Intake,
     pub feed: Arc<Feed>,
-    /// The catalog's index up to which the shard runs the tasks that it should, while this member leads.
+    /// The catalog index up to which the shard's tasks are reconciled, while this member leads.
     pub reconciled: watch::Sender<u64>,
     /// Locked while a checkpoint is being saved, and while the shard is loaded from the last one.
     saving: tokio::sync::Mutex<()>,
@@ -35,8 +35,7 @@ impl Replica {
         }
     }
 
-    /// Saves a checkpoint. If that fails, the changes since the last one are not saved anywhere, so the shard must be
-    /// led anew.
+    /// Saves a checkpoint. On failure its changes are lost, so the intake closes and the shard is restored.
     pub async fn save(&self, mut checkpoint: Checkpoint) {
         let _saving = self.saving.lock().await;
         // After a lost checkpoint the intake is closed. Those that the shard still makes build on the lost one.
@@ -57,7 +56,7 @@ impl Replica {
         self.intake.close();
     }
 
-    /// Waits until no checkpoint is being saved, and lets none be while the guard is held.
+    /// Waits for any checkpoint in progress, and blocks new ones while the guard is held.
     pub async fn hold_checkpoints(&self) -> impl Drop + use<'_> {
         self.saving.lock().await
     }

@@ -1,5 +1,4 @@
-//! The catalog as this member has it, and what follows when it changes: deliveries that this member has to carry out,
-//! handlers that lead elsewhere, and complaints about handlers.
+//! The local copy of the catalog, and the side effects of changing it: deliveries, handler updates and handler warnings.
 
 use crate::annotations::Annotations;
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
@@ -19,8 +18,7 @@ use std::time::{Duration, Instant};
 use store::{Batch, Family, Format, State};
 use tokio::sync::{Notify, watch};
 
-/// Wait before a failed write is tried again.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -36,12 +34,11 @@ pub struct ReplicatedState {
     pub deliverer: Deliverer,
     /// The last entry of the catalog's log that was applied.
     pub applied: watch::Sender<u64>,
-    /// Deliveries may go out: the catalog is known to be up to date.
+    /// Set while deliveries are allowed, which requires an up-to-date catalog.
     delivering: AtomicBool,
-    /// Locked while deliveries are handed out or let go: what was seen earlier must not undo what follows from a later
-    /// change.
+    /// Serializes submitting and cancelling deliveries, so that a stale view cannot undo a later change.
     owning: Mutex<()>,
-    /// Failed attempts to write.
+    /// Number of failed writes.
     pub failures: AtomicU64,
     handler_warnings: HandlerWarnings,
     pub annotations: Annotations,
@@ -58,7 +55,7 @@ pub struct ReplicatedState {
 struct FollowUps {
     outcomes: Vec<Outcome>,
     retired: Vec<Name>,
-    /// Deliveries that reports of this member have taken out of the outbox.
+    /// Deliveries that this member's reports removed from the outbox.
     delivered: Vec<DeliveryId>,
     /// Topic, handler id and number of deliveries that were superseded or moved.
     withdrawn: Vec<(Name, Name, DeliveryId)>,
@@ -69,14 +66,13 @@ struct FollowUps {
     flux: bool,
 }
 
-/// Loads the catalog from the store.
 pub fn load_catalog(state: &State) -> Result<Catalog, crate::error::Error> {
     let mut entries = Vec::new();
     state.scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
     Ok(Catalog::load(entries)?)
 }
 
-/// Takes the changes of the catalog that the store does not have yet.
+/// Drains the catalog's unsaved changes into a batch.
 pub fn changes(catalog: &mut Catalog) -> Batch {
     let mut batch = Batch::new();
     for (key, value) in catalog.take_changes() {
@@ -116,9 +112,8 @@ impl ReplicatedState {
         }
     }
 
-    /// Applies the log of the catalog up to the entry `upto`: `commands` with their indexes. Saves what they change
-    /// together with `position`, and then carries out what follows. `locked` is called before anybody can see the
-    /// changes. With `durable` they are on disk on return.
+    /// Applies `commands`, with their indexes, up to entry `upto`. Saves the changes together with `position`, then runs the
+    /// side effects. `locked` is called before the changes become visible. With `durable`, they are on disk on return.
     pub fn apply(
         &self,
         upto: u64,
@@ -127,28 +122,28 @@ impl ReplicatedState {
         durable: bool,
         locked: impl FnOnce(&mut Catalog),
     ) -> Vec<Result<Applied, String>> {
-        let (mut follow_ups, mut answers) = (FollowUps::default(), Vec::with_capacity(commands.len()));
+        let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
         let mut catalog = self.catalog.write();
         for (index, command) in commands {
-            answers.push(follow_ups.apply(&mut catalog, self.me, *index, command));
+            responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
         }
         follow_ups.withdrawn = catalog.take_withdrawn();
         locked(&mut catalog);
         let mut batch = changes(&mut catalog);
         drop(catalog);
-        for ((_, command), answer) in commands.iter().zip(&answers) {
-            if let (Command::ReceiveAlerts { alerts, now, .. }, Ok(_)) = (command, answer) {
+        for ((_, command), response) in commands.iter().zip(&responses) {
+            if let (Command::ReceiveAlerts { alerts, now, .. }, Ok(_)) = (command, response) {
                 self.annotations.update(alerts, *now);
             }
         }
         batch.append(position);
         self.write(&batch, durable);
-        self.carry_out(follow_ups);
+        self.execute(follow_ups);
         self.applied.send_replace(upto);
-        answers
+        responses
     }
 
-    /// Replaces the catalog by that of another member, which has applied its log up to the entry `upto`.
+    /// Replaces the catalog with another member's snapshot at entry `upto`.
     pub fn replace(
         &self,
         upto: u64,
@@ -169,7 +164,7 @@ impl ReplicatedState {
         batch.append(position);
         self.write(&batch, true);
         self.deliverer.cancel(gone.iter().map(|one| (&one.topic, &one.handler.id, one.id)));
-        self.own();
+        self.sync_ownership();
         self.applied.send_replace(upto);
         Ok(())
     }
@@ -179,26 +174,26 @@ impl ReplicatedState {
         timers::outbox_limits(&self.catalog.read_recursive())
     }
 
-    /// Flushes what was applied to disk, so that the log before it may go.
+    /// Flushes the applied state to disk, so that the log can be compacted.
     pub fn flush(&self) -> store::Result<()> {
         self.state.flush()
     }
 
-    /// Lets deliveries go out, or holds them back.
+    /// Resumes or pauses deliveries.
     pub fn set_delivering(&self, delivering: bool) {
         if self.delivering.swap(delivering, Relaxed) != delivering {
             *self.resumed.lock() = Instant::now();
-            self.own();
+            self.sync_ownership();
         }
     }
 
-    /// Holds deliveries back, and waits until those in flight have ended, at most for `limit`.
+    /// Pauses deliveries and waits up to `limit` for those in flight.
     pub async fn finish_deliveries(&self, limit: Duration) {
         self.set_delivering(false);
         let deadline = Instant::now() + limit;
         loop {
             let is_finished = self.deliverer.is_idle() || Instant::now() >= deadline;
-            // Lets the last reports be read, too.
+            // Also leaves time to read the last reports.
             tokio::time::sleep(FINISH_POLL_INTERVAL).await;
             if is_finished {
                 return;
@@ -215,13 +210,13 @@ impl ReplicatedState {
         }
     }
 
-    /// True if this member has a duty, and is up to date so that it may act on it.
+    /// Whether this member owns `duty` and is up to date, so that it may act on it.
     pub fn owns(&self, catalog: &Catalog, duty: Duty<'_>) -> bool {
         self.delivering.load(Relaxed) && catalog.is_owner(self.me, duty)
     }
 
-    /// Hands out the deliveries of topics that this member owns, and lets go of all others.
-    fn own(&self) {
+    /// Submits the deliveries of topics that this member owns, and cancels all others.
+    fn sync_ownership(&self) {
         let _one = self.owning.lock();
         let catalog = self.catalog.read_recursive();
         let (mine, others): (Vec<_>, Vec<_>) =
@@ -235,21 +230,22 @@ impl ReplicatedState {
         self.flux_changed.notify_one();
     }
 
-    /// Finds what is due. The owner of a topic closes the windows of its handlers.
+    /// Finds the due timers. A topic's owner closes the windows of its handlers.
     pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
         let catalog = self.catalog.read_recursive();
-        let mut look =
-            timers::look(now, catalog.windows(), |window| self.owns(&catalog, Duty::Topic(&window.topic)));
-        look.add_reconciler(&catalog, now, self.owns(&catalog, Duty::Reconciler));
-        // The senders of an alert may renew it with the other members only.
+        let mut due = timers::check_windows(now, catalog.windows(), |window| {
+            self.owns(&catalog, Duty::Topic(&window.topic))
+        });
+        due.add_reconciler(&catalog, now, self.owns(&catalog, Duty::Reconciler));
+        // While this member is isolated, clients may be renewing their alerts on the others.
         let expires = !is_isolated && self.owns(&catalog, Duty::Topic(catalog::received::RECEIVED));
-        look.add_received(&catalog, now, expires, self.resumed.lock().elapsed());
-        look
+        due.add_received(&catalog, now, expires, self.resumed.lock().elapsed());
+        due
     }
 
     pub fn forget_reported(&self, ids: Vec<DeliveryId>) {
         if !ids.is_empty() {
-            // A call of `own` may have read them as pending.
+            // A concurrent `sync_ownership` may have read them as pending.
             let _one = self.owning.lock();
             self.deliverer.forget(ids);
         }
@@ -261,7 +257,7 @@ impl ReplicatedState {
         {
             self.failures.fetch_add(1, Relaxed);
             tracing::error!(%error, "cannot write the control state; tasks and alerts of this member wait until it can be written");
-            std::thread::sleep(RETRY);
+            std::thread::sleep(RETRY_DELAY);
         }
     }
 
@@ -275,22 +271,22 @@ impl ReplicatedState {
         Ok(())
     }
 
-    fn carry_out(&self, follow_ups: FollowUps) {
+    fn execute(&self, follow_ups: FollowUps) {
         self.forget_reported(follow_ups.delivered);
         self.deliverer.cancel(follow_ups.withdrawn.iter().map(|(topic, handler, id)| (topic, handler, *id)));
         if follow_ups.owners || !follow_ups.withdrawn.is_empty() {
-            self.own();
+            self.sync_ownership();
         }
         if follow_ups.flux {
             self.flux_changed.notify_one();
         }
-        follow_ups.changed_handlers.carry_out(&self.catalog, &self.deliverer);
+        follow_ups.changed_handlers.execute(&self.catalog, &self.deliverer);
         for outcome in follow_ups.outcomes {
             let dropped = match outcome {
                 Outcome::Published(published) => {
                     let mine = |topic: &Name| self.owns(&self.catalog.read_recursive(), Duty::Topic(topic));
-                    self.handler_warnings.tell(&published.decisions, mine);
-                    self.hand_out(published.deliveries);
+                    self.handler_warnings.log(&published.decisions, mine);
+                    self.submit_owned(published.deliveries);
                     self.give_up(&published.dropped);
                     continue;
                 }
@@ -309,7 +305,7 @@ impl ReplicatedState {
         }
     }
 
-    /// Tells of deliveries that had to make room. What waited for an aggregate is not known to the deliverer.
+    /// Reports deliveries dropped from a full queue. The deliverer does not know those that waited for an aggregate.
     fn give_up(&self, dropped: &[Dropped]) {
         let mut waited: BTreeMap<(&Name, &Name, DropReason), usize> = BTreeMap::new();
         for Dropped { id, topic, handler, reason, waited: has_waited, .. } in dropped {
@@ -326,7 +322,7 @@ impl ReplicatedState {
         }
     }
 
-    fn hand_out(&self, mut deliveries: Vec<Delivery>) {
+    fn submit_owned(&self, mut deliveries: Vec<Delivery>) {
         if deliveries.is_empty() {
             return;
         }
@@ -380,7 +376,7 @@ impl FollowUps {
             Outcome::Published(published) => {
                 applied.inhibited = inhibited(&published.decisions);
                 if matches!(command, Command::Resolve { .. } | Command::Reconcile { .. }) {
-                    // Nothing comes after the end of an alert for the handlers of a task that has ended.
+                    // The handlers of a stopped task receive nothing after the alert resolves.
                     let topics = published.deliveries.iter().map(|delivery| &delivery.topic);
                     let closed = topics.filter(|name| !catalog.topic(name).is_some_and(Topic::is_open));
                     self.retired.extend(closed.cloned());

@@ -1,5 +1,5 @@
-//! Brings the results of deliveries to the catalog. They are read at once, even without quorum, so that this member never
-//! repeats a delivery that it has made.
+//! Commits delivery results to the catalog. They are read immediately, even without quorum, so that this member never
+//! repeats a delivery.
 
 use crate::batches::command_parts;
 use crate::host::Host;
@@ -19,8 +19,8 @@ use std::mem::take;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
-/// Commands about deliveries that are on their way at the same time.
-const COMMANDS_AT_ONCE: usize = 64;
+/// Maximum concurrent proposals.
+const CONCURRENT_COMMANDS_MAX: usize = 64;
 
 /// The results that are not yet proposed: at most one for each delivery.
 #[derive(Default)]
@@ -51,19 +51,19 @@ impl Results {
         self.delivered.is_empty() && self.others.is_empty()
     }
 
-    /// The successes come first and together: a dead receiver must not hold them up.
+    /// Successes come first, in one command: a dead receiver must not delay them.
     fn commands(self, delivered: impl FnOnce(Vec<DeliveryId>) -> Command) -> Vec<Command> {
         let done = (!self.delivered.is_empty()).then(|| delivered(self.delivered));
         done.into_iter().chain(self.others.into_values()).collect()
     }
 }
 
-/// Runs until the deliverer is gone. Answers each of `asked` once all results so far are committed.
+/// Runs until the deliverer is gone. Acknowledges each of `flush_requests` once all results so far are committed.
 pub async fn report(
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
     mut reports: mpsc::Receiver<Report>,
-    mut asked: mpsc::Receiver<oneshot::Sender<()>>,
+    mut flush_requests: mpsc::Receiver<oneshot::Sender<()>>,
 ) {
     let (replicated, mut results, mut read_at) = (&host.replicated, Results::default(), 0);
     let (mut proposing, mut is_proposing) = (std::pin::pin!(Fuse::terminated()), false);
@@ -80,7 +80,7 @@ pub async fn report(
                     results.add(report);
                 }
             }
-            Some(done) = asked.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
+            Some(done) = flush_requests.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
         }
         if !is_proposing && !results.is_empty() {
             proposing.set(propose(replicated, &*membership, take(&mut results), read_at).fuse());
@@ -89,7 +89,7 @@ pub async fn report(
     }
 }
 
-/// Commits results that were complete at `now`. Deliveries that turn out to have left the outbox before are reported as late.
+/// Commits results that were complete at `now`. Deliveries that had already left the outbox are reported as late.
 async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, results: Results, now: Time) {
     let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
     let (mut made, has_log) =
@@ -98,7 +98,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, resu
         true => Command::DeliveredAt { ids, member: replicated.me, now },
         false => Command::Delivered { ids },
     });
-    let applied = stream::iter(commands).map(commit).buffer_unordered(COMMANDS_AT_ONCE);
+    let applied = stream::iter(commands).map(commit).buffer_unordered(CONCURRENT_COMMANDS_MAX);
     let applied: Vec<_> = applied.collect().await;
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
     let _ = replicated.applied.subscribe().wait_for(|applied| *applied >= last).await;
@@ -117,7 +117,7 @@ mod tests {
     use alert::DropReason;
 
     #[test]
-    fn one_command_for_each_delivery_and_the_good_news_first() {
+    fn one_command_per_delivery_with_successes_first() {
         let failed = |id, attempts| Report::Failed { id, attempts, next_at: 0, error: String::new() };
         let [one, two, three] = [1, 2, 3].map(DeliveryId);
         let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };

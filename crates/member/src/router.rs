@@ -1,4 +1,4 @@
-//! The router: which shards a series goes to, for the tasks that run.
+//! Maps each series to the shards in which running tasks need it.
 
 use crate::samples::Sampling;
 use crate::tap::Taps;
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Databases and retention policies whose series are remembered from write to write.
+/// Maximum database and retention policy pairs whose series are cached between writes.
 const DATABASES_MAX: usize = 4096;
 
 /// The points of a write, by shard in ascending order.
@@ -25,11 +25,10 @@ pub type Lanes = Vec<(u32, Vec<SourceRun>)>;
 
 type Databases = BTreeMap<(String, String), Arc<Mutex<Database>>>;
 
-/// Knows the tasks that run, and routes writes to the shards that want them.
 pub struct Router {
     /// By id.
     tasks: RwLock<BTreeMap<String, Arc<Task>>>,
-    /// The recordings that take points.
+    /// The active stream recordings.
     pub taps: watch::Sender<Taps>,
     /// By name and retention policy.
     databases: RwLock<Databases>,
@@ -50,7 +49,7 @@ impl Router {
         Router { tasks: RwLock::default(), taps, databases: RwLock::default(), directories, memory }
     }
 
-    /// Exactly these tasks run from now on.
+    /// Replaces the set of running tasks.
     pub fn set_tasks(&self, tasks: BTreeMap<String, Arc<Task>>) {
         *self.tasks.write() = tasks;
         let tasks = self.tasks();
@@ -59,7 +58,7 @@ impl Router {
         }
     }
 
-    /// Exactly these recordings take points from now on.
+    /// Replaces the set of active recordings.
     pub fn set_taps(&self, taps: Taps) {
         self.taps.send_replace(taps.clone());
         for database in self.databases.read().values() {
@@ -95,14 +94,14 @@ impl Router {
             return database.clone();
         }
         let mut databases = self.databases.write();
-        // Under the lock, so that it gets the tasks and the recordings that are set next.
+        // Created under the lock, so that it misses no update of tasks or recordings.
         let fresh = || {
             let mut database = Database::new(db, rp, self.tasks(), &self.memory);
             database.set_taps(self.taps());
             Arc::new(Mutex::new(database))
         };
         if databases.len() >= DATABASES_MAX {
-            // Whoever makes names up pays with the speed of the writes, not with our memory.
+            // Not cached: a client that invents names gets slower writes, but cannot exhaust memory.
             return fresh();
         }
         databases.entry(key).or_insert_with(fresh).clone()
@@ -115,11 +114,10 @@ impl Router {
 
 pub type Tasks = Arc<[Arc<Task>]>;
 
-/// One database and retention policy that is written to. Its lock is held while a chunk of a
-/// write is parsed: parsing is far faster than a network, and one order of the series serves all
-/// writers.
+/// Routing state of one database and retention policy. Its lock is held while a chunk of a write is parsed: parsing is far
+/// faster than the network, and all writers share one series index.
 pub struct Database {
-    /// Raw keys and where they go.
+    /// Maps raw series keys to their destinations.
     pub index: SeriesIndex,
     pub routes: Routes,
     /// Memory of the index.
@@ -146,20 +144,17 @@ struct OriginRoutes {
     origin: Arc<Origin>,
     /// The distinct placements of the tasks that read it.
     placements: Vec<Placement>,
-    /// Points taken since the process started.
+    /// Points accepted since the process started.
     points: u64,
 }
 
-/// Answers the parser's questions about new series.
+/// Resolves new series for the parser.
 pub struct Resolver<'a> {
-    /// The database's routes.
     pub routes: &'a mut Routes,
-    /// The shards.
     pub shards: &'a [Arc<Mutex<Directory>>],
 }
 
 impl Database {
-    /// A database that nothing was written to yet.
     pub fn new(db: &str, rp: &str, tasks: Tasks, memory: &SeriesMemory) -> Database {
         let routes = Routes {
             db: db.into(),
@@ -179,7 +174,6 @@ impl Database {
         database
     }
 
-    /// Routes by other tasks from now on.
     pub fn set_tasks(&mut self, tasks: Tasks) {
         self.index.clear();
         self.routes.more.clear();
@@ -191,21 +185,20 @@ impl Database {
         }
     }
 
-    /// Gives points to other recordings from now on.
     pub fn set_taps(&mut self, taps: Taps) {
         self.index.clear();
         self.routes.more.clear();
         self.routes.taps = taps;
     }
 
-    /// Counts points that were taken, by the plan that the parser counted them under. False: their series did not
-    /// get a number in every shard that wants them.
+    /// Counts accepted points under the parser's `plan`. Returns false if their series is missing from a shard that needs
+    /// it.
     pub fn count(&mut self, plan: u32, points: u64) -> bool {
         self.routes.origins[plan as usize / 2].points += points;
         plan.is_multiple_of(2)
     }
 
-    /// Starts the index anew when the indexes of all databases together have become too large.
+    /// Resets the index when the indexes of all databases together exceed their memory limit.
     pub fn bound_index(&mut self) {
         self.keys.set(self.index.bytes());
         if self.keys.is_full() {
@@ -215,7 +208,6 @@ impl Database {
         }
     }
 
-    /// The database that it is.
     pub fn name(&self) -> &Name {
         &self.routes.db
     }
@@ -229,7 +221,7 @@ impl Database {
         self.routes.policy_read.as_ref()
     }
 
-    /// Points taken, by origin.
+    /// Accepted points, by origin.
     pub fn points(&self) -> impl Iterator<Item = (&Arc<Origin>, u64)> {
         self.routes.origins.iter().map(|origin| (&origin.origin, origin.points))
     }
@@ -254,7 +246,7 @@ impl Routes {
         placements
     }
 
-    /// A task reads points of this measurement.
+    /// Whether any task reads this measurement.
     fn is_read(&self, measurement: &str) -> bool {
         let origin = Origin { db: self.db.clone(), rp: self.rp.clone(), name: measurement.into() };
         self.tasks.iter().any(|task| task.reads(&origin))
@@ -265,7 +257,7 @@ impl Routes {
             return number;
         }
         if self.names.is_full() && !measurement.is_empty() {
-            // The rest goes under a name that no measurement has.
+            // Further measurements share the empty name, which no real one has.
             return self.number("");
         }
         self.names.add(measurement.as_bytes());
@@ -280,7 +272,7 @@ impl Routes {
 }
 
 impl Resolver<'_> {
-    /// The number of a series in a shard; none for a new one when there is no room for more.
+    /// The number of a series in a shard. `None` if it is new and the directory is full.
     fn series(&self, shard: u32, origin: &Arc<Origin>, tags: &TagSet) -> Option<u32> {
         let mut directory = self.shards[shard as usize].lock();
         directory.find(origin, tags).or_else(|| (!directory.is_full()).then(|| directory.add(origin, tags)))

@@ -1,4 +1,4 @@
-//! Samples of the data for people: the latest results of a node, and the fields that arrive.
+//! Data samples for users: a node's latest results, and the tags and fields of incoming points.
 
 use line::{Builder, Limits, MORE_NONE, Parser, Precision, SeriesIndex, Slot};
 use model::{Name, Origin, SourceRun, TagSet, Value};
@@ -10,33 +10,32 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Nodes whose results are all kept at the same time.
+/// Maximum nodes watched at once.
 const NODES_MAX: usize = 64;
 
-/// Time for which a look at a node counts, in nanoseconds.
+/// How long a node stays watched after a request.
 const WATCH_NANOS: i64 = 60_000_000_000;
 
-/// Measurements whose fields are known.
 const MEASUREMENTS_MAX: usize = 1000;
 const FIELDS_MAX: usize = 100;
 const TAGS_MAX: usize = 30;
 const NAME_BYTES_MAX: usize = 200;
 
-/// Bytes of a write that are looked at.
+/// Bytes sampled from each write.
 const SAMPLE_BYTES_MAX: usize = 64 << 10;
 
-/// Interval between two looks at the writes to a database.
+/// Interval between samples of a database's writes.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Looks that may follow each other at once.
+/// Samples allowed in a burst.
 const SAMPLE_BURST: u32 = 5;
 
-/// The nodes that somebody looks at, the latest last.
+/// The watched nodes, most recent last.
 #[derive(Default)]
 pub struct Watched(Mutex<VecDeque<Arc<NodeStats>>>);
 
 impl Watched {
-    pub fn look(&self, stats: &Arc<NodeStats>) {
+    pub fn watch(&self, stats: &Arc<NodeStats>) {
         let mut watched = self.0.lock();
         watched.retain(|other| !Arc::ptr_eq(other, stats));
         watched.push_back(stats.clone());
@@ -46,7 +45,7 @@ impl Watched {
     }
 }
 
-/// A measurement with its tags and fields, and the values that they had last.
+/// The tags and fields of a measurement, with their latest values.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measurement {
     pub tags: BTreeMap<Name, Name>,
@@ -60,7 +59,7 @@ pub type Place = (Name, Name, Name);
 #[derive(Default)]
 pub struct Arrivals(Mutex<BTreeMap<Place, Measurement>>);
 
-/// Says when the writes to a database are looked at.
+/// Rate-limits the sampling of a database's writes.
 #[derive(Default)]
 pub struct Sampling(Option<Instant>);
 
@@ -77,23 +76,23 @@ impl Sampling {
 }
 
 impl Arrivals {
-    /// Learns from the beginning of a write.
+    /// Samples the beginning of a write.
     pub fn learn(&self, db: &Name, rp: &Name, text: &[u8]) {
         let cut = &text[..text.len().min(SAMPLE_BYTES_MAX)];
         let end = cut.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         self.learn_lines(db, rp, &cut[..end]);
-        // The last line has no end, and may go on in the next chunk. Then it is no line, as a rule.
+        // The unterminated last line may continue in the next chunk. In that case it usually fails to parse.
         if cut.len() == text.len() {
             self.learn_lines(db, rp, &cut[end..]);
         }
     }
 
     fn learn_lines(&self, db: &Name, rp: &Name, lines: &[u8]) {
-        let (mut index, mut everything) = (SeriesIndex::default(), Everything::default());
+        let (mut index, mut router) = (SeriesIndex::default(), SingleLane::default());
         let (mut parser, mut builder) =
             (Parser::new(Precision::parse("n"), 0, Limits::default()), Builder::new());
-        parser.feed(lines, &mut index, &mut everything, &mut builder);
-        if parser.finish(&mut index, &mut everything, &mut builder).is_err() {
+        parser.feed(lines, &mut index, &mut router, &mut builder);
+        if parser.finish(&mut index, &mut router, &mut builder).is_err() {
             return;
         }
         let mut known = self.0.lock();
@@ -101,7 +100,7 @@ impl Arrivals {
             let place = (db.clone(), rp.clone(), run.origin.name.clone());
             let has_room = known.len() < MEASUREMENTS_MAX || known.contains_key(&place);
             if has_room && place.2.len() <= NAME_BYTES_MAX {
-                known.entry(place).or_default().learn(&run, &everything.tags);
+                known.entry(place).or_default().learn(&run, &router.tags);
             }
         }
     }
@@ -125,7 +124,7 @@ impl Measurement {
     }
 }
 
-/// Puts a value if there is room for it.
+/// Inserts a value if the limits allow.
 fn put<V>(known: &mut BTreeMap<Name, V>, max: usize, name: Name, bytes: usize, value: impl FnOnce() -> V) {
     let has_room = known.len() < max || known.contains_key(&name);
     if has_room && name.len() <= NAME_BYTES_MAX && bytes <= NAME_BYTES_MAX {
@@ -133,15 +132,15 @@ fn put<V>(known: &mut BTreeMap<Name, V>, max: usize, name: Name, bytes: usize, v
     }
 }
 
-/// A router that wants all points in one place.
+/// A router that sends all points to one lane.
 #[derive(Default)]
-struct Everything {
+struct SingleLane {
     origins: Vec<Arc<Origin>>,
     /// By series.
     tags: Vec<TagSet>,
 }
 
-impl line::Router for Everything {
+impl line::Router for SingleLane {
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
         let known = self.origins.iter().position(|origin| *origin.name == *measurement);
         let origin = known.unwrap_or_else(|| {
@@ -189,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_is_bounded() {
+    fn samples_are_bounded() {
         let lines: String = (0..MEASUREMENTS_MAX + 5).map(|n| format!("m{n} v=1\n")).collect();
         assert_eq!(learned(&lines).len(), MEASUREMENTS_MAX);
         let fields: Vec<String> = (0..FIELDS_MAX + 5).map(|n| format!("f{n}=1")).collect();
@@ -199,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn few_writes_are_looked_at() {
+    fn sampling_is_rate_limited() {
         let mut sampling = Sampling::default();
         let due = (0..1000).filter(|_| sampling.is_due()).count();
         assert!((1..=SAMPLE_BURST as usize + 2).contains(&due), "{due}");

@@ -1,5 +1,4 @@
-//! A member without others. It decides alone on the catalog, which a thread of its own changes, and on the logs of the
-//! shards.
+//! A single server without replication. A dedicated thread applies catalog changes; shard entries commit when appended.
 
 use crate::clustered::is_clustered;
 use crate::error::ChangeError;
@@ -35,23 +34,22 @@ use std::time::Duration;
 use store::{Batch, DataDir, Log, Position, State};
 use tokio::sync::{mpsc, oneshot};
 
-/// Changes of the catalog that wait.
+/// Capacity of the catalog change queue.
 const CHANGES_MAX: usize = 1024;
 
 /// Changes that are applied and flushed together.
-const TOGETHER_MAX: usize = 256;
+const BATCH_MAX: usize = 256;
 
-/// Wait before a failed write is tried again.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// More than the start of a task takes in a log.
+/// Upper bound of the size of a task start entry.
 const TASK_BYTES: usize = 4096;
 
 pub struct Standalone {
     host: Arc<Host>,
     /// By shard.
     shards: Vec<Shard>,
-    /// The writes of this start of the member that have no name of their own.
+    /// Sender ID for writes without an identity. Changes with each restart.
     sender: u64,
     number: AtomicU64,
     changes: Mutex<Option<mpsc::Sender<Change>>>,
@@ -67,15 +65,15 @@ struct Change {
     reply: oneshot::Sender<Result<Applied, String>>,
 }
 
-/// The log of one shard. Its order is that of the shard's intake, which is locked while an entry is appended.
+/// The log of one shard. Appends are ordered by the lock of the shard's intake.
 struct LocalJournal {
     log: Arc<Log>,
     state: Arc<State>,
     feed: Arc<Feed>,
     next_index: AtomicU64,
-    /// Bytes of log that stay behind the checkpoints.
+    /// Bytes of checkpointed log to retain.
     keep_bytes: u64,
-    /// Points are on the disk before they count as taken.
+    /// Whether points are flushed to disk before they are acknowledged.
     is_sync: bool,
 }
 
@@ -90,7 +88,7 @@ impl Standalone {
     ) -> Result<Arc<Standalone>, Error> {
         let recovery = &host.recovery;
         if is_clustered(&recovery.log, &recovery.state)? {
-            // Others may have gone on with it.
+            // The cluster may have moved on since.
             return Err(Error::Cluster(
                 "the data directory belongs to a member of a cluster: set [cluster] enabled = true, or use another data directory".to_owned(),
             ));
@@ -116,7 +114,7 @@ impl Standalone {
         let thread = std::thread::Builder::new().name("catalog".into());
         threads.push(thread.spawn(move || {
             apply_changes(&replicated, &log, waiting);
-            // The folder stays locked until nothing writes to it any more.
+            // The directory stays locked until the last write to it.
             drop(data_dir);
         })?);
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
@@ -124,7 +122,7 @@ impl Standalone {
         Ok(Arc::new(Standalone { host: host.clone(), shards, sender, number, changes }))
     }
 
-    /// Gives each shard's part of a write its place, and appends all to the log at once.
+    /// Sequences each shard's part of a write, and logs all parts in one append.
     fn log_write(
         &self,
         lanes: Lanes,
@@ -168,16 +166,16 @@ impl Standalone {
         Ok((Some(position), written))
     }
 
-    async fn ask_thread(&self, command: Command) -> Option<Result<Applied, String>> {
+    async fn submit(&self, command: Command) -> Option<Result<Applied, String>> {
         let changes = self.changes.lock().clone()?;
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         changes.send(Change { command, reply }).await.ok()?;
-        answer.await.ok()
+        response.await.ok()
     }
 }
 
-/// No Raft group takes larger entries, and the member may found a cluster. New series do not count: they stay known, so
-/// the next write would bring them again.
+/// Enforces Raft's entry size limit, because this member may bootstrap a cluster later. New series are excluded: they stay
+/// in the directory, so the next write would carry them again.
 fn check_size(sequenced: &Sequenced, entry: &Entry) -> Result<(), WriteError> {
     if sequenced.bytes.len() <= POINTS_BYTES_MAX {
         return Ok(());
@@ -186,37 +184,36 @@ fn check_size(sequenced: &Sequenced, entry: &Entry) -> Result<(), WriteError> {
     WriteError::too_large(sequenced.bytes.len().saturating_sub(series)).map_or(Ok(()), Err)
 }
 
-/// Applies changes until nobody is left who could ask for one. What comes together is flushed once, and only then
-/// answered.
+/// Applies changes until all senders are dropped. Each batch is flushed once before its responses are sent.
 fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Receiver<Change>) {
     while let Some(first) = waiting.blocking_recv() {
-        let mut together = vec![first];
-        while together.len() < TOGETHER_MAX
+        let mut batch = vec![first];
+        while batch.len() < BATCH_MAX
             && let Ok(more) = waiting.try_recv()
         {
-            together.push(more);
+            batch.push(more);
         }
-        if together.iter().any(|change| change.command.publishes_events()) {
+        if batch.iter().any(|change| change.command.publishes_events()) {
             sync_log(replicated, log);
         }
         let next = replicated.catalog.read_recursive().applied() + 1;
         let (commands, replies): (Vec<_>, Vec<_>) =
-            (next..).zip(together).map(|(index, change)| ((index, change.command), change.reply)).unzip();
+            (next..).zip(batch).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
-        let answers = replicated.apply(last, &commands, Batch::new(), true, |_| ());
-        for (reply, answer) in replies.into_iter().zip(answers) {
-            let _ = reply.send(answer);
+        let responses = replicated.apply(last, &commands, Batch::new(), true, |_| ());
+        for (reply, response) in replies.into_iter().zip(responses) {
+            let _ = reply.send(response);
         }
     }
 }
 
-/// Events must not be on disk before the entries that led to them. After a power failure other entries would get the
-/// same indexes, and their events would be taken for repetitions.
+/// Events must not be durable before the entries that caused them. After a power failure, new entries would reuse those
+/// indexes, and their events would be treated as duplicates.
 fn sync_log(replicated: &ReplicatedState, log: &Log) {
     let synced = log.append(&[]).and_then(|written| log.wait_durable(written));
     if let Err(error) = synced {
         replicated.failures.fetch_add(1, Relaxed);
-        // Alerts go on: they are worth more than their order on a disk that is lost.
+        // Keep alerting: that matters more than write order on a failed disk.
         tracing::error!(%error, "cannot flush the log before the control state");
     }
 }
@@ -238,16 +235,16 @@ impl LocalJournal {
         self.log.append(&[]).and_then(|written| self.log.wait_durable(written))?;
         while let Err(error) = self.state.write(&checkpoint, true) {
             tracing::error!(shard, %error, "cannot write a checkpoint; retrying");
-            std::thread::sleep(RETRY);
+            std::thread::sleep(RETRY_DELAY);
         }
-        if let Err(error) = self.shorten(index) {
+        if let Err(error) = self.compact_log(index) {
             tracing::warn!(shard, %error, "cannot purge the log; retrying with the next checkpoint");
         }
         Ok(())
     }
 
-    /// Lets the log go up to the entry `index`, or as much of that as need be.
-    fn shorten(&self, index: u64) -> store::Result<()> {
+    /// Purges the log up to `index`, or only as far as `keep_bytes` requires.
+    fn compact_log(&self, index: u64) -> store::Result<()> {
         let group = group(self.feed.shard);
         let upto = match self.keep_bytes {
             0 => index,
@@ -334,7 +331,7 @@ impl Membership for Standalone {
 
     fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>> {
         async {
-            match self.ask_thread(command).await {
+            match self.submit(command).await {
                 Some(applied) => applied.map_err(ChangeError::Rejected),
                 None => Err(ChangeError::Unavailable("the server is stopping".into())),
             }
@@ -344,9 +341,9 @@ impl Membership for Standalone {
 
     fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>> {
         async {
-            match self.ask_thread(command).await {
+            match self.submit(command).await {
                 Some(applied) => applied,
-                // The next start does it.
+                // The server is stopping; the change is repeated after the restart.
                 None => futures::future::pending().await,
             }
         }
@@ -382,7 +379,7 @@ impl Membership for Standalone {
     fn check_room(&self) -> store::Result<()> {
         let Some(Shard { replica, journal }) = self.shards.first() else { return Ok(()) };
         let _order = replica.intake.lock();
-        // An entry that nobody looks at.
+        // A no-op entry.
         append_local(&journal.log, &[journal.next(kind::CHECKPOINT_PART, &[0; TASK_BYTES])])?;
         journal.feed.pass(journal.committed(Proposal { kind: kind::CHECKPOINT_PART, bytes: Bytes::new() }));
         Ok(())
@@ -419,7 +416,7 @@ impl Membership for Standalone {
     }
 
     fn abort(&self) {
-        // The thread ends once it has done what was sent before.
+        // The thread exits after draining its queue.
         *self.changes.lock() = None;
     }
 }

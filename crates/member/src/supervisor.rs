@@ -1,5 +1,4 @@
-//! Has a shard run what it should while this member leads it: brings its pipeline back, and starts and stops its tasks
-//! as the catalog says.
+//! Supervises a shard that this member leads: restores its pipeline, and starts and stops tasks according to the catalog.
 
 use crate::host::Host;
 use crate::replica::Replica;
@@ -18,17 +17,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Wait before what failed is tried again.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Longest wait before it is checked whether the shard is still led.
+/// Interval between checks that the intake is still open.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Entries that are added together where a power failure has taken the end of a log.
-const FILLED_AT_ONCE: u64 = 10_000;
+/// Entries per batch when padding a log that a power failure truncated.
+const PADDING_BATCH_MAX: u64 = 10_000;
 
-/// Brings the pipeline to where the log is. Returns the term in which this member leads. The shard takes points after the
-/// first [`reconcile`]. The series get their numbers in `router`, if nobody else writes to the shard.
+/// Restores the pipeline up to the end of the log, and returns the leader's term. The shard accepts points after the first
+/// [`reconcile`]. Pass the router's series directory as `router` if it is the shard's only writer.
 pub async fn lead(
     host: &Host,
     replica: &Replica,
@@ -43,20 +41,20 @@ pub async fn lead(
     let directory = router.unwrap_or_default();
     {
         let mut directory = directory.lock();
-        // When a shard is brought back while the server runs, its router knows more series than the log.
+        // If a shard is restored while the server runs, the router knows more series than the log.
         if directory.is_empty() {
             *directory = own;
         }
         directory.charge_to(&host.router.memory);
     }
     replica.intake.open(replica.journal.clone(), term, &led, directory);
-    // Runs the log behind the checkpoint, also if no entry comes.
+    // Replays the log after the checkpoint even if no new entry arrives.
     host.worker(replica.shard).push(Job::CarryOut);
     tracing::info!(shard = replica.shard, term, took = ?begun.elapsed(), "leads the shard");
     Ok(term)
 }
 
-/// Looks after a shard that this member always leads.
+/// Supervises a shard of a standalone server.
 pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mutex<Directory>>) {
     let mut routed = host.runs.routed.subscribe();
     let mut runs: Option<Arc<Wanted>> = None;
@@ -70,16 +68,16 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mu
         }
         let wait = match replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
             true => POLL_INTERVAL,
-            false => RETRY,
+            false => RETRY_DELAY,
         };
         let _ = tokio::time::timeout(wait, routed.changed()).await;
     }
 }
 
-/// Has the shard run the tasks that the catalog wants, and then take points: a power failure may have taken the starts of
-/// tasks from its log. `runs` are those that it runs already. Returns false if not all of it could be logged.
+/// Starts and stops tasks to match the catalog, and only then admits points: a power failure may have lost task starts from
+/// the log. `runs` are the tasks already running. Returns false if anything could not be logged.
 pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<Arc<Wanted>>) -> bool {
-    if runs.is_none() && !pass_published(host, replica).await {
+    if runs.is_none() && !pad_log(host, replica).await {
         return false;
     }
     let (index, wanted) = host.runs.wanted();
@@ -128,18 +126,18 @@ async fn log_resets(host: &Host, replica: &Replica, wanted: &Wanted, has_new_tas
     logged.is_ok()
 }
 
-/// Fills the log up to the last entry whose events were published. After a power failure it may end before that, and the
-/// events of new entries in the same places would count as published too. Returns false if the shard is not led any more.
-async fn pass_published(host: &Host, replica: &Replica) -> bool {
+/// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
+/// entries at those indexes would count as duplicates. Returns false if leadership was lost.
+async fn pad_log(host: &Host, replica: &Replica) -> bool {
     let published =
         host.replicated.catalog.read_recursive().taken_of(replica.shard).map_or(0, |last| last.index);
-    let nothing = TaskEntry::Stop { task: String::new() };
+    let no_op = TaskEntry::Stop { task: String::new() };
     loop {
         let missing = published.saturating_sub(replica.feed.committed());
         if missing == 0 {
             return true;
         }
-        let filled = join_all((0..missing.min(FILLED_AT_ONCE)).map(|_| replica.log_task(&nothing))).await;
+        let filled = join_all((0..missing.min(PADDING_BATCH_MAX)).map(|_| replica.log_task(&no_op))).await;
         if let Some(Err(error)) = filled.into_iter().find(Result::is_err) {
             tracing::warn!(shard = replica.shard, %error, "cannot fill the log after a power failure; retrying");
             return false;
@@ -184,7 +182,7 @@ async fn run_tasks(host: &Host, replica: &Replica, wanted: &Wanted) -> bool {
     all
 }
 
-/// The entry that starts a task, with what its sources hold now. `None` if they cannot be read.
+/// Builds a task's start entry with the current content of its sources. `None` if they cannot be read.
 async fn start(
     host: &Host,
     replica: &Replica,
@@ -201,8 +199,7 @@ async fn start(
     Some((id.to_owned(), Some(run.clone()), entry))
 }
 
-/// The events that the task's alerts find in their topics. Those of the anonymous topic replace those of the
-/// named one.
+/// The firing alerts in the task's topics. The anonymous topic takes precedence over the named one.
 fn restored(catalog: &Catalog, task: &Task) -> Restored {
     let mut restored = Restored::default();
     for alert in &task.alerts {

@@ -1,4 +1,4 @@
-//! Where the points of a running stream recording leave the writes that this member gets.
+//! Copies the points of a running stream recording out of incoming writes.
 
 use catalog::Recording;
 use model::{Origin, SourceRun, TagSet};
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
-/// Stream recordings that run at the same time in a cluster.
+/// Maximum concurrent stream recordings in a cluster.
 pub const TAPS_MAX: usize = 32;
 
 pub type Taps = Arc<[Arc<Tap>]>;
@@ -22,18 +22,18 @@ pub struct Tap {
     pub writes: mpsc::Sender<Item>,
     /// The receiver of `writes`, until the task that forwards them takes it.
     pub unclaimed: Mutex<Option<mpsc::Receiver<Item>>>,
-    /// Points that are not in the recording.
+    /// Number of points missing from the recording.
     pub missed: AtomicU64,
 }
 
 pub enum Item {
     Write(Vec<SourceRun>),
-    /// Asks whether all writes before it are sent.
+    /// Acknowledged once all earlier writes are sent.
     Flush(oneshot::Sender<()>),
 }
 
-/// Time for which a client's write may wait for a slow recording, once.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long a write may wait for a slow recording. After one miss, writes no longer wait.
+const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Tap {
     pub fn selects(&self, origin: &Origin) -> bool {
@@ -58,7 +58,7 @@ impl Tap {
         let taken = match is_late {
             true => self.writes.try_send(Item::Write(runs)).is_ok(),
             false => {
-                let sent = tokio::time::timeout(PATIENCE, self.writes.send(Item::Write(runs))).await;
+                let sent = tokio::time::timeout(SEND_TIMEOUT, self.writes.send(Item::Write(runs))).await;
                 sent.is_ok_and(|sent| sent.is_ok())
             }
         };
@@ -67,7 +67,7 @@ impl Tap {
         }
     }
 
-    /// Waits until all points are with the member that has the file. Returns the number of missing ones.
+    /// Waits until all points have reached the member that stores the recording. Returns the number of missed points.
     pub async fn flush(&self) -> u64 {
         let (done, wait) = oneshot::channel();
         if self.writes.send(Item::Flush(done)).await.is_ok() {

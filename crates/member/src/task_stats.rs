@@ -1,4 +1,4 @@
-//! Figures of tasks and of what comes in, as they travel between members and add up.
+//! Task and ingress statistics, in a form that members exchange and sum.
 
 use parking_lot::Mutex;
 use pipeline::health::Verdict;
@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-/// The figures of one task on one member.
+/// The statistics of one task on one member.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TaskStats {
-    /// Points a second.
+    /// Points per second.
     pub throughput: f64,
     /// By node, in the order of the graph.
     pub nodes: Vec<NodeCounters>,
@@ -22,7 +22,6 @@ pub struct TaskStats {
     pub failed: Option<(u32, Failure)>,
 }
 
-/// The figures of one node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct NodeCounters {
     collected: u64,
@@ -31,14 +30,14 @@ pub struct NodeCounters {
     exec_ns: u64,
     exec_count: u64,
     cardinality: u64,
-    /// Those of the node's kind, then the number of members on which the node is working and on which it is failing.
-    /// Members of earlier releases send the former only, and ignore the latter.
+    /// The counters of the node's kind, then the numbers of members on which the node is working and failing. Earlier
+    /// releases neither send nor read the last two.
     counters: Vec<u64>,
     reasons: Reasons,
 }
 
 impl TaskStats {
-    /// Of a task of this member, with its points a second.
+    /// `throughput` is in points per second.
     pub fn of(task: &Task, throughput: f64) -> TaskStats {
         let nodes = (0..task.names.len()).map(|node| {
             let (mut numbers, verdict) =
@@ -58,14 +57,14 @@ impl TaskStats {
         })
     }
 
-    /// As the statistics of nodes, empty ones for those that are missing.
+    /// Converts to node statistics, padded with empty ones to `nodes`.
     pub fn into_stats(self, nodes: usize) -> Vec<NodeStats> {
         let mut stats: Vec<NodeStats> = self.nodes.into_iter().map(NodeCounters::into_stats).collect();
         stats.resize_with(nodes, NodeStats::default);
         stats
     }
 
-    /// Adds the figures of another member.
+    /// Adds another member's statistics.
     pub fn add(&mut self, other: &TaskStats) {
         self.throughput += other.throughput;
         let failed = self.failed.iter().chain(&other.failed).min_by_key(|(shard, why)| (why.since, *shard));
@@ -123,20 +122,17 @@ impl NodeCounters {
     }
 }
 
-/// Points taken from one measurement.
+/// Points accepted for one measurement.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ingress {
-    /// Database.
     pub db: String,
-    /// Retention policy.
     pub rp: String,
-    /// Measurement.
     pub measurement: String,
     /// Points since the process started.
     pub points: u64,
 }
 
-/// Points a second of each task, worked out when somebody asks, at most once a second.
+/// Points per second of each task, computed on demand, at most once per second.
 #[derive(Default)]
 pub struct Throughput(Mutex<BTreeMap<String, Sample>>);
 
@@ -147,12 +143,12 @@ struct Sample {
 }
 
 impl Throughput {
-    /// Forgets the tasks that do not run any more.
+    /// Drops the tasks that no longer run.
     pub fn keep(&self, runs: impl Fn(&str) -> bool) {
         self.0.lock().retain(|task, _| runs(task));
     }
 
-    /// Points a second that the task took in since it was last asked for, or lately.
+    /// The task's input rate since the previous sample.
     pub fn of(&self, task: &Arc<Task>) -> f64 {
         let collected = task.source_stats.collected.load(Relaxed);
         let now = Instant::now();
@@ -172,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_of_members_add_up() {
+    fn statistics_of_members_add_up() {
         let one = NodeCounters {
             collected: 3,
             cardinality: 2,

@@ -15,15 +15,15 @@ const TICK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const TICK_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Pause after groups were dropped, because the allocator takes some seconds to give memory back.
-const MEMORY_REST: Duration = Duration::from_secs(15);
+/// Pause after an eviction, because the allocator takes a few seconds to release memory.
+const EVICTION_COOLDOWN: Duration = Duration::from_secs(15);
 
-/// The least part of all groups that go when memory is short.
-const PART_MIN: f64 = 0.05;
+/// Minimum fraction of groups evicted under memory pressure.
+const EVICTION_FRACTION_MIN: f64 = 0.05;
 
 /// Runs until the server stops.
 pub async fn tick(host: Arc<Host>) {
-    let (mut looked, mut rests) = (Instant::now(), Instant::now());
+    let (mut checked_at, mut cooldown_until) = (Instant::now(), Instant::now());
     loop {
         tokio::time::sleep(TICK_POLL_INTERVAL).await;
         if host.is_stopping() {
@@ -31,19 +31,19 @@ pub async fn tick(host: Arc<Host>) {
         }
         for shard in host.statuses.due(host.recovery.clock.wall()) {
             let host = host.clone();
-            // Each for itself: one shard without a quorum must not stop the clock of the others.
+            // Spawned separately: a shard without quorum must not stop the others' clocks.
             tokio::spawn(async move {
                 let _ = tokio::time::timeout(TICK_TIMEOUT, write_tick(&host, shard)).await;
                 host.statuses.tick_done(shard);
             });
         }
         if host.options.group_memory_max > 0
-            && looked.elapsed() >= MEMORY_POLL_INTERVAL
-            && Instant::now() >= rests
+            && checked_at.elapsed() >= MEMORY_POLL_INTERVAL
+            && Instant::now() >= cooldown_until
         {
-            looked = Instant::now();
-            if shrink(&host).await {
-                rests = Instant::now() + MEMORY_REST;
+            checked_at = Instant::now();
+            if evict_idle_groups(&host).await {
+                cooldown_until = Instant::now() + EVICTION_COOLDOWN;
             }
         }
     }
@@ -51,7 +51,7 @@ pub async fn tick(host: Arc<Host>) {
 
 async fn write_tick(host: &Host, shard: u32) {
     log_tick(host, shard, None).await;
-    // The entry must have been run before the shard knows what it wants next.
+    // The shard knows its next deadline only after it has processed the tick.
     let (done, wait) = tokio::sync::oneshot::channel();
     host.worker(shard).push(Job::Passed { done });
     let _ = wait.await;
@@ -64,15 +64,14 @@ async fn log_tick(host: &Host, shard: u32, idle: Option<i64>) {
     }
 }
 
-/// Ends the groups that are idle longest, if the process has more memory than it should. True: it
-/// had.
-async fn shrink(host: &Host) -> bool {
+/// Evicts the longest-idle groups if the process exceeds its memory limit. Returns whether it did.
+async fn evict_idle_groups(host: &Host) -> bool {
     let max = host.options.group_memory_max;
     let used = Process::read().resident_bytes.unwrap_or(0);
     if used <= max {
         return false;
     }
-    let part = PART_MIN + (used - max) as f64 / used as f64;
+    let part = EVICTION_FRACTION_MIN + (used - max) as f64 / used as f64;
     for shard in 0..host.options.shards {
         let (reply, oldest) = tokio::sync::oneshot::channel();
         host.worker(shard).push(Job::Oldest { shard, part, reply });

@@ -14,7 +14,7 @@ pub const INTERVAL: Duration = Duration::from_secs(30);
 /// One hour.
 pub const SAMPLES_MAX: usize = 120;
 
-/// Points that came in during an interval, and those that a node could not use.
+/// Points received and node errors during one interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Sample {
     pub points: f32,
@@ -84,7 +84,7 @@ impl Trends {
             let total = totals(task);
             match trends.get_mut(&*task.id) {
                 Some(counted) => {
-                    // The counts of a task that was started again begin at zero.
+                    // Counters reset when a task restarts.
                     let since = |now: u64, before: u64| now.checked_sub(before).unwrap_or(now) as f32;
                     let points = since(total.0, counted.total.0);
                     let errors = since(total.1, counted.total.1);
@@ -96,7 +96,6 @@ impl Trends {
         }
     }
 
-    /// The trends of some tasks.
     pub fn of(&self, tasks: &[String]) -> BTreeMap<String, Trend> {
         let trends = self.0.lock();
         let trend = |id: &String| Some((id.clone(), trends.get(id)?.trend.clone()));

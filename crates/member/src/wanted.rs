@@ -21,13 +21,13 @@ pub struct Runs {
 pub struct Known {
     /// The catalog's index.
     pub index: u64,
-    /// Those of all runs, also of tasks that do not build here. A revision belongs to one command.
+    /// Revisions of all runs, including tasks that fail to build here. Each revision identifies one command.
     pub revisions: Vec<u64>,
     pub wanted: Arc<Wanted>,
 }
 
 impl Runs {
-    /// The tasks that should run, and the catalog's index that says so.
+    /// The tasks that should run, and the catalog index that they reflect.
     pub fn wanted(&self) -> (u64, Arc<Wanted>) {
         let known = self.known.lock();
         (known.index, known.wanted.clone())

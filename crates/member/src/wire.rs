@@ -1,5 +1,4 @@
-//! Messages between the engines of members, apart from Raft and points. They are the bodies of calls, encoded
-//! with postcard.
+//! Postcard-encoded messages between members, other than Raft traffic and points.
 
 use catalog::Task;
 use cluster::MemberId;
@@ -17,37 +16,37 @@ pub struct Applied {
     pub inhibited: Vec<u32>,
 }
 
-/// The answer to a forwarded command.
+/// The response to a forwarded command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Proposed {
     /// It was applied, or rejected by the catalog.
     Done(Result<Applied, String>),
-    /// Another member leads, maybe this one.
+    /// The receiver is not the leader. Carries a leader hint.
     NotLeader(Option<MemberId>),
-    /// It was not taken; try again.
+    /// It was not accepted; retry.
     Retry(String),
-    /// Leadership was lost before it was committed: it may be applied or not.
+    /// Leadership was lost before the commit: it may or may not be applied.
     Unknown(String),
 }
 
-/// The answer to a question for the read index.
+/// The response to a read index request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ReadIndex {
-    /// All that is committed up to here.
+    /// The commit index.
     At(u64),
-    /// Another member leads, maybe this one.
+    /// The receiver is not the leader. Carries a leader hint.
     NotLeader(Option<MemberId>),
-    /// It cannot be said now; try again.
+    /// Temporarily unavailable; retry.
     Retry(String),
 }
 
 /// A request to join a cluster, from the new member or from an operator.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Join {
-    /// Asks the receiver's cluster to take a member in.
+    /// Asks the receiver's cluster to admit a member.
     TakeIn {
         member: catalog::Member,
-        /// Shards that its data directory has.
+        /// Number of shards in its data directory.
         shards: u32,
     },
     /// Asks the receiver to join another cluster.
@@ -55,58 +54,56 @@ pub enum Join {
         /// RPC address of a member of that cluster.
         address: String,
     },
-    /// Asks the receiver to found no cluster, and to wait for no other founder. The answer is a `Result<(), String>`.
+    /// Asks the receiver not to bootstrap, and to wait only for this member. The response is a `Result<(), String>`.
     WaitFor(Founder),
-    /// Asks whether the receiver is about to found a cluster, or has founded one. The answer is a `bool`.
+    /// Asks whether the receiver is about to bootstrap a cluster, or has done so. The response is a `bool`.
     Founds,
 }
 
-/// A member that is about to found a cluster.
+/// A member that is about to bootstrap a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founder {
     pub id: MemberId,
     pub name: String,
-    /// A number for each time that it asks.
+    /// Distinguishes its attempts.
     pub attempt: u64,
 }
 
-/// The answer to [`Join`].
+/// The response to [`Join`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Joined {
-    /// It belongs to this cluster now; or, for [`Join::Ask`], this is the member that will ask.
+    /// The member was admitted. For [`Join::Ask`], identifies the joining member.
     Welcome {
-        /// The cluster's id.
         cluster: String,
-        /// The id of the member, as text.
+        /// The member's UUID.
         uuid: String,
     },
     /// There is no cluster here yet, or no leader at the moment.
     NotNow(String),
-    /// Never, and why.
+    /// Permanently rejected, with the reason.
     Refused(String),
 }
 
-/// An order to the leader of a group.
+/// A request to the leader of a group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Order {
-    /// Hand leadership over.
+    /// Transfer leadership.
     HandOver {
-        /// To whom; to the best follower when nobody is named.
+        /// `None` picks the most up-to-date follower.
         to: Option<MemberId>,
     },
-    /// Send the whole checkpoint of a shard through its group: a replica missed one.
+    /// Replicate a full checkpoint, because a replica missed one.
     SaveWhole,
-    /// Confirm that the asking member does not belong to the group, so that it may delete its copy. Anything else is an
-    /// error.
+    /// Confirm that the caller is not in the group, so that it may delete its replica. Fails otherwise.
     LetGo,
 }
 
-/// The state that a change must have reached for the caller to go on.
+/// The state that a change must reach before the caller continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Settled {
-    /// Points that are written from now on meet it.
+    /// It applies to all points written from now on.
     InForce,
-    /// All that came before it is run, and the events are in their topics.
+    /// All earlier entries are processed, and their events are published.
     Published,
     /// No delivery is in flight or unreported for a topic that it gave to another member. Needs cluster version 3.
     Released,
@@ -115,17 +112,16 @@ pub enum Settled {
 /// The first byte of every message.
 pub(crate) const VERSION: u8 = 1;
 
-/// As bytes.
+/// Encodes a message, prefixed with [`VERSION`].
 pub fn encode<T: Serialize>(value: &T) -> bytes::Bytes {
     postcard::to_extend(value, vec![VERSION]).expect("plain values always encode").into()
 }
 
-/// From [`encode`].
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     decode_after(bytes, 0)
 }
 
-/// Skips so many bytes after the version.
+/// Decodes after skipping `skipped` bytes that follow the version.
 pub(crate) fn decode_after<T: DeserializeOwned>(bytes: &[u8], skipped: usize) -> Result<T, String> {
     let plain = match bytes.split_first() {
         Some((&VERSION, plain)) => plain.get(skipped..).unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! The cluster as operators see it, and what they may order.
+//! Cluster status and operator commands.
 
 use super::Member;
 use super::gather::GetStatus;
@@ -21,19 +21,17 @@ use status::{
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Time-out of an order to another member.
-const ORDER: Duration = Duration::from_secs(5);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest wait for a member that leaves to give up its shards.
-const LEAVE: Duration = Duration::from_secs(120);
+/// How long to wait for a leaving member to give up its shards.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Interval at which a leaving member is checked for remaining shards.
-const LOOK: Duration = Duration::from_millis(200);
+const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 const NANOS: i64 = 1_000_000_000;
 
 impl Member {
-    /// The cluster as this member alone sees it.
+    /// The cluster status from this member's point of view.
     pub fn local_status(&self) -> ClusterStatus {
         let catalog = self.replicated().catalog.read_recursive();
         let control = self.group_view(self.control());
@@ -72,7 +70,7 @@ impl Member {
         .concluded()
     }
 
-    /// The cluster as all members together see it.
+    /// The cluster status merged from all members.
     pub async fn status(&self) -> ClusterStatus {
         let Responses { received, missing } = self.membership().call_all(&GetStatus).await;
         let missing = missing.into_iter().filter_map(|name| {
@@ -80,8 +78,8 @@ impl Member {
             Some((catalog.member_named(&name)?.uuid.clone(), None))
         });
         let missing: Vec<_> = missing.collect();
-        let answers = received.into_iter().map(|(id, status)| (self.uuid_of(id), status));
-        gathered(self.local_status(), answers.chain(missing))
+        let responses = received.into_iter().map(|(id, status)| (self.uuid_of(id), status));
+        gathered(self.local_status(), responses.chain(missing))
     }
 
     /// The cluster versions that the members support, including those that are still joining. Gossip takes precedence
@@ -114,13 +112,13 @@ impl Member {
         let mut views: Vec<MemberView> = catalog
             .members()
             .map(|member| {
-                let told = seen.iter().find(|seen| seen.about.id == member.id);
+                let gossiped = seen.iter().find(|seen| seen.about.id == member.id);
                 let (status, since) = match member.status {
                     catalog::MemberStatus::Alive if member.id == self.me() => {
                         (MemberStatus::Alive, own_start.max(member.status_since / NANOS))
                     }
                     catalog::MemberStatus::Down if member.id == self.me() => (MemberStatus::Alive, own_start),
-                    _ => standing(member, told, quorum),
+                    _ => effective_status(member, gossiped, quorum),
                 };
                 MemberView {
                     id: member.uuid.clone(),
@@ -143,8 +141,8 @@ impl Member {
             itself.unusable_services = unusable_services;
             itself.alone.clone_from(&self.host.alone.lock());
         }
-        let strangers = seen.iter().filter(|seen| seen.alive && catalog.member(seen.about.id).is_none());
-        views.extend(strangers.map(|seen| MemberView {
+        let newcomers = seen.iter().filter(|seen| seen.alive && catalog.member(seen.about.id).is_none());
+        views.extend(newcomers.map(|seen| MemberView {
             id: seen.about.uuid.clone(),
             name: seen.about.name.clone(),
             gossip_address: seen.about.gossip.clone(),
@@ -217,11 +215,11 @@ impl Member {
         }
     }
 
-    /// Remembers what was refused until now, so that later the status shows what came since.
-    pub(super) fn note_refusals(&self) {
+    /// Samples the rejection counters, so that the status can show recent rejections.
+    pub(super) fn sample_refusals(&self) {
         let now = Instant::now();
-        self.gossip_refusals.note(now, self.gossip_view().rejected);
-        self.rpc_refusals.note(now, self.rpc_view().rejected);
+        self.gossip_refusals.sample(now, self.gossip_view().rejected);
+        self.rpc_refusals.sample(now, self.rpc_view().rejected);
     }
 
     fn gossip_view(&self) -> GossipView {
@@ -240,7 +238,7 @@ impl Member {
             packets_out: stats.packets_out,
             bytes_in: stats.bytes_in,
             bytes_out: stats.bytes_out,
-            rejected_lately: self.gossip_refusals.lately(&rejected),
+            rejected_lately: self.gossip_refusals.recent(&rejected),
             rejected,
             probes_failed: stats.probes_failed,
             resolve_failures: stats.resolve_failures,
@@ -257,10 +255,10 @@ impl Member {
             ("other", stats.rejected_other),
         ];
         let rejected = named(rejected);
-        RpcView { rejected_lately: self.rpc_refusals.lately(&rejected), rejected }
+        RpcView { rejected_lately: self.rpc_refusals.recent(&rejected), rejected }
     }
 
-    /// The id of a member as it is shown.
+    /// The member ID as displayed.
     fn uuid_of(&self, id: MemberId) -> String {
         if id == self.me() {
             return self.uuid.clone();
@@ -269,7 +267,7 @@ impl Member {
         catalog.member(id).map_or_else(|| format!("{id:x}"), |member| member.uuid.clone())
     }
 
-    /// The member that an operator means: by id, name, or the beginning of an id.
+    /// Finds a member by ID, name or ID prefix.
     fn find_member(&self, text: &str) -> Result<MemberId, ClusterError> {
         let catalog = self.replicated().catalog.read_recursive();
         let by = |test: &dyn Fn(&catalog::Member) -> bool| {
@@ -281,20 +279,20 @@ impl Member {
             .ok_or_else(|| ClusterError::NoMember(text.to_owned()))
     }
 
-    /// Has the member at an address join this cluster.
+    /// Asks the member at `address` to join this cluster.
     pub async fn add_member(&self, address: &str) -> Result<MemberView, ClusterError> {
         if self.cluster_id().is_none() {
             return Err(ClusterError::Unavailable(self.waiting_for()));
         }
         let topic = Topic { kind: kind::JOIN, group: 0 };
         let ask = Join::Ask { address: self.options.rpc_advertise.clone() };
-        let answer = self.network().call_address(address, topic, wire::encode(&ask), ORDER).await;
-        let answer = answer.map_err(|error| {
+        let response = self.network().call_address(address, topic, wire::encode(&ask), COMMAND_TIMEOUT).await;
+        let response = response.map_err(|error| {
             ClusterError::Unavailable(format!(
                 "{error}; is a server with [cluster] enabled and the same shared-secret running there?"
             ))
         })?;
-        match wire::decode(&answer).map_err(ClusterError::Unavailable)? {
+        match wire::decode(&response).map_err(ClusterError::Unavailable)? {
             Joined::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
                 Err(ClusterError::Invalid(format!(
                     "the member at {address} belongs to another cluster, {cluster}"
@@ -315,7 +313,7 @@ impl Member {
         }
     }
 
-    /// Removes a member for good. One that is there gives up its shards first.
+    /// Removes a member permanently. A reachable member gives up its shards first.
     pub async fn remove_member(&self, text: &str) -> Result<(), ClusterError> {
         let id = self.find_member(text)?;
         if self.replicated().catalog.read_recursive().members().count() == 1 {
@@ -327,14 +325,14 @@ impl Member {
             let status = catalog::MemberStatus::Leaving;
             self.change(&Command::SetMemberStatus { id, status, now: wall() }).await?;
             let begun = Instant::now();
-            while self.keeps_shards(id) || self.is_seen(id) && self.has_copies(id).await {
-                if begun.elapsed() >= LEAVE {
+            while self.is_assigned_shards(id) || self.is_seen(id) && self.has_replicas(id).await {
+                if begun.elapsed() >= LEAVE_TIMEOUT {
                     return Err(ClusterError::Unavailable(format!(
-                        "{} still holds shards after {LEAVE:?}: see kapacitorctl shards; it is still leaving, run the command again",
+                        "{} still holds shards after {LEAVE_TIMEOUT:?}: see kapacitorctl shards; it is still leaving, run the command again",
                         self.name_of(id)
                     )));
                 }
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(LEAVE_POLL_INTERVAL).await;
             }
         }
         self.change(&Command::RemoveMember { id, now: wall() }).await?;
@@ -342,22 +340,22 @@ impl Member {
         Ok(())
     }
 
-    fn keeps_shards(&self, id: MemberId) -> bool {
+    fn is_assigned_shards(&self, id: MemberId) -> bool {
         let catalog = self.replicated().catalog.read_recursive();
         catalog.places().any(|(_, place)| place.voters.contains(&id) || place.replicas.contains(&id))
     }
 
-    /// The member has a copy of a shard. The shard's group may count on it, also when the catalog does not know that yet.
-    async fn has_copies(&self, id: MemberId) -> bool {
+    /// Whether the member holds any replica. Its group may rely on it even if the catalog does not show that yet.
+    async fn has_replicas(&self, id: MemberId) -> bool {
         let status = if id == self.me() {
             Some(self.local_status())
         } else {
-            self.membership().call(id, &GetStatus, ORDER).await.ok().flatten()
+            self.membership().call(id, &GetStatus, COMMAND_TIMEOUT).await.ok().flatten()
         };
         status.is_none_or(|status| status.shards.iter().any(|shard| shard.group.role != Role::None))
     }
 
-    /// Hands leadership of a group over: the control group's, or a shard's.
+    /// Transfers leadership of a shard, or of the control group if `shard` is `None`.
     pub async fn hand_over(&self, shard: Option<u32>, to: Option<&str>) -> Result<(), ClusterError> {
         let to = to.map(|text| self.find_member(text)).transpose()?;
         let (number, leader) = match shard {
@@ -365,29 +363,29 @@ impl Member {
             Some(shard) if shard >= self.host.options.shards => {
                 return Err(ClusterError::Invalid(format!("there is no shard {shard}")));
             }
-            Some(shard) => (group(shard), self.asked_leader(shard).await),
+            Some(shard) => (group(shard), self.query_leader(shard).await),
         };
         let leader = leader
             .ok_or_else(|| ClusterError::Unavailable("the group has no leader at the moment".into()))?;
         if to == Some(leader) {
             return Ok(());
         }
-        let answer = if leader == self.me() {
-            self.execute(number, to).await
+        let response = if leader == self.me() {
+            self.transfer_group(number, to).await
         } else {
             let topic = Topic { kind: kind::ORDER, group: number };
             let order = wire::encode(&Order::HandOver { to });
             self.carrier()
-                .call(leader, topic, order, ORDER)
+                .call(leader, topic, order, COMMAND_TIMEOUT)
                 .await
                 .map(|_| ())
                 .map_err(|error| error.to_string())
         };
-        answer.map_err(ClusterError::Unavailable)
+        response.map_err(ClusterError::Unavailable)
     }
 
-    /// The leader of a shard, according to those who keep it.
-    async fn asked_leader(&self, shard: u32) -> Option<MemberId> {
+    /// The leader of a shard, according to its replicas.
+    async fn query_leader(&self, shard: u32) -> Option<MemberId> {
         if let Some(replica) = self.replica(shard) {
             return replica.group.status().leader;
         }
@@ -397,20 +395,19 @@ impl Member {
     }
 }
 
-/// The status of another member, and since when it has it in seconds since the Unix epoch. The catalog decides,
-/// except in two cases where gossip does: it misses restarts that are too short to be noticed, and without a
-/// quorum it cannot change.
-fn standing(member: &catalog::Member, told: Option<&Seen>, quorum: bool) -> (MemberStatus, i64) {
+/// A peer's status and its start in Unix seconds. The catalog decides, except in two cases where gossip does: the catalog
+/// misses short restarts, and it cannot change without quorum.
+fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, quorum: bool) -> (MemberStatus, i64) {
     use catalog::MemberStatus::{Alive, Down, Leaving};
-    let replicated = member.status_since / NANOS;
-    let gone = if told.is_some_and(|seen| seen.left) { MemberStatus::Left } else { MemberStatus::Down };
-    match (member.status, told) {
-        (Leaving, _) => (MemberStatus::Left, replicated),
-        (Alive, None) => (MemberStatus::Alive, replicated),
-        (Alive, Some(seen)) if seen.alive => (MemberStatus::Alive, replicated.max(seen.about.started / 1000)),
+    let committed = member.status_since / NANOS;
+    let gone = if gossiped.is_some_and(|seen| seen.left) { MemberStatus::Left } else { MemberStatus::Down };
+    match (member.status, gossiped) {
+        (Leaving, _) => (MemberStatus::Left, committed),
+        (Alive, None) => (MemberStatus::Alive, committed),
+        (Alive, Some(seen)) if seen.alive => (MemberStatus::Alive, committed.max(seen.about.started / 1000)),
         (Alive, Some(seen)) => (gone, seen.since / 1000),
         (Down, Some(seen)) if seen.alive && !quorum => (MemberStatus::Alive, seen.about.started / 1000),
-        (Down, _) => (gone, replicated),
+        (Down, _) => (gone, committed),
     }
 }
 
@@ -423,17 +420,17 @@ mod tests {
     use super::*;
     use catalog::MemberStatus::{Alive, Down, Leaving};
 
-    /// Agreed on at 100 s; its process started at 200 s; gossip noticed at 300 s that it is there or not.
-    fn found(
-        replicated: catalog::MemberStatus,
-        told: Option<(bool, bool)>,
+    /// The status was committed at 100 s, the process started at 200 s, and gossip saw a change at 300 s.
+    fn status_for(
+        committed: catalog::MemberStatus,
+        gossiped: Option<(bool, bool)>,
         quorum: bool,
     ) -> (MemberStatus, i64) {
-        let member = catalog::Member { status: replicated, status_since: 100 * NANOS, ..member() };
+        let member = catalog::Member { status: committed, status_since: 100 * NANOS, ..member() };
         let about = cluster::gossip::About { started: 200_000, ..Default::default() };
         let seen =
-            told.map(|(alive, left)| Seen { about, cluster: String::new(), alive, left, since: 300_000 });
-        standing(&member, seen.as_ref(), quorum)
+            gossiped.map(|(alive, left)| Seen { about, cluster: String::new(), alive, left, since: 300_000 });
+        effective_status(&member, seen.as_ref(), quorum)
     }
 
     fn member() -> catalog::Member {
@@ -453,21 +450,25 @@ mod tests {
     }
 
     #[test]
-    fn members_stand_as_agreed_or_as_gossip_knows_better() {
-        let (here, silent, farewell) = (Some((true, false)), Some((false, false)), Some((false, true)));
-        for (replicated, told, quorum, expected) in [
+    fn status_follows_the_catalog_unless_gossip_is_newer() {
+        let (here, silent, departed) = (Some((true, false)), Some((false, false)), Some((false, true)));
+        for (committed, gossiped, quorum, expected) in [
             (Alive, here, true, (MemberStatus::Alive, 200)),
             (Alive, None, true, (MemberStatus::Alive, 100)),
             (Alive, silent, false, (MemberStatus::Down, 300)),
-            (Alive, farewell, true, (MemberStatus::Left, 300)),
+            (Alive, departed, true, (MemberStatus::Left, 300)),
             (Down, silent, true, (MemberStatus::Down, 100)),
             (Down, None, false, (MemberStatus::Down, 100)),
-            (Down, farewell, true, (MemberStatus::Left, 100)),
+            (Down, departed, true, (MemberStatus::Left, 100)),
             (Down, here, true, (MemberStatus::Down, 100)),
             (Down, here, false, (MemberStatus::Alive, 200)),
             (Leaving, here, true, (MemberStatus::Left, 100)),
         ] {
-            assert_eq!(found(replicated, told, quorum), expected, "{replicated:?} {told:?} {quorum}");
+            assert_eq!(
+                status_for(committed, gossiped, quorum),
+                expected,
+                "{committed:?} {gossiped:?} {quorum}"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Brings the points that a member took alone to the cluster.
+//! Sends the points that a member accepted while isolated to the cluster.
 
 use super::Member;
 use super::unsent::Sender;
@@ -14,14 +14,14 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use tokio::sync::{oneshot, watch};
 
-/// Entries on their way at the same time, and their bytes.
-const SENT_MAX: (usize, usize) = (256, 8 << 20);
+/// Maximum number and total bytes of entries in flight.
+const IN_FLIGHT_MAX: (usize, usize) = (256, 8 << 20);
 
-/// Entries that are read at a time.
-const READ_MAX: usize = 64;
+/// Entries read per batch.
+const READ_BATCH_MAX: usize = 64;
 
-/// A write as the log of a shard has it.
-struct Logged {
+/// A write read from a shard's log.
+struct LoggedWrite {
     identity: (u64, u64),
     bytes: usize,
     entry: Entry,
@@ -39,7 +39,7 @@ impl Member {
             .replica(shard)
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
         let directory = directory.ok_or("the shard is being restored")?;
-        // Each write keeps the name under which it was taken.
+        // Each write keeps its original identity.
         let sender = Sender::new(shard, 0, directory);
         let (_always, write_target) = watch::channel(WriteTarget::Cluster);
         tokio::select! {
@@ -55,42 +55,42 @@ async fn send_all(sender: &Sender, from: &Host, entries: RangeInclusive<u64>) ->
     let (mut decoder, mut sent, mut bytes, mut points) = (Decoder::new(), VecDeque::new(), 0, 0);
     loop {
         let read = tokio::task::block_in_place(|| {
-            let records = log.by_ref().take(READ_MAX);
+            let records = log.by_ref().take(READ_BATCH_MAX);
             records.map(|record| read(record, &mut decoder, known)).collect::<Result<Vec<_>, String>>()
         })?;
         if read.is_empty() {
             while let Some(first) = sent.pop_front() {
-                arrived(first).await?;
+                wait_for_ack(first).await?;
             }
             return Ok(points);
         }
         for logged in read.into_iter().flatten() {
             points += logged.entry.points() as u64;
-            let taken = sender.send(logged.entry.clock, logged.entry.runs, Some(logged.identity));
+            let ack = sender.send(logged.entry.clock, logged.entry.runs, Some(logged.identity));
             bytes += logged.bytes;
-            sent.push_back((taken, logged.bytes));
-            while sent.len() > SENT_MAX.0 || bytes > SENT_MAX.1 {
+            sent.push_back((ack, logged.bytes));
+            while sent.len() > IN_FLIGHT_MAX.0 || bytes > IN_FLIGHT_MAX.1 {
                 let Some(first) = sent.pop_front() else { break };
                 bytes -= first.1;
-                arrived(first).await?;
+                wait_for_ack(first).await?;
             }
         }
     }
 }
 
-async fn arrived((taken, _): (oneshot::Receiver<Result<(), WriteError>>, usize)) -> Result<(), String> {
-    match taken.await {
-        Ok(taken) => taken.map_err(|error| error.to_string()),
+async fn wait_for_ack((ack, _): (oneshot::Receiver<Result<(), WriteError>>, usize)) -> Result<(), String> {
+    match ack.await {
+        Ok(ack) => ack.map_err(|error| error.to_string()),
         Err(_) => Err("the server is stopping".to_owned()),
     }
 }
 
-/// `None` for what the cluster does anew: points that tasks write back, ticks, answers, starts of tasks.
+/// Returns `None` for entries that the cluster regenerates: loopback points, ticks, call responses and task starts.
 fn read(
     record: store::Result<store::Entry>,
     decoder: &mut Decoder,
     known: u32,
-) -> Result<Option<Logged>, String> {
+) -> Result<Option<LoggedWrite>, String> {
     let entry = read_committed(record.map_err(|error| error.to_string())?);
     let Content::Proposal(proposal) = entry.map_err(|error| error.to_string())?.content else {
         return Ok(None);
@@ -101,5 +101,5 @@ fn read(
         return Ok(None);
     }
     let entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).map_err(|error| error.to_string())?;
-    Ok(Some(Logged { identity: (header.sender, header.number), bytes: proposal.bytes.len(), entry }))
+    Ok(Some(LoggedWrite { identity: (header.sender, header.number), bytes: proposal.bytes.len(), entry }))
 }

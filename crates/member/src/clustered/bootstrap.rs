@@ -1,5 +1,5 @@
-//! Founding a cluster. Two foundings would be two clusters that both take points, so a member founds one only when all
-//! members that it sees have promised to wait for it (`docs/internals/consensus.md`).
+//! Bootstraps a cluster. Two bootstraps would create two clusters that both accept points, so a member bootstraps only after
+//! all members that it sees have promised to wait for it (`docs/internals/consensus.md`).
 
 use super::Member;
 use crate::wire;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use store::{Batch, Family, State};
 use tokio::task::block_in_place;
 
-/// Key of the promise, beside what Raft itself keeps.
+/// Key of the promise, stored alongside Raft's own state.
 const FOUNDER: &[u8] = b"founder";
 
 /// The member that this one waits for, which may be itself. It survives restarts.
@@ -35,9 +35,9 @@ impl Promise {
         self.founder.lock().clone()
     }
 
-    /// Promises to wait for `to`. Fails while this member waits for somebody else. Another member of the same name is
-    /// taken for the same one with a new disk. Blocks until the promise is durable.
-    pub fn give(&self, to: &Founder) -> Result<(), String> {
+    /// Promises to wait for `to`. Fails if already waiting for another member; one with the same name counts as the same
+    /// member with a new disk. Blocks until the promise is durable.
+    pub fn grant(&self, to: &Founder) -> Result<(), String> {
         let mut founder = self.founder.lock();
         if let Some(other) = founder.as_ref().filter(|other| other.name != to.name) {
             return Err(format!("{} is about to bootstrap the cluster", other.name));
@@ -49,8 +49,8 @@ impl Promise {
         Ok(())
     }
 
-    /// Ends the promise, unless it was renewed. Blocks until that is durable.
-    fn end(&self, to: &Founder) -> Result<(), String> {
+    /// Releases the promise, unless it was renewed. Blocks until that is durable.
+    fn release(&self, to: &Founder) -> Result<(), String> {
         let mut founder = self.founder.lock();
         if founder.as_ref() == Some(to) {
             self.state.delete_prefix(Family::Raft, FOUNDER, true).map_err(|error| error.to_string())?;
@@ -61,32 +61,32 @@ impl Promise {
 }
 
 impl Member {
-    /// The control group has this member as its only voter: it was alone before, or has just founded.
+    /// True if this member was standalone before, or has just bootstrapped.
     pub(super) fn is_only_voter(&self) -> bool {
         self.control().status().voters.iter().eq([&self.me()])
     }
 
-    /// The founder that this member waits for.
+    /// The bootstrapping peer that this member is waiting for.
     fn other_founder(&self) -> Option<Founder> {
         self.promise.founder().filter(|founder| founder.id != self.me())
     }
 
-    /// Founds the cluster `id` once all `others` wait for it.
-    pub(super) async fn found(&self, id: &str, others: &[MemberId]) -> Result<(), String> {
+    /// Bootstraps the cluster `id` once all `others` have promised to wait.
+    pub(super) async fn bootstrap(&self, id: &str, others: &[MemberId]) -> Result<(), String> {
         let attempt = uuid::Uuid::new_v4().as_u64_pair().0;
         let founder = Founder { id: self.me(), name: self.options.name.clone(), attempt };
-        block_in_place(|| self.promise.give(&founder))?;
-        let asked = others.iter().map(|other| async {
-            let waits: Result<(), String> =
-                self.call_to_join(*other, &Join::WaitFor(founder.clone())).await.flatten();
-            waits.map_err(|why| {
+        block_in_place(|| self.promise.grant(&founder))?;
+        let requests = others.iter().map(|other| async {
+            let promised: Result<(), String> =
+                self.call_join(*other, &Join::WaitFor(founder.clone())).await.flatten();
+            promised.map_err(|why| {
                 format!("{} does not let this member bootstrap the cluster: {why}", self.name_of(*other))
             })
         });
-        if let Err(why) = try_join_all(asked).await {
-            // An only voter may have founded the cluster before it was restarted.
+        if let Err(why) = try_join_all(requests).await {
+            // A sole voter may have bootstrapped the cluster before a restart.
             if !self.is_only_voter() {
-                block_in_place(|| self.promise.end(&founder))?;
+                block_in_place(|| self.promise.release(&founder))?;
             }
             return Err(why);
         }
@@ -105,28 +105,28 @@ impl Member {
             .await
             .map_err(|error| format!("cannot bootstrap the cluster yet: {error:?}"))?;
         tracing::info!(cluster = id, "bootstrapped the cluster");
-        self.enter(id);
+        self.set_cluster_id(id);
         Ok(())
     }
 
-    /// Answers a member that is about to found a cluster.
+    /// Handles a request from a member that is about to bootstrap.
     pub(super) fn wait_for(&self, founder: &Founder) -> Result<(), String> {
         if !self.identity.cluster.load().is_empty() {
             return Err("it belongs to a cluster already".to_owned());
         }
-        block_in_place(|| self.promise.give(founder))
+        block_in_place(|| self.promise.grant(founder))
     }
 
-    /// This member is about to found a cluster, or has founded one.
+    /// Whether this member is about to bootstrap a cluster, or has done so.
     pub(super) fn is_bootstrapping(&self) -> bool {
         self.promise.founder().is_some_and(|founder| founder.id == self.me())
     }
 
-    /// Fails as long as this member has to wait for another one to found the cluster.
+    /// Fails while this member must wait for another one to bootstrap.
     pub(super) async fn check_founder(&self) -> Result<(), String> {
         let Some(founder) = self.other_founder() else { return Ok(()) };
-        match self.call_to_join(founder.id, &Join::Founds).await {
-            Ok(false) => block_in_place(|| self.promise.end(&founder)),
+        match self.call_join(founder.id, &Join::Founds).await {
+            Ok(false) => block_in_place(|| self.promise.release(&founder)),
             Ok(true) | Err(_) => Err(self.waiting_for()),
         }
     }

@@ -1,4 +1,4 @@
-//! The chain of a shard's checkpoints, in a group of one member.
+//! Tests chains of incremental checkpoints in a single-member group.
 
 use super::checkpoint;
 use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
@@ -31,7 +31,6 @@ use tempfile::TempDir;
 const SHARD: u32 = 2;
 const ME: u64 = 7;
 
-/// A shard's replica that leads its group, alone.
 struct Leader {
     replica: GroupReplica,
     state: Arc<State>,
@@ -78,7 +77,7 @@ impl Leader {
         leader
     }
 
-    /// Begins to lead anew, as after a failure. The worker does not run: nothing is loaded.
+    /// Restarts leadership, as after a failure. The worker is not running, so nothing is loaded.
     async fn lead(&self) {
         drop(self.replica.feed.lead());
         let term = self.replica.group.last_entry().await.unwrap().unwrap().term;
@@ -87,15 +86,15 @@ impl Leader {
         self.replica.intake.open(self.replica.journal.clone(), term, &led, Arc::new(Mutex::default()));
     }
 
-    /// Saves a checkpoint as the shard's worker makes it. It holds a key for the entry at which it ends.
+    /// Saves a checkpoint as the worker would. It contains one key: its last index.
     async fn save(&self, generation: u64, base: u64, index: u64) {
         let mut changes = Changes::default();
         changes.set(&index.to_be_bytes(), b"changed".to_vec());
         changes.set(POSITION, position(index).encode());
-        self.replica.save(made(generation, base, index, changes)).await;
+        self.replica.save(new_checkpoint(generation, base, index, changes)).await;
     }
 
-    /// The last entry of the member's checkpoint, and the entries of which it has the changes.
+    /// The last index of the saved checkpoint, and the indexes whose changes it contains.
     fn saved(&self) -> (u64, Vec<u64>) {
         let (mut entries, prefix) = (Vec::new(), prefix(SHARD));
         let each = |key: &[u8], _: &[u8]| {
@@ -106,7 +105,7 @@ impl Leader {
     }
 }
 
-fn made(generation: u64, base: u64, index: u64, changes: Changes) -> Checkpoint {
+fn new_checkpoint(generation: u64, base: u64, index: u64, changes: Changes) -> Checkpoint {
     Checkpoint { shard: SHARD, base, index, generation, changes, permit: None, waiting: None }
 }
 
@@ -115,7 +114,7 @@ fn position(index: u64) -> Position {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_follows_a_lost_checkpoint_is_refused_until_the_shard_is_led_anew() {
+async fn checkpoints_after_a_lost_one_are_rejected_until_the_shard_is_restored() {
     let leader = Leader::new().await;
     leader.save(1, 0, 10).await;
     // The one from 10 to 20 is lost.
@@ -134,19 +133,19 @@ async fn what_follows_a_lost_checkpoint_is_refused_until_the_shard_is_led_anew()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_that_missed_a_checkpoint_takes_a_whole_one() {
+async fn a_replica_that_missed_a_checkpoint_accepts_a_full_one() {
     let leader = Leader::new().await;
     leader.save(1, 0, 10).await;
-    // As if another member had sent it: this one has the checkpoint at 10, that one those at 20 and 30.
+    // Simulates a checkpoint from another member, which has those at 20 and 30; this member has the one at 10.
     let other = State::open(leader._dir.path().join("other")).unwrap();
     let mut changes = Changes::default();
     [20_u64, 30].iter().for_each(|index| changes.set(&index.to_be_bytes(), b"changed".to_vec()));
     changes.set(POSITION, position(30).encode());
     other.write(&changes.into_batch(SHARD), false).unwrap();
     let held = leader.replica.hold_checkpoints().await;
-    let mut first = Box::pin(leader.replica.save_whole(&other));
+    let mut first = Box::pin(leader.replica.save_full(&other));
     assert!(futures::poll!(first.as_mut()).is_pending(), "another checkpoint is on its way");
-    let second = leader.replica.save_whole(&other).now_or_never();
+    let second = leader.replica.save_full(&other).now_or_never();
     assert_eq!(second, Some(Ok(())), "the first serves whoever asks again");
     drop(held);
     first.await.unwrap();
@@ -161,7 +160,7 @@ async fn a_value_may_be_longer_than_an_entry_of_the_log() {
     changes.set(b"long", value.clone());
     changes.set(b"short", b"1".to_vec());
     changes.set(POSITION, position(10).encode());
-    leader.replica.save(made(1, 0, 10, changes)).await;
+    leader.replica.save(new_checkpoint(1, 0, 10, changes)).await;
     assert_eq!(leader.saved().0, 10);
     let saved = |key: &[u8]| SavedShard::new(&leader.state, SHARD).value(key).unwrap();
     assert!(saved(b"long") == Some(value), "it is the same");
@@ -169,8 +168,8 @@ async fn a_value_may_be_longer_than_an_entry_of_the_log() {
 }
 
 #[test]
-fn a_whole_checkpoint_needs_one() {
+fn a_full_checkpoint_requires_a_saved_one() {
     let dir = tempfile::tempdir().unwrap();
     let state = State::open(dir.path()).unwrap();
-    assert!(checkpoint::whole(&state, SHARD).is_err());
+    assert!(checkpoint::read_full(&state, SHARD).is_err());
 }

@@ -14,14 +14,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Longest wait for the checkpoints of a backup.
-const SAVE_MAX: Duration = Duration::from_secs(30);
+const SAVE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Longest wait for a majority of a shard's replicas to report their deaths.
-const CRASHES_MAJORITY: Duration = Duration::from_millis(500);
+/// How long to wait for a majority of a shard's replicas to report their crashes.
+const CRASHES_QUORUM_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Longest wait for the other replicas after the majority.
-const CRASHES_REST: Duration = Duration::from_millis(20);
+/// How long to wait for the remaining replicas after that.
+const CRASHES_GRACE_PERIOD: Duration = Duration::from_millis(20);
 
 /// The member's own view of the cluster.
 #[derive(Serialize, Deserialize)]
@@ -56,13 +55,13 @@ pub(super) fn serve(member: &Arc<Member>) {
 }
 
 impl Member {
-    /// Has the leaders save the shards, until this member has a checkpoint with all that its replicas have logged by now.
-    /// One request is not enough: a leader may be busy with another checkpoint, or hand its shard over.
+    /// Asks the leaders for checkpoints until the local ones cover everything logged so far. One request is not enough: a
+    /// leader may be busy with another checkpoint, or transfer leadership.
     pub async fn save_all(&self) {
         let logged = |shard| self.host.recovery.log.last_index(group(shard)).unwrap_or_default();
         let mut wanted: BTreeMap<u32, u64> =
             self.replicas.read().keys().map(|shard| (*shard, logged(*shard))).collect();
-        let deadline = Instant::now() + SAVE_MAX;
+        let deadline = Instant::now() + SAVE_TIMEOUT;
         while Instant::now() < deadline && self.no_quorum().is_none() {
             let (_, saved) = tokio::join!(
                 timeout_at(deadline, self.host.checkpoint()),
@@ -86,24 +85,24 @@ impl Member {
         tracing::warn!("a backup has an older state of some shards: their last checkpoint did not arrive");
     }
 
-    /// Asks the other replicas of a shard for the entries at which they died, before this one runs them. A majority
-    /// answers as a rule, since a majority has just elected this member.
+    /// Asks the other replicas at which entries they crashed, before this one runs them. A majority usually responds,
+    /// because it has just elected this member.
     pub async fn collect_crashes(&self, replica: &GroupReplica) {
         let voters = replica.group.status().voters;
         let call = GetCrashes(replica.shard);
         let others = voters.iter().filter(|id| **id != self.me());
-        let mut answers: FuturesUnordered<_> =
-            others.map(|id| self.membership().call(*id, &call, CRASHES_MAJORITY)).collect();
+        let mut responses: FuturesUnordered<_> =
+            others.map(|id| self.membership().call(*id, &call, CRASHES_QUORUM_TIMEOUT)).collect();
         let (mut missing, mut crashes) = (voters.len() / 2, Vec::new());
-        let majority = Instant::now() + CRASHES_MAJORITY;
+        let majority = Instant::now() + CRASHES_QUORUM_TIMEOUT;
         let mut limit = majority;
-        while let Ok(Some(answer)) = timeout_at(limit, answers.next()).await {
-            if let Ok(answer) = answer {
-                crashes.extend(answer);
+        while let Ok(Some(response)) = timeout_at(limit, responses.next()).await {
+            if let Ok(response) = response {
+                crashes.extend(response);
                 missing = missing.saturating_sub(1);
             }
             if missing == 0 {
-                limit = majority.min(Instant::now() + CRASHES_REST);
+                limit = majority.min(Instant::now() + CRASHES_GRACE_PERIOD);
             }
         }
         self.host.recovery.crashes.hear(replica.shard, crashes);

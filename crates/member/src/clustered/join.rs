@@ -1,5 +1,4 @@
-//! Belonging to a cluster: founding one, joining one, telling it of new addresses, and ending when
-//! it has removed this member.
+//! Membership lifecycle: finding or bootstrapping a cluster, announcing address changes, and stopping after removal.
 
 use super::Member;
 use super::gather::GetStatus;
@@ -15,59 +14,56 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-/// Interval at which a member without a cluster looks for one.
-const LOOK: Duration = Duration::from_millis(200);
+const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Interval at which a member checks that the cluster knows its addresses, and that its leader has a majority.
-const TELL: Duration = Duration::from_secs(1);
+/// Interval between checks that the catalog has this member's addresses, and that the leader has a quorum.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Time that a member gives its peers to announce a cluster before it founds one alone.
-const HEAR: Duration = Duration::from_secs(10);
+/// How long to wait for peers to announce a cluster before bootstrapping alone.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest wait for another member's answer, or for the router to catch up.
-const ANSWER: Duration = Duration::from_secs(5);
+/// Timeout for a peer's response, and for the router to catch up.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Interval at which the log repeats why the member belongs to no cluster yet.
-const SAY: Duration = Duration::from_secs(10);
+/// Interval between log lines that explain why the member has not joined yet.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Interval at which the control group's log is purged.
-const SHORTEN: Duration = Duration::from_secs(10);
+/// Interval between compactions of the control group's log.
+const COMPACTION_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Longest wait for the points of a member that was alone.
-const BROUGHT_MAX: Duration = Duration::from_secs(10);
+/// How long to wait for an isolated member's backfill.
+const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time without a leader of the control group after which this member holds deliveries back. Another member
-/// may have taken its topics over by then.
-const ALONE_MAX: Duration = Duration::from_secs(2);
+/// Time without a control group leader after which deliveries pause. Another member may own the topics by then.
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Sees to it that the member belongs to a cluster, from its start to its end. `own` is the id of
-/// the cluster that it founds.
+/// Keeps the member in a cluster until it stops. `own` is the cluster ID to use if it bootstraps.
 pub async fn join_cluster(member: Weak<Member>, own: String) {
-    let mut said = Instant::now();
+    let mut logged_at = Instant::now();
     loop {
         let Some(member) = member.upgrade() else { return };
         if member.ended.borrow().is_some() {
             return;
         }
-        member.note_refusals();
-        if let Some(why) = member.is_removed().or_else(|| member.replicated().unreadable.get().cloned()) {
+        member.sample_refusals();
+        if let Some(why) = member.removal_reason().or_else(|| member.replicated().unreadable.get().cloned()) {
             member.end(why);
             return;
         }
         let pause = match member.cluster_id() {
             Some(id) => {
-                member.enter(&id);
-                member.tell().await;
-                TELL
+                member.set_cluster_id(&id);
+                member.announce().await;
+                ANNOUNCE_INTERVAL
             }
             None => {
-                if let Err(why) = member.find(&own).await
-                    && (said.elapsed() >= SAY || member.age() < LOOK * 2)
+                if let Err(why) = member.join_or_bootstrap(&own).await
+                    && (logged_at.elapsed() >= LOG_INTERVAL || member.age() < STATUS_POLL_INTERVAL * 2)
                 {
                     tracing::info!("{why}");
-                    said = Instant::now();
+                    logged_at = Instant::now();
                 }
-                LOOK
+                STATUS_POLL_INTERVAL
             }
         };
         drop(member);
@@ -75,53 +71,53 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
     }
 }
 
-/// Lets writes in and deliveries out only while this member knows what is agreed on: with an old list
-/// of tasks it would not know where points belong. Shortens the log, too.
-pub async fn guard(member: Arc<Member>) {
+/// Allows writes and deliveries only while the catalog is up to date: a stale task list would misroute points. Also compacts
+/// the control group's log.
+pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
-    let (mut shortened, mut asked) = (Instant::now(), (Instant::now(), false));
+    let (mut compacted_at, mut last_check) = (Instant::now(), (Instant::now(), false));
     let mut was_frozen = false;
     loop {
-        let leader = member.cluster_id().is_some() && member.hears_majority(&mut asked).await;
+        let leader = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if leader { None } else { lost.or_else(|| Some(Instant::now())) };
         *member.lost.lock() = lost.filter(|_| member.cluster_id().is_some());
         let current = *member.current.borrow();
-        if current && (was_frozen || lost.is_some_and(|since| since.elapsed() >= ALONE_MAX)) {
+        if current && (was_frozen || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT)) {
             member.current.send_replace(false);
             member.replicated().set_delivering(false);
         } else if !current && leader && !member.is_stopping() && member.catch_up().await {
-            member.in_order.send_replace(false);
-            member.host.spawn(wait_for_others(member.clone()));
+            member.backfill_done.send_replace(false);
+            member.host.spawn(wait_for_backfill(member.clone()));
             member.current.send_replace(true);
             member.host.spawn(resume_deliveries(member.clone()));
         }
-        if shortened.elapsed() >= SHORTEN {
-            shortened = Instant::now();
-            member.shorten().await;
+        if compacted_at.elapsed() >= COMPACTION_INTERVAL {
+            compacted_at = Instant::now();
+            member.compact_log().await;
         }
         let slept = Instant::now();
-        tokio::time::sleep(LOOK / 2).await;
-        was_frozen = slept.elapsed() >= ALONE_MAX;
+        tokio::time::sleep(STATUS_POLL_INTERVAL / 2).await;
+        was_frozen = slept.elapsed() >= LEADERLESS_TIMEOUT;
     }
 }
 
-/// Lets this member take points once those have come in that other members took alone, because they are older.
-async fn wait_for_others(member: Arc<Member>) {
+/// Admits writes once other members have backfilled their points, which are older.
+async fn wait_for_backfill(member: Arc<Member>) {
     let begun = Instant::now();
-    while begun.elapsed() < BROUGHT_MAX && member.has_others_alone().await {
-        tokio::time::sleep(LOOK).await;
+    while begun.elapsed() < BACKFILL_TIMEOUT && member.awaits_backfill().await {
+        tokio::time::sleep(STATUS_POLL_INTERVAL).await;
     }
-    member.in_order.send_replace(true);
+    member.backfill_done.send_replace(true);
 }
 
-/// Lets deliveries out once the members that were isolated have merged their notification logs. What is pending may have been
-/// sent by them, or be superseded.
+/// Resumes deliveries once isolated members have merged their notification logs. They may have sent or superseded the
+/// pending ones.
 async fn resume_deliveries(member: Arc<Member>) {
     let begun = Instant::now();
-    while begun.elapsed() < BROUGHT_MAX && member.awaits_merge().await {
-        tokio::time::sleep(LOOK).await;
+    while begun.elapsed() < BACKFILL_TIMEOUT && member.awaits_merge().await {
+        tokio::time::sleep(STATUS_POLL_INTERVAL).await;
     }
-    member.take_topics_over().await;
+    member.reclaim_topics().await;
     if *member.current.borrow() && !member.is_stopping() {
         member.replicated().set_delivering(true);
     }
@@ -134,37 +130,37 @@ fn is_isolated(status: Option<ClusterStatus>) -> bool {
 }
 
 impl Member {
-    /// The control group has a leader that a majority follows. One that has lost it may still be heard here, so it is asked.
-    /// `last` is when it was, and whether it confirmed that.
-    async fn hears_majority(&self, last: &mut (Instant, bool)) -> bool {
+    /// Whether the control group's leader has a quorum. A leader that lost it may still send heartbeats, so it is asked.
+    /// `last` caches the time and result of that check.
+    async fn leader_has_quorum(&self, last: &mut (Instant, bool)) -> bool {
         let status = self.control().status();
         if status.fatal.is_some() || status.confirmed_leader().is_none() {
             return false;
         }
-        if !status.leads() && (!last.1 || last.0.elapsed() >= TELL) {
+        if !status.leads() && (!last.1 || last.0.elapsed() >= ANNOUNCE_INTERVAL) {
             *last = (Instant::now(), matches!(self.read_index().await, ReadIndex::At(_)));
         }
         status.leads() || last.1
     }
 
-    async fn has_others_alone(&self) -> bool {
-        // A member with points of its own to bring waits for nobody.
+    async fn awaits_backfill(&self) -> bool {
+        // A member with its own points to backfill does not wait.
         !self.host.is_isolated() && !self.isolated_peers().await.0.is_empty()
     }
 
     async fn awaits_merge(&self) -> bool {
-        let (mut alone, is_any_silent) = self.isolated_peers().await;
-        alone.extend(self.host.is_isolated().then(|| self.me()));
+        let (mut isolated, is_any_silent) = self.isolated_peers().await;
+        isolated.extend(self.host.is_isolated().then(|| self.me()));
         let catalog = self.replicated().catalog.read_recursive();
-        alone.iter().any(|id| !catalog.is_rejoining(*id))
+        isolated.iter().any(|id| !catalog.is_rejoining(*id))
             || is_any_silent && catalog.deliveries().next().is_some()
     }
 
     /// Waits until this member owns its topics again, and their interim owners have reported their deliveries in flight.
-    async fn take_topics_over(&self) {
+    async fn reclaim_topics(&self) {
         let begun = Instant::now();
-        while begun.elapsed() < BROUGHT_MAX && self.status_of(self.me()) == Some(MemberStatus::Down) {
-            tokio::time::sleep(LOOK).await;
+        while begun.elapsed() < BACKFILL_TIMEOUT && self.status_of(self.me()) == Some(MemberStatus::Down) {
+            tokio::time::sleep(STATUS_POLL_INTERVAL).await;
         }
         let index = {
             let catalog = self.replicated().catalog.read_recursive();
@@ -181,17 +177,20 @@ impl Member {
 
     /// True if another member responds, and has no data from an isolation.
     pub(super) async fn has_rejoined(&self, id: MemberId) -> bool {
-        self.membership().call(id, &GetStatus, CALL_TIMEOUT).await.is_ok_and(|answer| !is_isolated(answer))
+        self.membership()
+            .call(id, &GetStatus, CALL_TIMEOUT)
+            .await
+            .is_ok_and(|response| !is_isolated(response))
     }
 
     /// The other members that have data from an isolation, and whether any did not respond.
     async fn isolated_peers(&self) -> (Vec<MemberId>, bool) {
-        let Responses { received: answers, missing: silent } = self.membership().call_all(&GetStatus).await;
-        let alone = answers.into_iter().filter_map(|(id, answer)| is_isolated(answer).then_some(id));
-        (alone.collect(), !silent.is_empty())
+        let Responses { received: responses, missing: silent } = self.membership().call_all(&GetStatus).await;
+        let isolated = responses.into_iter().filter_map(|(id, response)| is_isolated(response).then_some(id));
+        (isolated.collect(), !silent.is_empty())
     }
 
-    /// Waits until this member has what was agreed on, and its router knows the tasks.
+    /// Waits until this member has applied all committed changes and its router knows the tasks.
     pub(super) async fn catch_up(&self) -> bool {
         if self.linearizable().await.is_err() {
             return false;
@@ -199,21 +198,20 @@ impl Member {
         self.caught_up.store(true, Relaxed);
         let applied = *self.replicated().applied.borrow();
         let mut routed = self.host.runs.routed.subscribe();
-        tokio::time::timeout(ANSWER, routed.wait_for(|routed| *routed >= applied)).await.is_ok()
+        tokio::time::timeout(RESPONSE_TIMEOUT, routed.wait_for(|routed| *routed >= applied)).await.is_ok()
     }
 
-    /// Waits until this member knows what is agreed on, no longer than `limit`. False: it does not.
+    /// Waits up to `limit` for the catalog to be up to date. Returns false on timeout.
     pub async fn wait_current(&self, limit: Duration) -> bool {
         let mut current = self.current.subscribe();
         matches!(tokio::time::timeout(limit, current.wait_for(|current| *current)).await, Ok(Ok(_)))
     }
 
-    /// The cluster that the member belongs to.
     pub fn cluster_id(&self) -> Option<String> {
         self.replicated().catalog.read_recursive().cluster().map(|cluster| cluster.id.clone())
     }
 
-    fn is_removed(&self) -> Option<String> {
+    fn removal_reason(&self) -> Option<String> {
         let catalog = self.replicated().catalog.read_recursive();
         catalog.removed(self.me()).map(|removed| {
             format!(
@@ -223,8 +221,8 @@ impl Member {
         })
     }
 
-    /// Says to all that the member belongs to a cluster.
-    pub(super) fn enter(&self, id: &str) {
+    /// Announces the cluster ID to peers.
+    pub(super) fn set_cluster_id(&self, id: &str) {
         if **self.identity.cluster.load() != id {
             self.identity.cluster.store(Arc::new(id.to_owned()));
             if let Err(error) = self.network().set_cluster(id) {
@@ -234,7 +232,6 @@ impl Member {
         }
     }
 
-    /// This member as the cluster is to know it.
     pub(super) fn catalog_entry(&self) -> catalog::Member {
         let options = &self.options;
         catalog::Member {
@@ -252,8 +249,8 @@ impl Member {
         }
     }
 
-    /// Tells the cluster where this member is now, if it does not know.
-    async fn tell(&self) {
+    /// Updates this member's catalog entry if it is out of date.
+    async fn announce(&self) {
         let catalog_entry = self.catalog_entry();
         let known = self.replicated().catalog.read_recursive().member(self.me()).cloned();
         let known = known.is_some_and(|known| {
@@ -268,7 +265,7 @@ impl Member {
                 )
         });
         if known {
-            self.ask_whether_removed().await;
+            self.check_removed().await;
             return;
         }
         if let Err(error) = self.change(&Command::PutMember { member: catalog_entry, now: wall() }).await {
@@ -276,43 +273,39 @@ impl Member {
         }
     }
 
-    /// A member that was removed while it was away hears nothing more from the control group; any
-    /// member can tell it.
-    async fn ask_whether_removed(&self) {
-        if self.control().status().confirmed_leader().is_some() || self.age() < TELL * 3 {
+    /// A member that was removed while down gets no more messages from the control group, so it asks its peers.
+    async fn check_removed(&self) {
+        if self.control().status().confirmed_leader().is_some() || self.age() < ANNOUNCE_INTERVAL * 3 {
             return;
         }
         let others: Vec<MemberId> =
             self.network().seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
         for id in others {
-            if let Ok(Joined::Refused(why)) = self.ask(id).await {
+            if let Ok(Joined::Refused(why)) = self.request_join(id).await {
                 self.end(why);
                 return;
             }
         }
     }
 
-    async fn ask(&self, id: MemberId) -> Result<Joined, String> {
-        self.call_to_join(
-            id,
-            &Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards },
-        )
-        .await
+    async fn request_join(&self, id: MemberId) -> Result<Joined, String> {
+        self.call_join(id, &Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards })
+            .await
     }
 
-    pub(super) async fn call_to_join<T: DeserializeOwned>(
+    pub(super) async fn call_join<T: DeserializeOwned>(
         &self,
         id: MemberId,
         join: &Join,
     ) -> Result<T, String> {
         use cluster::Carrier;
         let topic = Topic { kind: kind::JOIN, group: 0 };
-        let answer = self.carrier().call(id, topic, wire::encode(join), ANSWER).await;
-        wire::decode(&answer.map_err(|error| error.to_string())?)
+        let response = self.carrier().call(id, topic, wire::encode(join), RESPONSE_TIMEOUT).await;
+        wire::decode(&response.map_err(|error| error.to_string())?)
     }
 
-    /// Looks for a cluster: joins the one that it finds, founds one when it is its turn.
-    async fn find(&self, own: &str) -> Result<(), String> {
+    /// Joins a discovered cluster, or bootstraps one if this member is chosen to.
+    async fn join_or_bootstrap(&self, own: &str) -> Result<(), String> {
         let seen = self.network().seen();
         let members: Vec<_> = seen.iter().filter(|seen| seen.alive).collect();
         let cluster = members.iter().find(|seen| !seen.cluster.is_empty());
@@ -327,10 +320,10 @@ impl Member {
             return Err(why);
         }
         if let Some(of_cluster) = cluster {
-            return match self.ask(of_cluster.about.id).await? {
+            return match self.request_join(of_cluster.about.id).await? {
                 Joined::Welcome { cluster, .. } => {
                     // The control group sends the catalog next.
-                    self.enter(&cluster);
+                    self.set_cluster_id(&cluster);
                     Ok(())
                 }
                 Joined::NotNow(why) => Err(why),
@@ -340,7 +333,7 @@ impl Member {
                 }
             };
         }
-        // Whoever was told of a cluster once, or votes in a group, never founds another.
+        // A member that knows a cluster ID, or votes in a group, never bootstraps another cluster.
         if !self.identity.cluster.load().is_empty()
             || !self.control().status().voters.is_empty() && !self.is_only_voter()
         {
@@ -357,24 +350,24 @@ impl Member {
         // Peers that are only slow to start may have a cluster already.
         let alone = members.is_empty()
             && self.options.peers.iter().any(|peer| *peer != self.options.gossip_advertise);
-        if expected == 1 && alone && self.age() < HEAR {
+        if expected == 1 && alone && self.age() < DISCOVERY_TIMEOUT {
             return Err("looking for a cluster among the peers before bootstrapping one".to_owned());
         }
         let smallest = members.iter().all(|seen| self.options.name < seen.about.name);
         let others: Vec<MemberId> = members.iter().map(|seen| seen.about.id).collect();
-        if smallest { self.found(own, &others).await } else { Ok(()) }
+        if smallest { self.bootstrap(own, &others).await } else { Ok(()) }
     }
 
-    /// Answers a member that wants to belong. Any member may be asked.
+    /// Handles a join request. Any member can.
     pub(super) async fn admit_member(&self, newcomer: catalog::Member, shards: u32) -> Joined {
-        let (cluster, removed, twin) = {
+        let (cluster, removed, namesake) = {
             let catalog = self.replicated().catalog.read_recursive();
             let Some(cluster) = catalog.cluster().cloned() else {
                 return Joined::NotNow("there is no cluster here yet".to_owned());
             };
             let removed = catalog.removed(newcomer.id).map(|removed| removed.name.to_string());
-            let twin = catalog.member_named(&newcomer.name).map(|member| member.id);
-            (cluster, removed, twin.filter(|id| *id != newcomer.id))
+            let namesake = catalog.member_named(&newcomer.name).map(|member| member.id);
+            (cluster, removed, namesake.filter(|id| *id != newcomer.id))
         };
         if let Some(name) = removed {
             return Joined::Refused(format!(
@@ -387,8 +380,8 @@ impl Member {
                 cluster.shards, cluster.shards
             ));
         }
-        if let Some(twin) = twin
-            && self.is_seen(twin)
+        if let Some(namesake) = namesake
+            && self.is_seen(namesake)
         {
             return Joined::NotNow(format!(
                 "another member is called {} and is alive: give each its own hostname",
@@ -407,8 +400,8 @@ impl Member {
         }
     }
 
-    /// Lets the control group's log go up to what the catalog has on the platter.
-    async fn shorten(&self) {
+    /// Flushes the catalog and compacts the control group's log up to it.
+    async fn compact_log(&self) {
         let replicated = self.host.replicated.clone();
         let flushed = tokio::task::spawn_blocking(move || replicated.flush()).await;
         if !matches!(flushed, Ok(Ok(()))) {

@@ -1,5 +1,5 @@
-//! Keeps one replica of a shard what it should be: leads and stops leading as its group elects,
-//! and, while leading, brings the group's members to what the catalog says.
+//! Supervises one shard replica: starts and stops the pipeline as leadership changes and, on the leader, reconciles the
+//! group's membership with the catalog.
 
 use super::Member;
 use super::replica::GroupReplica;
@@ -14,62 +14,59 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Longest wait before a replica is looked after, when nothing else says so.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Longest wait for a new replica to catch up. It goes on copying after that, but the placement may have changed.
+/// How long to wait for a new replica to catch up. Copying continues afterwards, but the placement is checked again.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Shortest time that a member leads before it hands over to the preferred leader. It keeps leadership from
-/// wandering while members come back.
-const SETTLED_MIN: Duration = Duration::from_secs(3);
+/// Minimum time as leader before a transfer to the preferred leader. Prevents flapping while members restart.
+const TENURE_MIN: Duration = Duration::from_secs(3);
 
-/// Time between two requests for a whole checkpoint: it takes the leader a while to make one.
-const WHOLE_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
+/// Interval between requests for a full checkpoint, which is slow to produce.
+const FULL_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Longest wait for the leader to promise one.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for the leader to acknowledge such a request.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Longest wait of points for a leader that does not reach the control group, although the others may.
+/// How long points wait on a leader that cannot reach the control group, although other members may.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// So often a member tries to lead before it lets another one try.
+/// Failed attempts to lead before leadership is transferred.
 const FAILURES_MAX: u32 = 20;
 
-/// The part of a replica's life that only its supervisor knows.
 #[derive(Default)]
-struct Life {
-    /// The term that the member leads in, and since when.
+struct Supervision {
+    /// The term in which this member leads, and since when.
     led: Option<(u64, Instant)>,
-    /// A change of the group's members is under way.
+    /// The membership change in progress.
     moving: Option<tokio::task::JoinHandle<()>>,
-    handed_over: Option<Instant>,
-    /// When the leader was last asked for a whole checkpoint.
-    asked: Option<Instant>,
-    /// The tasks that the shard runs, since all of it is in its log.
+    transferred_at: Option<Instant>,
+    /// When a full checkpoint was last requested.
+    requested_at: Option<Instant>,
+    /// The tasks that the shard runs, once all their starts are logged.
     runs: Option<Arc<Wanted>>,
-    /// Times in a row that the shard could not be brought to where its group is.
+    /// Consecutive failures to restore the shard.
     failures: u32,
 }
 
-/// Looks after a replica until the member stops or gives it up.
-pub async fn follow(member: Arc<Member>, replica: Arc<GroupReplica>) {
+/// Supervises a replica until the member stops or removes it.
+pub async fn supervise(member: Arc<Member>, replica: Arc<GroupReplica>) {
     let mut group = replica.group.changes();
     let mut catalog = member.host.runs.routed.subscribe();
     let mut saved = replica.saved.changed.subscribe();
     let mut current = member.current.subscribe();
     let mut isolated = member.isolated.subscribe();
-    let mut life = Life::default();
-    while member.keeps(&replica) {
-        look_after(&member, &replica, &mut life).await;
+    let mut state = Supervision::default();
+    while member.holds(&replica) {
+        reconcile(&member, &replica, &mut state).await;
         tokio::select! {
             Some(_) = group.next() => {}
             _ = catalog.changed() => {}
             _ = current.changed() => {}
             _ = isolated.changed() => {}
-            _ = saved.changed() => shorten(&replica).await,
+            _ = saved.changed() => compact_log(&replica).await,
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }
@@ -77,56 +74,56 @@ pub async fn follow(member: Arc<Member>, replica: Arc<GroupReplica>) {
     replica.feed.unlead();
 }
 
-/// Lets the group's log go up to the checkpoint.
-async fn shorten(replica: &GroupReplica) {
+/// Compacts the group's log up to the checkpoint.
+async fn compact_log(replica: &GroupReplica) {
     if let Err(error) = replica.group.snapshot_saved().await {
         tracing::warn!(shard = replica.shard, %error, "cannot compact the log of a shard");
     }
 }
 
-async fn look_after(member: &Arc<Member>, replica: &Arc<GroupReplica>, life: &mut Life) {
+async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mut Supervision) {
     let status = replica.group.status();
     if *member.isolated.borrow() {
-        // The shard goes on elsewhere in this member.
+        // The isolated engine runs the shard meanwhile.
         replica.intake.close();
         replica.feed.unlead();
-        life.led = None;
+        state.led = None;
         return;
     }
     if status.role != Role::Leader {
         replica.intake.close();
         replica.feed.unlead();
-        life.led = None;
-        found(member, replica, &status).await;
-        ask_for_checkpoint(member, replica, &status, life).await;
+        state.led = None;
+        bootstrap_group(member, replica, &status).await;
+        request_checkpoint(member, replica, &status, state).await;
         return;
     }
     if member.options.is_witness() {
-        // The others have to belong to the group before they can lead it.
-        move_replicas(member, replica, &status, life);
-        return member.rest(&replica.group).await;
+        // The others must be voters before they can lead.
+        move_replicas(member, replica, &status, state);
+        return member.yield_if_witness(&replica.group).await;
     }
-    let leads = life.led.is_some_and(|(term, _)| term == status.term) && replica.intake.is_open();
+    let leads = state.led.is_some_and(|(term, _)| term == status.term) && replica.intake.is_open();
     if !leads {
         replica.intake.close();
-        life.led = None;
-        life.runs = None;
+        state.led = None;
+        state.runs = None;
         if status.confirmed_leader().is_none() {
-            // It lost its majority, and leads in name only.
+            // The leader has lost its quorum.
             return;
         }
         member.collect_crashes(replica).await;
         match supervisor::lead(&member.host, &replica.replica, None).await {
-            Ok(term) => life.led = Some((term, Instant::now())),
-            Err(why) => return cannot_lead(member, replica, life, &why).await,
+            Ok(term) => state.led = Some((term, Instant::now())),
+            Err(why) => return cannot_lead(member, replica, state, &why).await,
         }
-        life.failures = 0;
+        state.failures = 0;
     }
-    // After a restart the catalog may be older than the shard. Tasks that it lacks would end, and lose their state. Points
+    // After a restart the catalog may be older than the shard. Tasks missing from it would stop and lose their state. Points
     // wait until the tasks run.
     let is_current = *member.current.borrow();
-    if life.runs.is_none() && !(is_current && member.catch_up().await) {
-        let is_late = life.led.is_some_and(|(_, since)| since.elapsed() >= CATALOG_TIMEOUT);
+    if state.runs.is_none() && !(is_current && member.catch_up().await) {
+        let is_late = state.led.is_some_and(|(_, since)| since.elapsed() >= CATALOG_TIMEOUT);
         if is_late && !replica.intake.takes_points() {
             let shard = replica.shard;
             tracing::warn!(
@@ -137,13 +134,13 @@ async fn look_after(member: &Arc<Member>, replica: &Arc<GroupReplica>, life: &mu
         }
         return;
     }
-    supervisor::reconcile(&member.host, &replica.replica, &mut life.runs).await;
-    move_replicas(member, replica, &status, life);
-    hand_over(member, replica, &status, life).await;
+    supervisor::reconcile(&member.host, &replica.replica, &mut state.runs).await;
+    move_replicas(member, replica, &status, state);
+    transfer_to_preferred(member, replica, &status, state).await;
 }
 
-/// Founds the group of a shard that never had one. Only the first of its founders does.
-async fn found(member: &Member, replica: &GroupReplica, status: &Status) {
+/// Bootstraps the group of a new shard. Only the first member in `founders` does so.
+async fn bootstrap_group(member: &Member, replica: &GroupReplica, status: &Status) {
     if !status.voters.is_empty() || status.term > 0 {
         return;
     }
@@ -153,7 +150,7 @@ async fn found(member: &Member, replica: &GroupReplica, status: &Status) {
         return;
     }
     let founders: BTreeSet<MemberId> = place.founders.iter().copied().collect();
-    // What was said before may not have been seen yet.
+    // `status` may not reflect an earlier bootstrap yet.
     if let Err(error) = replica.group.found(founders).await
         && !matches!(error, RaftError::Founded(_))
     {
@@ -161,28 +158,32 @@ async fn found(member: &Member, replica: &GroupReplica, status: &Status) {
     }
 }
 
-/// Asks the leader for a whole checkpoint when this replica missed one: it cannot take those that
-/// build on the missed one, and must keep its log for as long.
-async fn ask_for_checkpoint(member: &Member, replica: &GroupReplica, status: &Status, life: &mut Life) {
+/// Requests a full checkpoint if this replica missed one. Until then it cannot apply later ones or compact its log.
+async fn request_checkpoint(
+    member: &Member,
+    replica: &GroupReplica,
+    status: &Status,
+    state: &mut Supervision,
+) {
     let Some(leader) = status.leader.filter(|_| replica.saved.has_missed_one()) else { return };
-    if life.asked.is_some_and(|asked| asked.elapsed() < WHOLE_CHECKPOINT_INTERVAL) {
+    if state.requested_at.is_some_and(|requested_at| requested_at.elapsed() < FULL_CHECKPOINT_INTERVAL) {
         return;
     }
-    life.asked = Some(Instant::now());
+    state.requested_at = Some(Instant::now());
     let topic = Topic { kind: carrier::kind::ORDER, group: replica.group.number() };
     let order = wire::encode(&Order::SaveWhole);
-    if let Err(error) = member.carrier().call(leader, topic, order, ANSWER_TIMEOUT).await {
+    if let Err(error) = member.carrier().call(leader, topic, order, RESPONSE_TIMEOUT).await {
         tracing::info!(shard = replica.shard, %error, "the leader has no full checkpoint yet; retrying");
     }
 }
 
-/// It is not the leader any more, or it is tried again at once.
-async fn cannot_lead(member: &Member, replica: &GroupReplica, life: &mut Life, why: &str) {
+/// Handles a failed attempt to lead. The caller retries if this member is still the leader.
+async fn cannot_lead(member: &Member, replica: &GroupReplica, state: &mut Supervision, why: &str) {
     let shard = replica.shard;
     tracing::info!(shard, why, "cannot lead the shard yet");
-    life.failures += 1;
-    if life.failures.is_multiple_of(FAILURES_MAX) {
-        // Another member may be able to.
+    state.failures += 1;
+    if state.failures.is_multiple_of(FAILURES_MAX) {
+        // Another member may succeed.
         if member.no_quorum().is_none() {
             tracing::warn!(shard, why, "this member cannot lead the shard, and transfers leadership");
         }
@@ -191,9 +192,14 @@ async fn cannot_lead(member: &Member, replica: &GroupReplica, life: &mut Life, w
     tokio::time::sleep(Duration::from_millis(50)).await;
 }
 
-/// Begins to bring the group's voters to what is wanted, one change at a time.
-fn move_replicas(member: &Arc<Member>, replica: &Arc<GroupReplica>, status: &Status, life: &mut Life) {
-    if life.moving.as_ref().is_some_and(|moving| !moving.is_finished()) {
+/// Starts moving the voters towards the placement, one change at a time.
+fn move_replicas(
+    member: &Arc<Member>,
+    replica: &Arc<GroupReplica>,
+    status: &Status,
+    state: &mut Supervision,
+) {
+    if state.moving.as_ref().is_some_and(|moving| !moving.is_finished()) {
         return;
     }
     let Some(place) = member.replicated().catalog.read_recursive().place(replica.shard).cloned() else {
@@ -204,7 +210,7 @@ fn move_replicas(member: &Arc<Member>, replica: &Arc<GroupReplica>, status: &Sta
         return;
     }
     let (member, replica, status) = (member.clone(), replica.clone(), status.clone());
-    life.moving = Some(tokio::spawn(async move {
+    state.moving = Some(tokio::spawn(async move {
         if let Err(why) = change_voters(&member, &replica, &wanted, &status).await {
             tracing::info!(shard = replica.shard, why, "the shard's members cannot be changed yet; retrying");
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -212,7 +218,7 @@ fn move_replicas(member: &Arc<Member>, replica: &Arc<GroupReplica>, status: &Sta
     }));
 }
 
-/// The group has the members that are wanted, and no others.
+/// Whether the group has exactly the wanted members.
 fn is_placed(status: &Status, wanted: &BTreeSet<MemberId>) -> bool {
     status.has_voters(wanted) && status.learners.is_subset(wanted)
 }
@@ -226,13 +232,13 @@ async fn change_voters(
     let voters = &status.voters;
     for &id in wanted.difference(voters) {
         match replica.group.add_learner(id, CATCH_UP_TIMEOUT).await {
-            // It is looked at again what is wanted.
+            // The next round checks the placement again.
             Err(RaftError::Timeout { .. }) => return Ok(()),
             added => added.map_err(|error| error.to_string())?,
         }
         tracing::info!(shard = replica.shard, member = member.name_of(id), "a new replica has caught up");
     }
-    // Who is to go hands over first, and lets the next leader do the rest.
+    // A departing leader transfers leadership first; its successor completes the change.
     if !wanted.contains(&member.me()) {
         let stay = || wanted.intersection(voters);
         let next =
@@ -242,12 +248,12 @@ async fn change_voters(
             let both = wanted.union(voters).copied().collect();
             replica.group.set_voters(both).await.map_err(|error| error.to_string())?;
         }
-        return replica.group.hand_over(next, HAND_OVER_TIMEOUT).await.map_err(|error| error.to_string());
+        return replica.group.hand_over(next, TRANSFER_TIMEOUT).await.map_err(|error| error.to_string());
     }
     if !status.has_voters(wanted) {
         replica.group.set_voters(wanted.clone()).await.map_err(|error| error.to_string())?;
     }
-    // Those that never caught up, and are not to come any more.
+    // Remove learners that never caught up and are no longer wanted.
     for &id in replica.group.status().learners.difference(wanted) {
         replica.group.remove_learner(id).await.map_err(|error| error.to_string())?;
     }
@@ -255,10 +261,15 @@ async fn change_voters(
     member.change(&command).await.map(|_| ()).map_err(|error| format!("{error:?}"))
 }
 
-/// Hands leadership to whoever is preferred, when that member is there and has caught up.
-async fn hand_over(member: &Member, replica: &GroupReplica, status: &Status, life: &mut Life) {
-    let settled = |at: Option<Instant>| at.is_none_or(|at| at.elapsed() >= SETTLED_MIN);
-    if !settled(life.led.map(|(_, since)| since)) || !settled(life.handed_over) {
+/// Transfers leadership to the preferred leader once it is reachable and has caught up.
+async fn transfer_to_preferred(
+    member: &Member,
+    replica: &GroupReplica,
+    status: &Status,
+    state: &mut Supervision,
+) {
+    let settled = |at: Option<Instant>| at.is_none_or(|at| at.elapsed() >= TENURE_MIN);
+    if !settled(state.led.map(|(_, since)| since)) || !settled(state.transferred_at) {
         return;
     }
     let place: Option<ShardPlace> =
@@ -268,12 +279,12 @@ async fn hand_over(member: &Member, replica: &GroupReplica, status: &Status, lif
     if !ready || !member.is_seen(next) {
         return;
     }
-    life.handed_over = Some(Instant::now());
-    // An isolated member takes no points for the cluster, and a rejoining one has enough to do.
+    state.transferred_at = Some(Instant::now());
+    // An isolated member accepts no points for the cluster, and a rejoining one is busy.
     if !member.has_rejoined(next).await {
         return;
     }
-    if let Err(error) = replica.group.hand_over(next, HAND_OVER_TIMEOUT).await {
+    if let Err(error) = replica.group.hand_over(next, TRANSFER_TIMEOUT).await {
         tracing::info!(shard = replica.shard, to = member.name_of(next), %error, "leadership stays here for now");
     }
 }

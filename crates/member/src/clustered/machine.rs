@@ -1,4 +1,4 @@
-//! The control group's state machine: the catalog, and its place in the group's log.
+//! The control group's state machine: the catalog and its log position.
 
 use super::replica::{read_pairs, write_pair};
 use crate::error::needs_newer_build;
@@ -17,19 +17,18 @@ use std::sync::Arc;
 use store::{Batch, Family, Log, State};
 use tokio::task::block_in_place;
 
-/// Key of the catalog's place in the log, beside what Raft itself keeps.
+/// Key of the catalog's log position, stored alongside Raft's own state.
 const POSITION: &[u8] = b"position/control";
 
-/// Kind of a proposal that is a [`Command`].
+/// Proposal kind of a [`Command`].
 const COMMAND: u8 = 1;
 
-/// An encoded command as a proposal.
 pub fn proposal(command: Bytes) -> Proposal {
     Proposal { kind: COMMAND, bytes: command }
 }
 
-/// The disk belongs to a member of a cluster. A power failure may have taken the first position, but not the control
-/// group's log.
+/// Whether the data belongs to a cluster member. A power failure can lose the first position, but not the control group's
+/// log.
 pub fn is_clustered(log: &Log, state: &State) -> Result<bool, store::Error> {
     Ok(log.last_index(0).is_some() || state.get(Family::Raft, POSITION)?.is_some())
 }
@@ -44,7 +43,7 @@ fn saved(position: &Position) -> Batch {
     batch
 }
 
-/// Has Raft go on with what a member has decided on alone, as the first member of a cluster.
+/// Converts standalone data into the Raft state of a cluster's first member.
 pub fn adopt(host: &Host) -> Result<(), crate::error::Error> {
     let (log, state, me) = (&host.recovery.log, &host.recovery.state, host.replicated.me);
     let index = host.replicated.catalog.read_recursive().applied();
@@ -54,7 +53,7 @@ pub fn adopt(host: &Host) -> Result<(), crate::error::Error> {
     tracing::info!("this member was standalone until now; its data becomes the initial state of a cluster");
     let failed = |error: raft::Error| crate::error::Error::Cluster(error.to_string());
     for shard in 0..host.options.shards {
-        // A backup has nothing of a shard in which nothing had happened. Without a first entry its group has no voter.
+        // A backup omits unused shards. Without a first entry, the group would have no voter.
         raft::begin_local(log, group(shard), me)?;
         raft::adopt(state, me, group(shard), 0).map_err(failed)?;
     }
@@ -65,7 +64,7 @@ pub fn adopt(host: &Host) -> Result<(), crate::error::Error> {
 
 pub struct ControlMachine {
     replicated: Arc<ReplicatedState>,
-    /// Changes while the catalog is locked.
+    /// Only changes while the catalog is locked.
     position: Arc<Mutex<Option<Position>>>,
 }
 
@@ -81,31 +80,31 @@ impl ControlMachine {
     }
 
     fn apply_all(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
-        let mut answers = Vec::with_capacity(entries.len());
+        let mut responses = Vec::with_capacity(entries.len());
         for run in entries.chunk_by(|a, b| is_migrated(a) == is_migrated(b)) {
-            answers.extend(self.apply_run(run)?);
+            responses.extend(self.apply_run(run)?);
         }
-        Ok(answers)
+        Ok(responses)
     }
 
     /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
     fn apply_run(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
         let mut position = self.position.lock().clone().unwrap_or_default();
-        let (mut commands, mut places) = (Vec::new(), Vec::new());
-        for (place, entry) in entries.iter().enumerate() {
+        let (mut commands, mut offsets) = (Vec::new(), Vec::new());
+        for (offset, entry) in entries.iter().enumerate() {
             position.id = entry.id;
             match &entry.content {
                 Content::Proposal(proposal) => {
                     let command = Command::decode(&proposal.bytes);
                     commands
                         .push((entry.id.index, command.map_err(|error| self.halt(entry.id.index, &error))?));
-                    places.push(place);
+                    offsets.push(offset);
                 }
                 Content::Membership(membership) => position.membership = membership.clone(),
                 Content::Blank => {}
             }
         }
-        // The log is flushed and replayed after a power failure, so this need not be.
+        // No fsync needed: the log is durable and is replayed after a power failure.
         let applied =
             self.replicated.apply(position.id.index, &commands, saved(&position), false, |catalog| {
                 if entries.first().is_some_and(is_migrated) {
@@ -113,11 +112,11 @@ impl ControlMachine {
                 }
                 *self.position.lock() = Some(position.clone());
             });
-        let mut answers = vec![Bytes::new(); entries.len()];
-        for (place, applied) in places.into_iter().zip(applied) {
-            answers[place] = wire::encode(&applied);
+        let mut responses = vec![Bytes::new(); entries.len()];
+        for (offset, applied) in offsets.into_iter().zip(applied) {
+            responses[offset] = wire::encode(&applied);
         }
-        Ok(answers)
+        Ok(responses)
     }
 
     /// Makes the member stop. The returned error stops the control group.
@@ -158,7 +157,6 @@ impl Machine for ControlMachine {
     }
 }
 
-/// The catalog as a snapshot.
 struct CatalogSource {
     replicated: Arc<ReplicatedState>,
     position: Arc<Mutex<Option<Position>>>,

@@ -21,11 +21,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use store::Position;
 
-/// Time without a majority after a start, after which people are let in with what this member knows.
-const LOST_MAX: Duration = Duration::from_secs(10);
+/// Time without quorum after startup before users are admitted based on the local catalog.
+const STARTUP_QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longest wait for deliveries in flight before the member continues in isolation. Writes wait meanwhile.
-const IN_FLIGHT_MAX: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Membership for Member {
     fn begin(self: Arc<Self>) -> Result<(), Error> {
@@ -36,10 +36,10 @@ impl Membership for Member {
             host.spawn(async move { sender.run(&member, write_target).await });
         }
         host.spawn(join::join_cluster(Arc::downgrade(&self), host.options.server.cluster_id.clone()));
-        host.spawn(shards::keep(self.clone()));
-        host.spawn(shards::keep_addresses(self.clone()));
+        host.spawn(shards::reconcile_replicas(self.clone()));
+        host.spawn(shards::track_addresses(self.clone()));
         host.spawn(placement::place(self.clone()));
-        host.spawn(join::guard(self.clone()));
+        host.spawn(join::monitor_quorum(self.clone()));
         Ok(())
     }
 
@@ -55,7 +55,7 @@ impl Membership for Member {
         self.settle_all(index, wanted).boxed()
     }
 
-    /// Sends the points to the leaders of their shards, and waits until all have them.
+    /// Sends the points to their shard leaders and waits until all are committed.
     fn write(
         &self,
         lanes: Lanes,
@@ -68,9 +68,9 @@ impl Membership for Member {
                 .map(|(shard, runs)| (shard, self.senders[shard as usize].send(clock, runs, identity)))
                 .collect();
             let deadline = tokio::time::Instant::now() + limit;
-            for (shard, taken) in sent {
-                match tokio::time::timeout_at(deadline, taken).await {
-                    Ok(Ok(taken)) => taken?,
+            for (shard, ack) in sent {
+                match tokio::time::timeout_at(deadline, ack).await {
+                    Ok(Ok(ack)) => ack?,
                     Ok(Err(_)) => {
                         return Err(WriteError::Unconfirmed(limit, "the server is stopping".into()));
                     }
@@ -86,8 +86,11 @@ impl Membership for Member {
         async move {
             let begun = tokio::time::Instant::now();
             if self.wait_current(limit).await {
-                let mut in_order = self.in_order.subscribe();
-                let waited = tokio::time::timeout_at(begun + limit, in_order.wait_for(|in_order| *in_order));
+                let mut backfill_done = self.backfill_done.subscribe();
+                let waited = tokio::time::timeout_at(
+                    begun + limit,
+                    backfill_done.wait_for(|backfill_done| *backfill_done),
+                );
                 return waited.await.map(drop).map_err(|_| {
                     "another member is backfilling the points that it accepted while isolated".into()
                 });
@@ -105,7 +108,7 @@ impl Membership for Member {
     fn has_caught_up(&self) -> bool {
         self.caught_up.load(Relaxed)
             || self.cluster_id().is_none()
-            || self.lost().is_some_and(|lost| lost >= LOST_MAX)
+            || self.lost().is_some_and(|lost| lost >= STARTUP_QUORUM_TIMEOUT)
     }
 
     fn no_quorum(&self) -> Option<String> {
@@ -130,8 +133,8 @@ impl Membership for Member {
         request: Bytes,
         limit: Duration,
     ) -> BoxFuture<'_, Result<Bytes, String>> {
-        let answer = self.carrier().call(to, topic, request, limit);
-        async { answer.await.map_err(|error| error.to_string()) }.boxed()
+        let response = self.carrier().call(to, topic, request, limit);
+        async { response.await.map_err(|error| error.to_string()) }.boxed()
     }
 
     fn local_status(&self) -> ClusterStatus {
@@ -180,7 +183,7 @@ impl Membership for Member {
         async {
             self.replicated().set_delivering(false);
             self.current.send_replace(false);
-            self.replicated().finish_deliveries(IN_FLIGHT_MAX).await;
+            self.replicated().finish_deliveries(DRAIN_TIMEOUT).await;
         }
         .boxed()
     }

@@ -10,20 +10,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Longest time between two checks of the cluster.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Voters of the control group at most: more make every change slower and hardly anything safer.
+/// More control group voters would slow every change and add little safety.
 const VOTERS_MAX: usize = 5;
 
-/// Longest wait for a member to get the log, or to lead. It goes on catching up afterwards; meanwhile nobody is
-/// noted as gone, and no shard is placed.
-const CATCH_UP: Duration = Duration::from_secs(3);
+/// Timeout for a learner to catch up, or for a leader transfer. Catching up continues afterwards. Failure detection and
+/// placement are blocked during the wait.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time that a new leader gives gossip to report a member, before it marks that member as down.
-const BELIEVE: Duration = Duration::from_secs(5);
+const GOSSIP_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Looks after the cluster while this member leads the control group.
+/// Reconciles the cluster while this member leads the control group.
 pub async fn place(member: Arc<Member>) {
     let mut since: Option<(u64, Instant)> = None;
     let mut applied = member.replicated().applied.subscribe();
@@ -36,36 +35,36 @@ pub async fn place(member: Arc<Member>) {
                 _ => Instant::now(),
             };
             since = Some((status.term, begun));
-            member.rest(member.control()).await;
-            if let Err(why) = member.look_after(&status, begun).await {
+            member.yield_if_witness(member.control()).await;
+            if let Err(why) = member.reconcile(&status, begun).await {
                 tracing::debug!(why, "cannot reconcile the cluster; retrying");
             }
         }
         tokio::select! {
-            () = tokio::time::sleep(LOOK) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
             _ = applied.changed() => {}
             _ = seen.changed() => {}
         }
-        // What one change leads to often comes right behind it.
-        tokio::time::sleep(LOOK / 10).await;
+        // Debounce: one change often triggers more.
+        tokio::time::sleep(POLL_INTERVAL / 10).await;
     }
 }
 
 impl Member {
-    async fn look_after(&self, status: &Status, since: Instant) -> Result<(), String> {
-        self.note_statuses(since).await?;
+    async fn reconcile(&self, status: &Status, since: Instant) -> Result<(), String> {
+        self.update_statuses(since).await?;
         self.choose_voters(status).await?;
         self.place_shards().await
     }
 
-    async fn note_statuses(&self, since: Instant) -> Result<(), String> {
+    async fn update_statuses(&self, since: Instant) -> Result<(), String> {
         let seen = self.network().seen();
         let mut changes = Vec::new();
         for member in self.replicated().catalog.read_recursive().members() {
-            let told = seen.iter().find(|seen| seen.about.id == member.id);
-            let alive = member.id == self.me() || told.is_some_and(|seen| seen.alive);
-            // Gossip may not have heard of a member yet.
-            let gone = !alive && (told.is_some() || since.elapsed() >= BELIEVE);
+            let gossiped = seen.iter().find(|seen| seen.about.id == member.id);
+            let alive = member.id == self.me() || gossiped.is_some_and(|seen| seen.alive);
+            // Gossip may not have discovered the member yet.
+            let gone = !alive && (gossiped.is_some() || since.elapsed() >= GOSSIP_GRACE_PERIOD);
             match member.status {
                 MemberStatus::Alive if gone => changes.push((member.id, MemberStatus::Down)),
                 MemberStatus::Down if alive => changes.push((member.id, MemberStatus::Alive)),
@@ -73,8 +72,12 @@ impl Member {
             }
         }
         for (id, status) in changes {
-            self.propose_own(&Command::SetMemberStatus { id, status, now: self.host.recovery.clock.wall() })
-                .await?;
+            self.propose_as_leader(&Command::SetMemberStatus {
+                id,
+                status,
+                now: self.host.recovery.clock.wall(),
+            })
+            .await?;
             tracing::info!(
                 member = self.name_of(id),
                 status = status.name(),
@@ -84,16 +87,15 @@ impl Member {
         Ok(())
     }
 
-    /// Members as the placement weighs them. One that is down keeps what it has for a while: as a
-    /// rule it comes back.
+    /// Placement candidates. A member that is down keeps its replicas for a while, because it usually returns.
     fn candidates(&self) -> Vec<Candidate> {
-        let patience = i64::try_from(self.options.replace_after.as_nanos()).unwrap_or(i64::MAX);
+        let grace_period = i64::try_from(self.options.replace_after.as_nanos()).unwrap_or(i64::MAX);
         let catalog = self.replicated().catalog.read_recursive();
         let candidate = |member: &catalog::Member| {
             let alive = match member.status {
                 MemberStatus::Alive => true,
                 MemberStatus::Down => {
-                    self.host.recovery.clock.wall().saturating_sub(member.status_since) < patience
+                    self.host.recovery.clock.wall().saturating_sub(member.status_since) < grace_period
                 }
                 MemberStatus::Leaving => false,
             };
@@ -109,7 +111,7 @@ impl Member {
         let present = |id: &&MemberId| self.is_seen(**id);
         let known: BTreeSet<MemberId> = status.voters.union(&status.learners).copied().collect();
         for &id in members.difference(&known).filter(present) {
-            self.control().add_learner(id, CATCH_UP).await.map_err(|error| error.to_string())?;
+            self.control().add_learner(id, CATCH_UP_TIMEOUT).await.map_err(|error| error.to_string())?;
             tracing::info!(member = self.name_of(id), "a member has caught up with the control group");
         }
         if !wanted.is_empty()
@@ -117,17 +119,21 @@ impl Member {
             && wanted.iter().all(|id| known.contains(id) || self.is_seen(*id))
         {
             if !wanted.contains(&self.me()) {
-                // Whoever leads next takes this member out.
+                // The next leader removes this member.
                 let next = wanted.iter().find(|id| status.voters.contains(id));
                 let next = *next.ok_or("no other voter is available to lead")?;
-                return self.control().hand_over(next, CATCH_UP).await.map_err(|error| error.to_string());
+                return self
+                    .control()
+                    .hand_over(next, CATCH_UP_TIMEOUT)
+                    .await
+                    .map_err(|error| error.to_string());
             }
             self.control().set_voters(wanted.clone()).await.map_err(|error| error.to_string())?;
             let names: Vec<String> = wanted.iter().map(|id| self.name_of(*id)).collect();
             tracing::info!(voters = names.join(", "), "the voters of the control group have changed");
-            // Whoever lost its vote but stays goes on listening.
+            // Demoted voters that remain members become learners.
             for &id in members.difference(&wanted).filter(present) {
-                self.control().add_learner(id, CATCH_UP).await.map_err(|error| error.to_string())?;
+                self.control().add_learner(id, CATCH_UP_TIMEOUT).await.map_err(|error| error.to_string())?;
             }
         }
         for &id in status.learners.difference(&members) {
@@ -145,7 +151,7 @@ impl Member {
                 catalog.places().map(|(_, place)| (place.replicas.clone(), place.leader)).collect();
             (cluster.epoch, cluster.shards, cluster.replication as usize, current)
         };
-        // A group is founded by one member, which may have data for it; the others are added.
+        // One member, which may already have data, bootstraps each group; the others are added later.
         let wanted = if current.is_empty() {
             (0..shards).map(|_| (vec![self.me()], self.me())).collect()
         } else {
@@ -154,13 +160,13 @@ impl Member {
         if wanted == current || wanted.iter().any(|(replicas, _)| replicas.is_empty()) {
             return Ok(());
         }
-        self.propose_own(&Command::Place { epoch, shards: wanted }).await?;
+        self.propose_as_leader(&Command::Place { epoch, shards: wanted }).await?;
         tracing::info!(epoch = epoch + 1, "updated the shard placement");
         Ok(())
     }
 
-    /// Makes a change as the leader; when this member is not it any more, the next one does.
-    async fn propose_own(&self, command: &Command) -> Result<(), String> {
+    /// Proposes without forwarding. If leadership was lost, the next leader makes the change.
+    async fn propose_as_leader(&self, command: &Command) -> Result<(), String> {
         use crate::wire::Proposed;
         match self.propose_here(command.encode().into()).await {
             Proposed::Done(done) => done.map(|_| ()),

@@ -1,5 +1,5 @@
-//! Changing what the cluster agrees on, from any member: the control group's leader is found, asked,
-//! and asked again, within a bounded time.
+//! Catalog changes and linearizable reads from any member: forwards to the control group's leader and retries until a
+//! timeout.
 
 use super::Member;
 use super::machine::proposal;
@@ -14,31 +14,28 @@ use status::ClusterError;
 use std::time::{Duration, Instant};
 
 /// Time after which a change or a linearizable read fails as unavailable.
-pub const LIMIT: Duration = Duration::from_secs(10);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Wait before the leader is looked for again.
-const PAUSE: Duration = Duration::from_millis(30);
+const RETRY_DELAY: Duration = Duration::from_millis(30);
 
-/// Longest wait for one answer of the leader.
-const ANSWER: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest wait for the read index, which is asked for again without harm.
-const READ: Duration = Duration::from_secs(1);
+/// Short, because a read index request is safe to retry.
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The control group as a topic of messages.
 fn control(kind: u32) -> Topic {
     Topic { kind, group: 0 }
 }
 
 impl Member {
-    /// Makes a change, and waits until this member has it too.
+    /// Commits a change and waits until it is applied locally.
     pub async fn change(&self, command: &Command) -> Result<Applied, ChangeError> {
         let begun = Instant::now();
         let mut last = String::new();
-        while begun.elapsed() < LIMIT {
+        while begun.elapsed() < REQUEST_TIMEOUT {
             match self.propose_once(command).await {
                 Proposed::Done(Ok(applied)) => {
-                    self.wait_applied(applied.index, ANSWER).await;
+                    self.wait_applied(applied.index, RESPONSE_TIMEOUT).await;
                     return Ok(applied);
                 }
                 Proposed::Done(Err(rejection)) => return Err(ChangeError::Rejected(rejection)),
@@ -50,16 +47,16 @@ impl Member {
                 Proposed::Retry(why) => last = why,
                 Proposed::NotLeader(_) => {}
             }
-            self.leader_changed(PAUSE).await;
+            self.leader_changed(RETRY_DELAY).await;
         }
         Err(ChangeError::Unavailable(self.no_quorum().unwrap_or(last)))
     }
 
-    /// Makes a change that may be made twice without harm, however long it takes.
+    /// Retries an idempotent change until it is applied.
     pub async fn propose_until_applied(&self, command: &Command) -> Result<Applied, String> {
         loop {
             if command.publishes_events() {
-                // First the others must hear what this member told of them alone.
+                // The notifications that this member sent while isolated must be merged first.
                 let _ = self.isolated.subscribe().wait_for(|isolated| !isolated).await;
             }
             let leader = self.control_leader();
@@ -67,10 +64,10 @@ impl Member {
                 proposed = self.propose_once(command) => if let Proposed::Done(done) = proposed {
                     return done;
                 },
-                // A leader that fell silent is replaced long before its answer is given up.
+                // An unresponsive leader is replaced long before the request times out.
                 () = self.replaced_leader(leader) => {}
             }
-            self.leader_changed(PAUSE).await;
+            self.leader_changed(RETRY_DELAY).await;
         }
     }
 
@@ -82,8 +79,8 @@ impl Member {
             return self.propose_here(command.encode().into()).await;
         }
         let body: Bytes = command.encode().into();
-        match self.carrier().call(leader, control(kind::PROPOSE), body, ANSWER).await {
-            Ok(answer) => wire::decode(&answer).unwrap_or_else(Proposed::Unknown),
+        match self.carrier().call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
+            Ok(response) => wire::decode(&response).unwrap_or_else(Proposed::Unknown),
             Err(
                 error @ (CarryError::Unreachable { .. } | CarryError::Denied { .. } | CarryError::Refused(_)),
             ) => Proposed::Retry(error.to_string()),
@@ -91,15 +88,15 @@ impl Member {
         }
     }
 
-    /// Proposes to the control group of this member, if it leads it.
+    /// Proposes to the local control group. Fails unless this member leads it.
     pub async fn propose_here(&self, command: Bytes) -> Proposed {
         let proposed = self.control().propose(proposal(command));
-        // A leader that has lost its majority would wait until it hears from the others again.
-        let Ok(proposed) = tokio::time::timeout(ANSWER, proposed).await else {
-            return Proposed::Unknown(format!("no quorum has confirmed it within {ANSWER:?}"));
+        // A leader without quorum would otherwise block until quorum returns.
+        let Ok(proposed) = tokio::time::timeout(RESPONSE_TIMEOUT, proposed).await else {
+            return Proposed::Unknown(format!("no quorum has confirmed it within {RESPONSE_TIMEOUT:?}"));
         };
         match proposed {
-            Ok((_, answer)) => match wire::decode(&answer) {
+            Ok((_, response)) => match wire::decode(&response) {
                 Ok(done) => Proposed::Done(done),
                 Err(why) => Proposed::Unknown(why),
             },
@@ -110,17 +107,16 @@ impl Member {
         }
     }
 
-    /// Waits until this member has applied all that was committed when it was called: what it reads
-    /// after that is not older than anything that anybody was told before.
+    /// Waits until everything committed before the call is applied locally, so that later reads are linearizable.
     pub async fn linearizable(&self) -> Result<(), ClusterError> {
         let begun = Instant::now();
-        while begun.elapsed() < LIMIT {
+        while begun.elapsed() < REQUEST_TIMEOUT {
             if let ReadIndex::At(index) = self.read_index().await
-                && self.wait_applied(index, LIMIT.saturating_sub(begun.elapsed())).await
+                && self.wait_applied(index, REQUEST_TIMEOUT.saturating_sub(begun.elapsed())).await
             {
                 return Ok(());
             }
-            self.leader_changed(PAUSE).await;
+            self.leader_changed(RETRY_DELAY).await;
         }
         let why = self.no_quorum().unwrap_or_else(|| "the control group did not respond in time".into());
         Err(ClusterError::Unavailable(why))
@@ -131,13 +127,13 @@ impl Member {
         if leader == self.me() {
             return self.read_index_here().await;
         }
-        match self.carrier().call(leader, control(kind::READ_INDEX), Bytes::new(), READ).await {
-            Ok(answer) => wire::decode(&answer).unwrap_or_else(ReadIndex::Retry),
+        match self.carrier().call(leader, control(kind::READ_INDEX), Bytes::new(), READ_INDEX_TIMEOUT).await {
+            Ok(response) => wire::decode(&response).unwrap_or_else(ReadIndex::Retry),
             Err(error) => ReadIndex::Retry(error.to_string()),
         }
     }
 
-    /// The read index of the control group of this member, if it leads it.
+    /// The read index of the local control group, if this member leads it.
     pub async fn read_index_here(&self) -> ReadIndex {
         match self.control().read_index().await {
             Ok(index) => ReadIndex::At(index),
@@ -151,7 +147,7 @@ impl Member {
         self.control().status().leader
     }
 
-    /// Waits until another member than `leader` leads the control group.
+    /// Waits until a member other than `leader` leads the control group.
     async fn replaced_leader(&self, leader: Option<MemberId>) {
         let mut changes = self.control().changes();
         while self.control_leader().is_none_or(|now| Some(now) == leader) {
@@ -161,12 +157,12 @@ impl Member {
         }
     }
 
-    /// Waits until the control group's leader may be another one, no longer than `limit`.
+    /// Waits up to `limit` for a possible leader change.
     async fn leader_changed(&self, limit: Duration) {
         let mut changes = self.control().changes();
         let _ = tokio::time::timeout(limit, changes.next()).await;
-        // A storm of changes must not become a storm of questions.
-        tokio::time::sleep(PAUSE / 10).await;
+        // Rate-limits retries during a burst of changes.
+        tokio::time::sleep(RETRY_DELAY / 10).await;
     }
 
     /// Waits until this member has applied the control group's log up to `index`.
@@ -176,7 +172,7 @@ impl Member {
         matches!(waited, Ok(Ok(_)))
     }
 
-    /// Why nothing can be agreed on at the moment, and who is missing; `None` when it can.
+    /// Explains why there is no quorum and which voters are missing. `None` if there is one.
     pub fn no_quorum(&self) -> Option<String> {
         let status = self.control().status();
         if let Some(fatal) = status.fatal {

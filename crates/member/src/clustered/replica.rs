@@ -1,7 +1,7 @@
 //! One member's replica of a shard: the group's log and the checkpoint. The pipeline runs only while the member leads.
 
 use super::checkpoint;
-use super::checkpoint::{End, WHOLE};
+use super::checkpoint::{End, FULL};
 use crate::error::needs_newer_build;
 use crate::journal::{Journal, Proposed};
 use crate::replica::Replica;
@@ -22,13 +22,12 @@ use std::time::{Duration, Instant};
 use store::{Batch, Family, Log, State};
 use tokio::sync::watch;
 
-/// Wait before a failed write is tried again.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Longest wait until the log of a new leader is applied.
+/// How long a new leader waits for its log to be applied.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The answer to points and checkpoints that do not count.
+/// The response for points and checkpoints that were not applied.
 const SKIPPED: Bytes = Bytes::from_static(b"skipped");
 
 /// Longest key or value in a snapshot.
@@ -38,14 +37,14 @@ pub struct GroupReplica {
     pub replica: Arc<Replica>,
     pub group: Group,
     pub saved: Arc<Saved>,
-    /// Locked while a whole checkpoint is asked for and not sent yet. It serves all replicas, whoever asks.
-    saving_whole: tokio::sync::Mutex<()>,
+    /// Held from the request for a full checkpoint until it is sent. One checkpoint serves all replicas.
+    saving_full: tokio::sync::Mutex<()>,
 }
 
-/// The checkpoint of this member.
+/// The local checkpoint.
 pub struct Saved {
     at: Mutex<SavedAt>,
-    /// Incremented with every checkpoint that was taken.
+    /// Incremented for each saved checkpoint.
     pub changed: watch::Sender<u64>,
 }
 
@@ -53,12 +52,12 @@ pub struct Saved {
 struct SavedAt {
     position: Position,
     at: Option<Instant>,
-    /// The group has a later one that this member could not take.
+    /// The group has a later checkpoint that this member could not apply.
     missed: bool,
 }
 
 impl Saved {
-    /// The checkpoint that the store has of a shard.
+    /// Loads a shard's checkpoint position from the store.
     pub fn of(state: &State, shard: u32) -> Result<Saved, cluster::raft::Error> {
         let position = SavedShard::new(state, shard).position()?.unwrap_or_default();
         let at = Mutex::new(SavedAt { position, ..SavedAt::default() });
@@ -74,29 +73,28 @@ impl Saved {
         self.changed.send_modify(|changed| *changed += 1);
     }
 
-    /// The last entry that it contains, and when it was taken. That is not known of one from before the start.
+    /// The last index covered, and when it was saved (`None` if before startup).
     pub fn get(&self) -> (u64, Option<Instant>) {
         let saved = self.at.lock();
         (saved.position.id.index, saved.at)
     }
 
-    /// The group has a checkpoint that this member could not take, and it cannot take those that build
-    /// on it.
+    /// Whether this member missed a checkpoint, and so cannot apply those based on it.
     pub fn has_missed_one(&self) -> bool {
         self.at.lock().missed
     }
 }
 
-/// The log of the group as its leader uses it.
+/// A [`Journal`] backed by a Raft group.
 pub struct GroupJournal(pub Group);
 
 impl Journal for GroupJournal {
     fn begin(&self) -> BoxFuture<'_, Result<u64, String>> {
         async {
-            // Only who hears a majority leads.
+            // Confirms leadership with a quorum.
             self.0.read_index().await.map_err(|error| error.to_string())?;
-            // All that is in the log may still be committed, also writes whose senders were told nothing and
-            // send them again: what is taken from now on must build on all of it.
+            // Any entry in the log may still commit, including unacknowledged writes that senders will retry. New entries
+            // must build on all of them.
             let last = self.0.last_entry().await.map_err(|error| error.to_string())?;
             let last = last.ok_or("the log of the group is empty")?;
             if !self.0.wait_applied(last.index, APPLY_TIMEOUT).await {
@@ -111,7 +109,7 @@ impl Journal for GroupJournal {
         self.0.propose_in(term, proposal).boxed()
     }
 
-    /// Sends the checkpoint through the group, so that all its members have it.
+    /// Replicates the checkpoint to all members of the group.
     fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>> {
         let changes = std::mem::take(&mut checkpoint.changes);
         let (base, index) = (checkpoint.base, checkpoint.index);
@@ -128,13 +126,13 @@ pub struct ShardMachine {
 }
 
 impl ShardMachine {
-    /// The changes of a checkpoint. `None`: it was taken before.
+    /// Reads a checkpoint's changes. `None` if it is already saved.
     fn read_checkpoint(&self, end: &End, at: u64) -> Result<Option<Batch>, String> {
         let saved = self.saved.get().0;
         if end.index <= saved {
             return Ok(None);
         }
-        if end.base != saved && end.base != WHOLE {
+        if end.base != saved && end.base != FULL {
             return Err(format!(
                 "it follows the checkpoint at {}, this member has the one at {saved}",
                 end.base
@@ -143,16 +141,16 @@ impl ShardMachine {
         checkpoint::read(&self.log, self.feed.shard, end, at).map(Some)
     }
 
-    /// Takes a checkpoint. Returns false when it was taken before. The disk is waited for, also when it is full: the
-    /// next one builds on this.
-    async fn take_checkpoint(&self, end: &End, at: u64) -> Result<bool, String> {
+    /// Saves a checkpoint. Returns false if it is already saved. Retries even on a full disk, because the next checkpoint
+    /// builds on this one.
+    async fn save_checkpoint(&self, end: &End, at: u64) -> Result<bool, String> {
         let shard = self.feed.shard;
         let Some(batch) = tokio::task::block_in_place(|| self.read_checkpoint(end, at))? else {
             return Ok(false);
         };
         while let Err(error) = tokio::task::block_in_place(|| self.state.write(&batch, true)) {
             tracing::error!(shard, %error, "cannot write a checkpoint; the shard waits on this member until it can be written");
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         let position = SavedShard::new(&self.state, shard).position().map_err(|error| error.to_string())?;
         self.saved.set(position.unwrap_or_default());
@@ -160,11 +158,11 @@ impl ShardMachine {
     }
 
     async fn checkpoint(&self, entry: &Committed, proposal: &Proposal) -> bool {
-        let taken = match crate::wire::decode::<End>(&proposal.bytes) {
-            Ok(end) => self.take_checkpoint(&end, entry.id.index).await,
+        let accepted = match crate::wire::decode::<End>(&proposal.bytes) {
+            Ok(end) => self.save_checkpoint(&end, entry.id.index).await,
             Err(why) => Err(why),
         };
-        taken.unwrap_or_else(|why| {
+        accepted.unwrap_or_else(|why| {
             let shard = self.feed.shard;
             tracing::error!(
                 shard,
@@ -185,9 +183,9 @@ impl Machine for ShardMachine {
 
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         async move {
-            let mut answers = Vec::with_capacity(entries.len());
+            let mut responses = Vec::with_capacity(entries.len());
             for entry in entries {
-                let taken = match &entry.content {
+                let accepted = match &entry.content {
                     Content::Proposal(proposal) if proposal.kind == kind::CHECKPOINT => {
                         self.checkpoint(&entry, proposal).await
                     }
@@ -197,9 +195,9 @@ impl Machine for ShardMachine {
                     }
                     _ => true,
                 };
-                answers.push(if self.feed.pass(entry) && taken { Bytes::new() } else { SKIPPED });
+                responses.push(if self.feed.pass(entry) && accepted { Bytes::new() } else { SKIPPED });
             }
-            Ok(answers)
+            Ok(responses)
         }
         .boxed()
     }
@@ -253,7 +251,7 @@ impl SnapshotSource for CheckpointSource {
     }
 }
 
-/// Writes a key and a value, each behind its length.
+/// Writes a key and a value, each with a length prefix.
 pub fn write_pair(out: &mut impl Write, key: &[u8], value: &[u8]) -> io::Result<()> {
     for bytes in [key, value] {
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
@@ -263,7 +261,7 @@ pub fn write_pair(out: &mut impl Write, key: &[u8], value: &[u8]) -> io::Result<
     Ok(())
 }
 
-/// Reads what [`write_pair`] wrote, to the end.
+/// Reads pairs written by [`write_pair`] until EOF.
 pub fn read_pairs(mut from: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> io::Result<()> {
     fn next(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
         let mut length = [0; 4];
@@ -299,16 +297,15 @@ impl Deref for GroupReplica {
 
 impl GroupReplica {
     pub fn new(replica: Arc<Replica>, group: Group, saved: Arc<Saved>) -> GroupReplica {
-        GroupReplica { replica, group, saved, saving_whole: tokio::sync::Mutex::default() }
+        GroupReplica { replica, group, saved, saving_full: tokio::sync::Mutex::default() }
     }
 
-    /// Sends the whole checkpoint of this member through the group, for replicas that missed one. Does nothing
-    /// while another one waits or is on its way.
-    pub async fn save_whole(&self, state: &State) -> Result<(), String> {
-        let Ok(_only) = self.saving_whole.try_lock() else { return Ok(()) };
+    /// Replicates the full local checkpoint for replicas that missed one. Does nothing if one is already pending.
+    pub async fn save_full(&self, state: &State) -> Result<(), String> {
+        let Ok(_only) = self.saving_full.try_lock() else { return Ok(()) };
         let _saving = self.hold_checkpoints().await;
-        let (index, changes) = tokio::task::block_in_place(|| checkpoint::whole(state, self.shard))?;
-        checkpoint::send(&self.group, (WHOLE, index), changes).await.map(drop)
+        let (index, changes) = tokio::task::block_in_place(|| checkpoint::read_full(state, self.shard))?;
+        checkpoint::send(&self.group, (FULL, index), changes).await.map(drop)
     }
 }
 
@@ -317,7 +314,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pairs_read_as_they_were_written_and_cut_ones_are_an_error() {
+    fn pairs_round_trip_and_truncation_is_an_error() {
         let mut bytes = Vec::new();
         write_pair(&mut bytes, b"key", b"").unwrap();
         write_pair(&mut bytes, b"", &[7; 70_000]).unwrap();

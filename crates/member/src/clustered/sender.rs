@@ -1,6 +1,5 @@
-//! The router's side of a shard in a cluster: holds writes until the shard's leader has them
-//! committed, and sends them again to the next leader when one is lost. Each has a number, so that
-//! the shard takes it once.
+//! Forwards writes to a shard's leader, holds them until they are committed, and resends them after a leader change. The
+//! shard deduplicates them by identity.
 
 use super::Member;
 use super::unsent::{Sender, Write};
@@ -19,66 +18,64 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Writes of one shard that are on their way to its leader at the same time.
+/// Maximum writes in flight per shard.
 const IN_FLIGHT_MAX: usize = 256;
 
-/// Wait before a leader is asked for anew: first, and after that at most.
-const SEARCH: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
+const LEADER_BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
 
 /// Bytes before the entry in a frame: the write's number and both parts of its identity.
 const HEADER: usize = 24;
 
-/// Series in one frame: after a failure a new leader is told of all that this member knows.
+/// Maximum series per frame. After a failover, all known series are sent to the new leader.
 const SERIES_MAX: u32 = 20_000;
 
-/// Interval at which a sender checks whether the shard has a new leader.
-const LOOK: Duration = Duration::from_millis(100);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Frames that wait for the connection.
+/// Capacity of the outgoing frame queue.
 const FRAMES_MAX: usize = 64;
 
 /// Why a session with a leader has ended.
 enum Ended {
-    /// It does not lead; maybe another one does.
+    /// The member is not the leader. Carries a leader hint.
     NotLeading(Option<MemberId>),
-    /// The connection is gone.
+    /// The connection was lost.
     Lost,
 }
 
 impl Sender {
-    /// Sends for as long as the member lives.
+    /// Runs for the lifetime of the member.
     pub async fn run(&self, member: &Member, mut write_target: watch::Receiver<WriteTarget>) {
-        let mut unanswered: VecDeque<Write> = VecDeque::new();
-        let (mut backoff, mut hint) = (SEARCH, None);
+        let mut unacked: VecDeque<Write> = VecDeque::new();
+        let (mut backoff, mut hint) = (LEADER_BACKOFF, None);
         loop {
-            if unanswered.is_empty() {
-                self.arrived().await;
+            if unacked.is_empty() {
+                self.wait_for_write().await;
             }
-            let before = unanswered.front().map(|write| write.number);
-            let now = write_target.borrow_and_update().clone();
+            let before = unacked.front().map(|write| write.number);
+            let target = write_target.borrow_and_update().clone();
             let ended = tokio::select! {
-                ended = self.send_on(member, &now, hint, &mut unanswered) => ended,
+                ended = self.send_to_target(member, &target, hint, &mut unacked) => ended,
                 _ = write_target.changed() => Ended::NotLeading(None),
             };
             hint = match ended {
                 Ended::NotLeading(leader) => leader,
                 Ended::Lost => None,
             };
-            unanswered.retain(|write| !write.is_abandoned());
-            if before != unanswered.front().map(|write| write.number) {
+            unacked.retain(|write| !write.is_abandoned());
+            if before != unacked.front().map(|write| write.number) {
                 backoff.reset();
             }
             tokio::time::sleep(backoff.fail()).await;
         }
     }
 
-    /// Sends where the writes go now.
-    async fn send_on(
+    /// Sends to the current write target.
+    async fn send_to_target(
         &self,
         member: &Member,
         write_target: &WriteTarget,
         hint: Option<MemberId>,
-        unanswered: &mut VecDeque<Write>,
+        unacked: &mut VecDeque<Write>,
     ) -> Ended {
         let own = match write_target {
             WriteTarget::Paused => std::future::pending().await,
@@ -86,8 +83,8 @@ impl Sender {
             WriteTarget::Cluster => match member.leader_of(self.shard, hint) {
                 Some(leader) if leader != member.me() => {
                     return tokio::select! {
-                        ended = self.remote(member, leader, unanswered) => ended,
-                        // A leader that fell silent is replaced long before its connection breaks.
+                        ended = self.remote(member, leader, unacked) => ended,
+                        // An unresponsive leader is replaced long before its connection breaks.
                         next = self.replaced(member, leader) => Ended::NotLeading(Some(next)),
                     };
                 }
@@ -95,37 +92,37 @@ impl Sender {
             },
         };
         match own {
-            Some(replica) => self.local(&replica, unanswered).await,
+            Some(replica) => self.local(&replica, unacked).await,
             None => Ended::NotLeading(None),
         }
     }
 
     /// Sends to this member's own replica.
-    async fn local(&self, replica: &Replica, unanswered: &mut VecDeque<Write>) -> Ended {
+    async fn local(&self, replica: &Replica, unacked: &mut VecDeque<Write>) -> Ended {
         let Some(mut session) = replica.intake.session() else { return Ended::NotLeading(None) };
         let backlog = &replica.feed.backlog;
         let mut pending: FuturesOrdered<Pending> = FuturesOrdered::new();
         let mut offered = 0;
         loop {
-            while offered < unanswered.len() {
-                match self.offer(replica, &mut session, &mut unanswered[offered]) {
-                    Ok(answer) => pending.push_back(answer),
+            while offered < unacked.len() {
+                match self.offer(replica, &mut session, &mut unacked[offered]) {
+                    Ok(response) => pending.push_back(response),
                     Err(NotTaken) => return Ended::NotLeading(None),
                 }
                 offered += 1;
             }
             tokio::select! {
                 biased;
-                Some(answer) = pending.next() => match answer {
+                Some(response) = pending.next() => match response {
                     Ok(()) => {
                         offered -= 1;
-                        answered(unanswered.pop_front());
+                        acknowledge(unacked.pop_front());
                     }
                     Err(NotTaken) => return Ended::Lost,
                 },
-                // Writes that are committed are answered also while the next one waits for room.
-                () = async { self.arrived().await; backlog.wait_for_room().await }, if offered < IN_FLIGHT_MAX => {
-                    unanswered.extend(self.next());
+                // Committed writes are acknowledged even while the next one waits for capacity.
+                () = async { self.wait_for_write().await; backlog.wait_for_room().await }, if offered < IN_FLIGHT_MAX => {
+                    unacked.extend(self.next());
                 }
             }
         }
@@ -144,7 +141,7 @@ impl Sender {
     }
 
     /// Sends to another member.
-    async fn remote(&self, member: &Member, leader: MemberId, unanswered: &mut VecDeque<Write>) -> Ended {
+    async fn remote(&self, member: &Member, leader: MemberId, unacked: &mut VecDeque<Write>) -> Ended {
         let (frames, outgoing) = mpsc::channel(FRAMES_MAX);
         let topic = Topic { kind: kind::INGEST, group: shard::entry::group(self.shard) };
         let stream = member.carrier().stream(leader, topic, ReceiverStream::new(outgoing).boxed());
@@ -155,13 +152,13 @@ impl Sender {
         };
         let (mut known, mut sent) = (0, 0);
         loop {
-            while sent < unanswered.len() {
-                while unanswered[sent].series - known.min(unanswered[sent].series) > SERIES_MAX {
+            while sent < unacked.len() {
+                while unacked[sent].series - known.min(unacked[sent].series) > SERIES_MAX {
                     if frames.send(self.define(&mut known)).await.is_err() {
                         return Ended::Lost;
                     }
                 }
-                let frame = self.frame(&mut unanswered[sent], &mut known);
+                let frame = self.frame(&mut unacked[sent], &mut known);
                 if frames.send(frame).await.is_err() {
                     return Ended::Lost;
                 }
@@ -174,27 +171,27 @@ impl Sender {
                     let Some(number) = ack.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)) else {
                         return Ended::NotLeading(None);
                     };
-                    while unanswered.front().is_some_and(|write| write.number <= number) && sent > 0 {
+                    while unacked.front().is_some_and(|write| write.number <= number) && sent > 0 {
                         sent -= 1;
-                        answered(unanswered.pop_front());
+                        acknowledge(unacked.pop_front());
                     }
                 }
-                () = self.arrived(), if sent < IN_FLIGHT_MAX => unanswered.extend(self.next()),
+                () = self.wait_for_write(), if sent < IN_FLIGHT_MAX => unacked.extend(self.next()),
             }
         }
     }
 
-    /// Waits until another member than `leader` leads the shard.
+    /// Waits until a member other than `leader` leads the shard.
     async fn replaced(&self, member: &Member, leader: MemberId) -> MemberId {
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(LEADER_POLL_INTERVAL).await;
             if let Some(next) = member.replaced(self.shard, leader) {
                 return next;
             }
         }
     }
 
-    /// The next series that the receiver lacks, in a frame without a write.
+    /// Encodes the next series that the receiver lacks, in a frame without a write.
     fn define(&self, known: &mut u32) -> Bytes {
         let first_series = *known;
         *known += SERIES_MAX;
@@ -204,7 +201,7 @@ impl Sender {
         frame.into()
     }
 
-    /// A write as a frame: number, identity, and the entry with the series that the receiver lacks.
+    /// Encodes a write: number, identity, and the entry with any series that the receiver lacks.
     pub(super) fn frame(&self, write: &mut Write, known: &mut u32) -> Bytes {
         let entry = &mut write.entry;
         if write.series > *known {
@@ -222,16 +219,16 @@ impl Sender {
     }
 }
 
-fn answered(write: Option<Write>) {
+fn acknowledge(write: Option<Write>) {
     if let Some(write) = write {
-        // The client may have given up.
+        // The receiver may have been dropped.
         let _ = write.done.send(Ok(()));
     }
 }
 
 const HINT: &str = "does not lead the shard; leader=";
 
-/// The refusal of a member that does not lead.
+/// The error of a member that is not the leader, with a leader hint.
 pub fn not_leading(leader: Option<MemberId>) -> String {
     match leader {
         Some(leader) => format!("{HINT}{leader}"),
@@ -243,19 +240,19 @@ fn read_hint(text: &str) -> Option<MemberId> {
     text.strip_prefix(HINT)?.parse().ok()
 }
 
-/// The leader's side of a stream of writes: takes the frames, and acknowledges those that are
-/// committed. Ends when the stream does, or when the member leads no more.
+/// The leader's side of a write stream: accepts frames and acknowledges them once committed. Returns when the stream ends or
+/// leadership is lost.
 pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: mpsc::Sender<Bytes>) {
     let Some(mut session) = replica.intake.session() else { return };
     let mut decoder = Decoder::new();
     let mut pending: FuturesOrdered<_> = FuturesOrdered::new();
-    // Waits for room. Writes that are committed are acknowledged meanwhile.
+    // The frame that waits for capacity. Committed writes are acknowledged meanwhile.
     let mut next: Option<Bytes> = None;
     loop {
         tokio::select! {
             biased;
-            Some((number, answer)) = pending.next() => {
-                let Ok(()): Result<(), NotTaken> = answer else { return };
+            Some((number, response)) = pending.next() => {
+                let Ok(()): Result<(), NotTaken> = response else { return };
                 let number: u64 = number;
                 if acks.send(Bytes::copy_from_slice(&number.to_le_bytes())).await.is_err() {
                     return;
@@ -268,7 +265,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
             () = replica.feed.backlog.wait_for_room(), if next.is_some() => {
                 let frame = next.take().unwrap_or_default();
                 match take(&replica, &mut session, &mut decoder, &frame) {
-                    Ok(Some((number, answer))) => pending.push_back(async move { (number, answer.await) }),
+                    Ok(Some((number, response))) => pending.push_back(async move { (number, response.await) }),
                     Ok(None) => {}
                     Err(why) => {
                         if let Some(why) = why {
@@ -282,7 +279,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
     }
 }
 
-/// `None`: the frame only tells of series.
+/// Returns `None` if the frame only defines series.
 fn take(
     replica: &Replica,
     session: &mut Session,
@@ -299,6 +296,6 @@ fn take(
     if number == 0 {
         return replica.intake.define(session, &series).map(|()| None).map_err(|NotTaken| None);
     }
-    let answer = replica.intake.offer(session, (sender, own), &series, &mut entry);
-    Ok(Some((number, answer.map_err(|NotTaken| None)?)))
+    let response = replica.intake.offer(session, (sender, own), &series, &mut entry);
+    Ok(Some((number, response.map_err(|NotTaken| None)?)))
 }

@@ -1,4 +1,4 @@
-//! Answers the requests of other members.
+//! Handles requests from other members.
 
 use super::Member;
 use super::replica::GroupReplica;
@@ -18,17 +18,17 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Additional time for the answer to travel.
-const ANSWER: Duration = Duration::from_millis(500);
+/// Extra time for the response to arrive.
+const RESPONSE_MARGIN: Duration = Duration::from_millis(500);
 
-/// Acknowledgements that wait for the connection.
+/// Capacity of the outgoing acknowledgement queue.
 const ACKS_MAX: usize = 256;
 
-/// Answers for the member, as long as there is one.
+/// Serves requests without keeping the member alive.
 pub struct Service(pub Weak<Member>);
 
 impl Service {
-    /// The member, for a caller that may ask it this.
+    /// Returns the member if the caller is authorized.
     fn member(&self, from: MemberId, topic: Topic) -> Result<Arc<Member>, String> {
         let member = self.0.upgrade().ok_or_else(|| "the member is stopping".to_owned())?;
         member.check_membership(from, topic)?;
@@ -43,7 +43,7 @@ impl Receiver for Service {
             let member = member?;
             match topic.kind {
                 kind if Groups::handles(kind) => member.groups.call(from, topic, body).await,
-                _ => member.answer(from, topic, &body).await,
+                _ => member.handle_call(from, topic, &body).await,
             }
         }
         .boxed()
@@ -81,11 +81,11 @@ impl Receiver for Service {
 }
 
 impl Member {
-    /// Refuses callers that know the secret but are no members; they may only ask to join.
+    /// Rejects callers that know the secret but are not members; they may only ask to join.
     ///
-    /// Raft has to get through to a member whose catalog is old: one that was away hears of newer members
-    /// from a leader that may be one of them, and one that joins has no catalog yet. For Raft it is enough
-    /// to belong to the group, or to be seen in this cluster by gossip, and so by operators.
+    /// Raft must reach a member with a stale catalog: after downtime its leader may be a member that it does not know, and a
+    /// joining member has no catalog yet. So Raft callers only need to belong to the group, or to be visible in this
+    /// cluster's gossip, and thus to operators.
     fn check_membership(&self, from: MemberId, topic: Topic) -> Result<(), String> {
         let (is_member, is_removed, has_cluster) = {
             let catalog = self.replicated().catalog.read_recursive();
@@ -106,13 +106,13 @@ impl Member {
         Err("you are not a member of this cluster".to_owned())
     }
 
-    /// Gossip says that somebody is there and belongs to this cluster.
+    /// Whether gossip reports the member as alive and in this cluster.
     fn is_seen_in_cluster(&self, id: MemberId) -> bool {
         let own = self.identity.cluster.load();
         self.network().seen().iter().any(|seen| seen.about.id == id && seen.alive && seen.cluster == **own)
     }
 
-    async fn answer(&self, from: MemberId, topic: Topic, body: &Bytes) -> Result<Bytes, String> {
+    async fn handle_call(&self, from: MemberId, topic: Topic, body: &Bytes) -> Result<Bytes, String> {
         match topic.kind {
             kind::JOIN => match wire::decode(body)? {
                 Join::TakeIn { member, shards } => {
@@ -121,7 +121,7 @@ impl Member {
                     }
                     Ok(wire::encode(&self.admit_member(member, shards).await))
                 }
-                Join::Ask { address } => Ok(wire::encode(&self.go_to(&address).await)),
+                Join::Ask { address } => Ok(wire::encode(&self.join_via(&address).await)),
                 Join::WaitFor(founder) => {
                     if founder.id != from {
                         return Err("a member can only ask for itself".to_owned());
@@ -138,8 +138,8 @@ impl Member {
             }
             kind::ORDER => {
                 match wire::decode(body)? {
-                    Order::HandOver { to } => self.execute(topic.group, to).await?,
-                    Order::SaveWhole => self.save_whole(topic.group)?,
+                    Order::HandOver { to } => self.transfer_group(topic.group, to).await?,
+                    Order::SaveWhole => self.save_full(topic.group)?,
                     Order::LetGo => self.confirm_released(topic.group, from).await?,
                 }
                 Ok(Bytes::new())
@@ -148,19 +148,19 @@ impl Member {
         }
     }
 
-    /// This member's replica of the shard that a group belongs to.
+    /// The local replica for a group number.
     fn replica_of(&self, number: u64) -> Option<Arc<GroupReplica>> {
         let shard = number.checked_sub(group(0)).and_then(|shard| u32::try_from(shard).ok());
         self.replica(shard?)
     }
 
-    /// Begins to send a whole checkpoint of a shard that this member leads.
-    fn save_whole(&self, number: u64) -> Result<(), String> {
+    /// Starts sending a full checkpoint of a shard that this member leads.
+    fn save_full(&self, number: u64) -> Result<(), String> {
         let replica = self.replica_of(number).filter(|replica| replica.intake.is_open());
         let replica = replica.ok_or("this member does not lead the shard")?;
         let state = self.host.recovery.state.clone();
         tokio::spawn(async move {
-            if let Err(why) = replica.save_whole(&state).await {
+            if let Err(why) = replica.save_full(&state).await {
                 tracing::info!(shard = replica.shard, why, "the full checkpoint was not accepted");
             }
         });
@@ -188,18 +188,18 @@ impl Member {
         Ok(ReceiverStream::new(outgoing).boxed())
     }
 
-    /// An operator wants this member to join the cluster of whoever is at an address.
-    async fn go_to(&self, address: &str) -> Joined {
+    /// Joins the cluster of the member at `address`, on an operator's request.
+    async fn join_via(&self, address: &str) -> Joined {
         if let Some(cluster) = self.cluster_id() {
             return Joined::Welcome { cluster, uuid: self.uuid.clone() };
         }
         let join = Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards };
         let topic = Topic { kind: kind::JOIN, group: 0 };
-        let answer = self.network().call_address(address, topic, wire::encode(&join), SETTLE).await;
-        match answer.map_err(|error| error.to_string()).and_then(|answer| wire::decode(&answer)) {
+        let response = self.network().call_address(address, topic, wire::encode(&join), SETTLE).await;
+        match response.map_err(|error| error.to_string()).and_then(|response| wire::decode(&response)) {
             Ok(joined) => {
                 if let Joined::Welcome { cluster, .. } = &joined {
-                    self.enter(cluster);
+                    self.set_cluster_id(cluster);
                 }
                 joined
             }
@@ -207,13 +207,12 @@ impl Member {
         }
     }
 
-    /// Gossip may not have heard again of a member that leads already.
+    /// A restarted member may lead a shard before gossip reports it as alive.
     fn leads_shard(&self, id: MemberId) -> bool {
         self.replicas.read().values().any(|replica| replica.group.status().leader == Some(id))
     }
 
-    /// Waits until all members that are there have a change of the catalog in force. False if some did
-    /// not say so in time.
+    /// Waits until a catalog change has taken effect on all reachable members. Returns false if any did not confirm in time.
     pub async fn settle_all(&self, index: u64, wanted: Settled) -> bool {
         let others: Vec<MemberId> = {
             let catalog = self.replicated().catalog.read_recursive();
@@ -224,22 +223,23 @@ impl Member {
                 .collect()
         };
         let topic = Topic { kind: kind::SETTLE, group: 0 };
-        let asked = others.into_iter().map(|id| async move {
-            let question = wire::encode(&(index, wanted));
-            match self.carrier().call(id, topic, question, wanted.limit() + ANSWER).await {
-                Ok(answer) => wire::decode(&answer).unwrap_or(false),
+        let requests = others.into_iter().map(|id| async move {
+            let request = wire::encode(&(index, wanted));
+            match self.carrier().call(id, topic, request, wanted.limit() + RESPONSE_MARGIN).await {
+                Ok(response) => wire::decode(&response).unwrap_or(false),
                 Err(error) => {
                     tracing::info!(member = self.name_of(id), %error, "a member does not say whether it has a change in force");
                     false
                 }
             }
         });
-        let (here, others) = tokio::join!(self.host.settle(index, wanted), futures::future::join_all(asked));
+        let (here, others) =
+            tokio::join!(self.host.settle(index, wanted), futures::future::join_all(requests));
         here && others.into_iter().all(|settled| settled)
     }
 
-    /// Hands a group that this member leads over.
-    pub(super) async fn execute(&self, number: u64, to: Option<MemberId>) -> Result<(), String> {
+    /// Transfers leadership of a group to `to`, or else to the most up-to-date follower.
+    pub(super) async fn transfer_group(&self, number: u64, to: Option<MemberId>) -> Result<(), String> {
         let group: Group = self.groups.get(number).ok_or("this member has no part in that group")?;
         let status = group.status();
         if !status.leads() {

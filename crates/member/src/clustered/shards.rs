@@ -1,7 +1,7 @@
-//! Keeps the replicas on this member that the catalog wants here, and knows who leads each shard.
+//! Runs the replicas that the catalog assigns to this member, and tracks shard leaders.
 
 use super::Member;
-use super::leadership::follow;
+use super::leadership::supervise;
 use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
 use crate::replica::Replica;
 use crate::wire;
@@ -21,21 +21,20 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use store::Family;
 
-/// Longest wait before the catalog is looked at, when nothing says that it has changed.
-const LOOK: Duration = Duration::from_secs(1);
+const CATALOG_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Time between two looks at the catalog.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Catalog changes usually come in bursts.
+const DEBOUNCE_DELAY: Duration = Duration::from_millis(20);
 
-/// Longest wait for another member to say whether a group has let this one go.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for a peer to confirm that this member has left a group.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Longest delay before followers of a shard hear of a commit. They can wait, because they only keep the log.
-const PATIENCE: Duration = Duration::from_millis(20);
+/// Maximum delay before followers learn of a commit. They can wait, because they only store the log.
+const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(20);
 
-/// Starts and gives up replicas as the catalog says. It may not know yet that this member has become a voter of a group,
-/// so a copy stays until the group has let this member go.
-pub async fn keep(member: Arc<Member>) {
+/// Starts and removes replicas according to the catalog. The catalog may not show yet that this member is a voter, so a
+/// replica stays until its group confirms the removal.
+pub async fn reconcile_replicas(member: Arc<Member>) {
     let mut applied = member.replicated().applied.subscribe();
     loop {
         let places: Vec<(u32, ShardPlace)> = member
@@ -45,19 +44,18 @@ pub async fn keep(member: Arc<Member>) {
             .places()
             .map(|(shard, place)| (shard, place.clone()))
             .collect();
-        join_all(places.iter().map(|(shard, place)| keep_shard(&member, *shard, place))).await;
-        let _ = tokio::time::timeout(LOOK, applied.changed()).await;
-        // Many changes come together as a rule.
-        tokio::time::sleep(PAUSE).await;
+        join_all(places.iter().map(|(shard, place)| reconcile_shard(&member, *shard, place))).await;
+        let _ = tokio::time::timeout(CATALOG_POLL_INTERVAL, applied.changed()).await;
+        tokio::time::sleep(DEBOUNCE_DELAY).await;
     }
 }
 
-async fn keep_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
+async fn reconcile_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
     let mine = place.replicas.contains(&member.me()) || place.voters.contains(&member.me());
     let bounds = member.host.recovery.log.bounds(group(shard));
-    let has_copy = bounds.last.or(bounds.purged).is_some();
+    let has_log = bounds.last.or(bounds.purged).is_some();
     match member.replica(shard) {
-        None if mine || has_copy => start(member, shard, !place.voters.is_empty()).await,
+        None if mine || has_log => start(member, shard, !place.voters.is_empty()).await,
         Some(replica) if replica.group.has_diverged() => {
             tracing::warn!(
                 shard,
@@ -77,7 +75,7 @@ async fn start(member: &Arc<Member>, shard: u32, joins: bool) {
             member.groups.add(&replica.group);
             member.host.add_replica(replica.replica.clone());
             member.replicas.write().insert(shard, replica.clone());
-            member.host.spawn(follow(member.clone(), replica));
+            member.host.spawn(supervise(member.clone(), replica));
         }
         Err(why) => {
             tracing::error!(shard, why, "cannot start this member's replica of a shard; retrying")
@@ -95,7 +93,7 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
     let options = raft::Options {
         me: member.me(),
         group: group(shard),
-        timing: Timing { patience: PATIENCE, ..member.options.raft.clone() },
+        timing: Timing { patience: COMMIT_NOTICE_DELAY, ..member.options.raft.clone() },
         sync: host.options.sync == store::Sync::Always,
         spool: member.spool(),
         joins,
@@ -108,13 +106,13 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
     Ok(Arc::new(GroupReplica::new(Arc::new(replica), group, saved)))
 }
 
-/// Gives up a replica that belongs elsewhere now, if its group has let this member go.
+/// Deletes a reassigned replica, once its group has removed this member.
 async fn leave(member: &Member, replica: &Arc<GroupReplica>, place: &ShardPlace) {
     if !member.is_released(replica.shard, place).await {
         return;
     }
     stop(member, replica).await;
-    // The group may have taken this member in again meanwhile. From now on it cannot count on it.
+    // The group may have added this member again meanwhile. That cannot happen once the replica is stopped.
     if member.is_released(replica.shard, place).await {
         forget(member, replica.shard).await;
     }
@@ -135,8 +133,11 @@ async fn forget(member: &Member, shard: u32) {
     let recovery = member.host.recovery.clone();
     let forgotten = tokio::task::spawn_blocking(move || -> Result<(), String> {
         raft::forget(&recovery.log, &recovery.state, group(shard)).map_err(|error| error.to_string())?;
-        let whole = prefix(shard);
-        recovery.state.delete_prefix(Family::Checkpoints, &whole, true).map_err(|error| error.to_string())
+        let key_prefix = prefix(shard);
+        recovery
+            .state
+            .delete_prefix(Family::Checkpoints, &key_prefix, true)
+            .map_err(|error| error.to_string())
     });
     match forgotten.await {
         Ok(Ok(())) => {
@@ -147,8 +148,8 @@ async fn forget(member: &Member, shard: u32) {
     }
 }
 
-/// Tells the link where members are, whenever that changes.
-pub async fn keep_addresses(member: Arc<Member>) {
+/// Keeps the network's peer addresses up to date.
+pub async fn track_addresses(member: Arc<Member>) {
     let mut applied = member.replicated().applied.subscribe();
     let mut seen = member.network().changes();
     let mut alive = BTreeSet::new();
@@ -158,7 +159,7 @@ pub async fn keep_addresses(member: Arc<Member>) {
             changed = applied.changed() => if changed.is_err() { return },
             changed = seen.changed() => if changed.is_err() { return },
         }
-        // Many changes come together as a rule.
+        // Debounce: changes usually come in bursts.
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -169,19 +170,18 @@ fn host(address: &str) -> String {
 }
 
 impl Member {
-    /// Returns the members that are there; those that were not in `before` are back, and are dialed
-    /// at once.
+    /// Returns the live members. Those not in `before` have just returned and are dialed immediately.
     fn set_addresses(&self, before: &BTreeSet<MemberId>) -> BTreeSet<MemberId> {
         let mut addresses = BTreeMap::new();
-        let mut greeted = Vec::new();
+        let mut gossip_addresses = Vec::new();
         for member in self.replicated().catalog.read_recursive().members() {
             addresses.insert(member.id, Address { name: host(&member.rpc), rpc: member.rpc.clone() });
             if member.id != self.me() {
-                greeted.push(member.gossip.clone());
+                gossip_addresses.push(member.gossip.clone());
             }
         }
-        self.network().set_members(greeted);
-        // What a member says of itself now counts more than what was agreed on when it was last here.
+        self.network().set_members(gossip_addresses);
+        // An address from gossip is more recent than the one in the catalog.
         for seen in self.network().seen().iter().filter(|seen| seen.alive) {
             let rpc = seen.about.rpc.clone();
             addresses.insert(seen.about.id, Address { name: host(&rpc), rpc });
@@ -197,15 +197,15 @@ impl Member {
         alive
     }
 
-    /// The leader of a shard's group confirms that this member does not belong to the group.
+    /// Whether the shard's leader confirms that this member is not in the group.
     async fn is_released(&self, shard: u32, place: &ShardPlace) -> bool {
         let topic = Topic { kind: kind::ORDER, group: group(shard) };
         let order = wire::encode(&Order::LetGo);
-        // This member may not hear any more who leads.
+        // This member may no longer know the leader, so it asks all replicas.
         let others: BTreeSet<MemberId> = place.replicas.iter().chain(&place.voters).copied().collect();
         let others = others.into_iter().filter(|id| *id != self.me() && self.is_seen(*id));
-        let asked = others.map(|id| self.carrier().call(id, topic, order.clone(), ANSWER_TIMEOUT));
-        asked.collect::<FuturesUnordered<_>>().any(async |answer| answer.is_ok()).await
+        let requests = others.map(|id| self.carrier().call(id, topic, order.clone(), RESPONSE_TIMEOUT));
+        requests.collect::<FuturesUnordered<_>>().any(async |response| response.is_ok()).await
     }
 
     /// The host part of a member's peer address.
@@ -217,7 +217,7 @@ impl Member {
         })
     }
 
-    /// A member's name, for people.
+    /// A member's display name.
     pub fn name_of(&self, id: MemberId) -> String {
         let catalog = self.replicated().catalog.read_recursive();
         catalog.member(id).map_or_else(|| format!("{id:x}"), |member| member.name.to_string())
@@ -228,18 +228,18 @@ impl Member {
         self.replicated().catalog.read_recursive().member(id).map(|member| member.status)
     }
 
-    /// Gossip says that the member is there.
+    /// Whether gossip reports the member as alive.
     pub fn is_seen(&self, id: MemberId) -> bool {
         id == self.me() || self.network().seen().iter().any(|seen| seen.about.id == id && seen.alive)
     }
 
-    /// The new leader of a shard, if this member's own replica knows another one than `leader`.
+    /// The shard's leader, if the local replica knows one other than `leader`.
     pub fn replaced(&self, shard: u32, leader: MemberId) -> Option<MemberId> {
         let status = self.replica(shard)?.group.status();
         status.leader.filter(|now| *now != leader)
     }
 
-    /// Why a shard may not take a write, for its writer.
+    /// Explains to a client why a write to the shard timed out.
     pub fn explain_timeout(&self, shard: u32) -> String {
         if let Some(why) = self.no_quorum() {
             return why;
@@ -255,13 +255,13 @@ impl Member {
         }
     }
 
-    /// The replica is still this member's.
-    pub(super) fn keeps(&self, replica: &Arc<GroupReplica>) -> bool {
+    /// Whether the replica still belongs to this member.
+    pub(super) fn holds(&self, replica: &Arc<GroupReplica>) -> bool {
         self.replicas.read().get(&replica.shard).is_some_and(|kept| Arc::ptr_eq(kept, replica))
     }
 
-    /// The leader of a shard as this member's own replica knows it, or else the `hint` of another member.
-    /// Without either it returns the members with a replica in turn, because each knows the leader better.
+    /// The shard's leader according to the local replica, or else a peer's `hint`. Without either, rotates through the
+    /// members that hold a replica, since they can supply a hint.
     pub fn leader_of(&self, shard: u32, hint: Option<MemberId>) -> Option<MemberId> {
         static TURN: AtomicUsize = AtomicUsize::new(0);
         let own = self.replica(shard).and_then(|replica| {
@@ -272,9 +272,9 @@ impl Member {
         own.or(hint).or_else(|| {
             let catalog = self.replicated().catalog.read_recursive();
             let place = catalog.place(shard)?;
-            let keepers = if place.voters.is_empty() { &place.replicas } else { &place.voters };
+            let holders = if place.voters.is_empty() { &place.replicas } else { &place.voters };
             let others: Vec<MemberId> =
-                keepers.iter().copied().filter(|id| *id != self.me() && self.is_seen(*id)).collect();
+                holders.iter().copied().filter(|id| *id != self.me() && self.is_seen(*id)).collect();
             (!others.is_empty()).then(|| others[TURN.fetch_add(1, Relaxed) % others.len()])
         })
     }

@@ -1,4 +1,4 @@
-//! The writes to one shard that are not sent yet.
+//! The queue of unsent writes to one shard.
 
 use crate::error::WriteError;
 use model::column::Data;
@@ -9,52 +9,51 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use tokio::sync::{Notify, oneshot};
 
-/// Points, and bytes of texts, below which a write cannot be too large.
+/// A write below both this number of points and this many string bytes cannot be too large.
 const LARGE: (usize, usize) = (10_000, 1 << 20);
 
-/// Sends to one shard.
 pub struct Sender {
     pub shard: u32,
-    /// This start of this member.
+    /// Identifies this process; changes with each restart.
     pub sender: u64,
     pub directory: Arc<Mutex<Directory>>,
-    waiting: Mutex<Waiting>,
+    queue: Mutex<Queue>,
     wake: Notify,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct Queue {
     last: u64,
     writes: VecDeque<Write>,
 }
 
-/// A write that is not committed yet, with this member's series numbers.
+/// An uncommitted write, with this member's series numbers.
 pub struct Write {
-    /// Its place in what this member sends, for acknowledgements.
+    /// Sequence number for acknowledgements.
     pub number: u64,
-    /// Sender and number by which the shard takes it once.
+    /// Sender and number, by which the shard deduplicates.
     pub identity: (u64, u64),
     pub entry: Entry,
-    /// Series that must be known to whoever takes it.
+    /// Number of series that the receiver must know.
     pub series: u32,
     pub done: oneshot::Sender<Result<(), WriteError>>,
 }
 
 impl Write {
-    /// Nobody waits for it any more.
+    /// Whether the client has stopped waiting.
     pub fn is_abandoned(&self) -> bool {
         self.done.is_closed()
     }
 }
 
 impl Sender {
-    /// Of this start of the member, to a shard whose series it numbers by `directory`.
+    /// `directory` numbers the shard's series.
     pub fn new(shard: u32, sender: u64, directory: Arc<Mutex<Directory>>) -> Sender {
-        Sender { shard, sender, directory, waiting: Mutex::default(), wake: Notify::new() }
+        Sender { shard, sender, directory, queue: Mutex::default(), wake: Notify::new() }
     }
 
-    /// Sends runs. Resolves when the shard has them, or when nobody can say so in time. Of writes with
-    /// one `identity` (sender and number) the shard takes the first, whatever member it comes through.
+    /// Queues a write. The receiver resolves once it is committed or rejected. The shard accepts only the first write with a
+    /// given `identity` (sender and number), whichever member forwards it.
     pub fn send(
         &self,
         clock: Time,
@@ -65,29 +64,29 @@ impl Sender {
         let series = self.directory.lock().len();
         let entry = Entry { clock, first_series: 0, new_series: Vec::new(), runs };
         if let Some(error) = too_large(&entry) {
-            // Who waits for it is the caller.
+            // Cannot fail: the receiver is still held here.
             let _ = done.send(Err(error));
             return wait;
         }
-        let mut waiting = self.waiting.lock();
-        // While nobody takes writes, those whose clients were told so must not pile up.
-        while waiting.writes.front().is_some_and(Write::is_abandoned) {
-            waiting.writes.pop_front();
+        let mut queue = self.queue.lock();
+        // Timed-out writes must not accumulate while there is no leader.
+        while queue.writes.front().is_some_and(Write::is_abandoned) {
+            queue.writes.pop_front();
         }
-        waiting.last += 1;
-        let number = waiting.last;
+        queue.last += 1;
+        let number = queue.last;
         let identity = identity.unwrap_or((self.sender, number));
-        waiting.writes.push_back(Write { number, identity, entry, series, done });
-        drop(waiting);
+        queue.writes.push_back(Write { number, identity, entry, series, done });
+        drop(queue);
         self.wake.notify_one();
         wait
     }
 
     /// Waits until there is something to send.
-    pub async fn arrived(&self) {
+    pub async fn wait_for_write(&self) {
         loop {
             let notified = self.wake.notified();
-            if !self.waiting.lock().writes.is_empty() {
+            if !self.queue.lock().writes.is_empty() {
                 return;
             }
             notified.await;
@@ -95,9 +94,9 @@ impl Sender {
     }
 
     pub fn next(&self) -> Option<Write> {
-        let mut waiting = self.waiting.lock();
-        while let Some(write) = waiting.writes.pop_front() {
-            // Never sent, and its client was told so.
+        let mut queue = self.queue.lock();
+        while let Some(write) = queue.writes.pop_front() {
+            // Skip unsent writes whose clients have timed out.
             if !write.is_abandoned() {
                 return Some(write);
             }
@@ -106,7 +105,7 @@ impl Sender {
     }
 }
 
-/// No group takes an entry above a size, so none is sent.
+/// Raft rejects oversized entries, so they are not sent.
 fn too_large(entry: &Entry) -> Option<WriteError> {
     let columns = entry.runs.iter().flat_map(|run| &run.fields);
     let texts = columns.map(|(_, column)| match &column.data {

@@ -6,10 +6,10 @@ use config::Overrides;
 use std::sync::Arc;
 
 impl Host {
-    /// Tries overrides of a section without applying them. The error has the reason.
+    /// Validates a section's overrides without applying them.
     pub fn try_overrides(&self, overrides: &Overrides, section: &str, element: &str) -> Result<(), String> {
         let place = format!("{section}/{element}");
-        // What this member refuses of other sections must not keep anybody from changing this one.
+        // Rejected overrides of other sections must not block changes to this one.
         let others = self.configuration.accepted(&overrides.only(|other| other != section), |_, _| ());
         let tried = others.and(overrides.only(|other| other == section));
         let (config, configured) = self.configuration.try_out(&tried, &place)?;
@@ -18,7 +18,7 @@ impl Host {
             .map_err(|why| config.without_secrets(format!("failed to update configuration {place}: {why}")))
     }
 
-    /// Has tasks and alerts use the configuration with the overrides that are agreed on now.
+    /// Applies the committed overrides to tasks and alerts.
     pub fn update_configuration(&self) {
         let overrides = self.replicated.catalog.read_recursive().config_overrides().clone();
         let Some((config, configured)) = self.configuration.follow(&overrides) else { return };

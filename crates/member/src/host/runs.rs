@@ -1,4 +1,4 @@
-//! Follows the catalog, which says what tasks should run: builds them for the router and for the shards.
+//! Builds the tasks that the catalog lists as running, for the router and the shards.
 
 use super::Host;
 use crate::wanted::{Known, Wanted};
@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::task::block_in_place;
 
-/// Follows the catalog.
+/// Rebuilds the tasks whenever the catalog changes.
 pub async fn follow(host: Arc<Host>) {
     let mut applied = host.replicated.applied.subscribe();
     loop {
         applied.borrow_and_update();
-        // Compiling scripts is work: it must not hold up the threads that answer.
+        // Compiling scripts is CPU-bound and must not block the runtime.
         block_in_place(|| host.update_runs());
         if applied.changed().await.is_err() {
             return;
@@ -21,7 +21,7 @@ pub async fn follow(host: Arc<Host>) {
 }
 
 impl Host {
-    /// Has the router know the tasks of the catalog as it is now.
+    /// Updates the router with the catalog's current tasks.
     pub fn update_runs(&self) {
         // Read first: the catalog is at least as new.
         let index = *self.replicated.applied.borrow();

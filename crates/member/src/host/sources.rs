@@ -5,7 +5,7 @@ use pipeline::node::Answer;
 use shard::entry::{Answered, Other};
 
 impl Host {
-    /// Has the sideload nodes of the shards that run here read their sources again.
+    /// Reloads the sideload sources of the shards that this member leads.
     pub async fn reload_sources(&self) -> Result<(), String> {
         self.effects.forget_sources();
         let mut failed = None;
@@ -38,7 +38,7 @@ impl Host {
         failed.map_or(Ok(()), Err)
     }
 
-    /// Logs an answer from outside in a shard that runs here.
+    /// Logs the response to an external call in a shard that this member leads.
     pub async fn answer(&self, shard: u32, answer: Answer) -> Result<(), String> {
         let replica = self.replica(shard).ok_or("this member has no replica of the shard")?;
         if !replica.intake.is_open() {

@@ -11,18 +11,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use tokio::sync::mpsc;
 
-/// Numbers of lanes. One is only used again after all others, because a write under way may still have points for it.
+/// Lane numbers are reused round-robin, because a write in progress may still have points for an old lane.
 const LANES: u32 = 4 * TAPS_MAX as u32;
 
-/// Writes that wait for the member with the file.
+/// Capacity of the queue of writes for the member that stores the recording.
 const WRITES_MAX: usize = 16;
 
 impl Host {
-    /// Has the router know the recordings that take points, as the catalog has them.
+    /// Updates the router with the catalog's active stream recordings.
     pub fn update_taps(&self, catalog: &Catalog) {
-        let is_taken =
+        let is_active =
             |recording: &Recording| recording.status == JobStatus::Running && !recording.reads.is_empty();
-        let wanted = || catalog.recordings().filter(|recording| is_taken(recording));
+        let wanted = || catalog.recordings().filter(|recording| is_active(recording));
         let taps = self.router.taps();
         let is_same = |tap: &Arc<Tap>, wanted: &Arc<Recording>| tap.recording == *wanted;
         if wanted().count() == taps.len() && taps.iter().zip(wanted()).all(|(tap, one)| is_same(tap, one)) {
@@ -47,7 +47,7 @@ impl Host {
         })
     }
 
-    /// Gives recordings the points of a write that was taken.
+    /// Passes the points of an accepted write to the recordings.
     pub async fn record(&self, lanes: Lanes) {
         if lanes.is_empty() {
             return;
@@ -60,7 +60,7 @@ impl Host {
         }
     }
 
-    /// Ends the tap of a recording, which gets no more points from this member. Returns the number of missing ones.
+    /// Flushes the tap of a recording that gets no more points from this member. Returns the number of missed points.
     pub async fn end_tap(&self, recording: &str) -> u64 {
         let taps = self.router.taps();
         let Some(tap) = taps.iter().find(|tap| *tap.recording.id == *recording) else { return 0 };

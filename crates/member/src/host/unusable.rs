@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Handlers that a service names.
+/// Maximum handlers listed per service.
 pub const HANDLERS_MAX: usize = 100;
 
-/// A search may take one part in so many of the time.
-const SEARCH_PART: u32 = 100;
+/// The interval between searches is at least this multiple of a search's duration.
+const SEARCH_INTERVAL_FACTOR: u32 = 100;
 
 const SEARCH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
@@ -28,7 +28,7 @@ impl Host {
             return services.clone();
         }
         let services = self.search_unusable();
-        let next = Instant::now() + (begun.elapsed() * SEARCH_PART).max(SEARCH_INTERVAL_MIN);
+        let next = Instant::now() + (begun.elapsed() * SEARCH_INTERVAL_FACTOR).max(SEARCH_INTERVAL_MIN);
         last.insert((services, next)).0.clone()
     }
 

@@ -6,23 +6,22 @@ use cluster::rpc::TlsFiles;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Shards of a new cluster, unless the configuration says otherwise: two for each of three members to
-/// lead. Each shard that a write touches is an entry to be agreed on.
+/// Default shard count of a new cluster: each of three members leads two. Every shard that a write touches costs a Raft
+/// entry.
 pub const SHARDS: u32 = 6;
 
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {
     /// Host name. Other members know this one by it, even when its address changes.
     pub name: String,
-    /// Version of the program.
     pub version: String,
     /// UDP address to listen on for gossip, `host:port`.
     pub gossip_bind: String,
-    /// The same address as other members reach it.
+    /// The gossip address that other members use.
     pub gossip_advertise: String,
-    /// Members to contact first, `host:port` of their gossip.
+    /// Gossip addresses of seed members, `host:port`.
     pub peers: Vec<String>,
-    /// Members that must see each other before a new cluster starts; 0 never starts one.
+    /// Members that must see each other before bootstrapping; 0 never bootstraps.
     pub bootstrap_expect: usize,
     /// Secret that all members share.
     pub secret: String,
@@ -30,7 +29,7 @@ pub struct ClusterOptions {
     pub replication: u32,
     /// TCP address to listen on for other members, `host:port`.
     pub rpc_bind: String,
-    /// The same address as other members reach it.
+    /// The RPC address that other members use.
     pub rpc_advertise: String,
     /// Certificates for mutual TLS.
     pub tls: Option<TlsFiles>,
@@ -40,7 +39,7 @@ pub struct ClusterOptions {
     pub roles: Vec<String>,
     /// Time that a member may be down before its shards get replicas elsewhere.
     pub replace_after: Duration,
-    /// Heartbeats and election time-outs of all Raft groups.
+    /// Heartbeat intervals and election timeouts of all Raft groups.
     pub raft: Timing,
     /// Replaces sockets and gossip, for simulations. `None` opens real ones by the options above.
     pub network: Option<Arc<dyn Network>>,

@@ -1,4 +1,4 @@
-//! The options that follow the configuration while the server runs.
+//! The options that can be reconfigured at runtime.
 
 use config::Config;
 use effects::clusters::Clusters;
@@ -17,7 +17,7 @@ pub struct Configured {
 
 type Make = dyn Fn(&Config, &Server) -> Result<Configured, String> + Send + Sync;
 
-/// Makes what a configuration describes, or says why that cannot be.
+/// Builds the services that a configuration describes.
 #[derive(Clone)]
 pub struct Configure(Arc<Make>);
 
