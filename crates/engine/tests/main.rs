@@ -21,7 +21,6 @@ mod recordings_past;
 mod reload;
 mod replays_agents;
 mod restart;
-mod simulation;
 mod strangers;
 mod support;
 mod tasks;

@@ -378,6 +378,11 @@ impl Log {
         self.around.disk.faults.sync_delay.store(delay.as_micros() as u64, SeqCst);
     }
 
+    /// Simulates a full disk: no new segment can be allocated.
+    pub fn set_disk_full(&self, is_full: bool) {
+        self.around.disk.faults.no_allocation.store(is_full, SeqCst);
+    }
+
     /// Simulates bad sectors: so many reads fail from now on.
     pub fn fail_reads(&self, count: u32) {
         self.around.disk.faults.bad_reads.store(count, SeqCst);

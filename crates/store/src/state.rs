@@ -89,6 +89,9 @@ impl State {
     /// or [`Error::State`].
     pub fn write(&self, batch: &Batch, durable: bool) -> Result<()> {
         let bytes = batch.bytes() as u64;
+        if self.simulated.is_full.load(Ordering::Relaxed) {
+            return Err(Error::DiskFull { path: self.path.clone(), needed: bytes });
+        }
         if self.full.load(Ordering::SeqCst) {
             self.recover(bytes)?;
         }

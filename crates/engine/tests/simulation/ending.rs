@@ -4,11 +4,15 @@ use super::member::{Client, name};
 use super::oracle::{Reference, Rows, sorted};
 use super::points::ENDPOINTS;
 use super::story::Story;
+use super::writers::write;
 use std::time::{Duration, Instant};
 use test_support::LIMIT;
 
 /// Longest wait until all points are counted and all alerts delivered. It ends sooner if nothing changes for [`LIMIT`].
 const END_TIMEOUT: Duration = Duration::from_secs(200);
+
+/// Time after the last fault within which the cluster must work again.
+const RECOVERY_MAX: Duration = Duration::from_secs(30);
 
 /// Wait before the members are asked again.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -44,13 +48,41 @@ impl Story {
         self.synchronise_clocks();
         self.answer(200);
         self.restart_all().await?;
+        self.check_liveness().await?;
         self.finish_writing().await?;
         self.log.note("all points are written".to_owned());
         self.remove();
         self.complete_removal().await
     }
 
-    /// Waits for the writers for as long as any of them gets on: a busy machine is slow.
+    /// Every member must accept writes again and end its isolation within [`RECOVERY_MAX`].
+    async fn check_liveness(&mut self) -> Result<(), String> {
+        let deadline = tokio::time::Instant::now() + RECOVERY_MAX;
+        let clients = self.clients.lock().clone();
+        for client in clients.iter().filter(|client| Some(client.id) != self.removed) {
+            let mut last = "no response".to_owned();
+            let recovered = async {
+                loop {
+                    // The first body has points for all shards, and counts once however often it is sent.
+                    last = match write(client, 0, 0).await {
+                        Ok(()) if client.is_isolated().await => "it is isolated".to_owned(),
+                        Ok(()) => return,
+                        Err(why) => why,
+                    };
+                    tokio::time::sleep(POLL_INTERVAL).await;
+                }
+            };
+            if tokio::time::timeout_at(deadline, recovered).await.is_err() {
+                return Err(format!(
+                    "{} has not recovered {RECOVERY_MAX:?} after the faults: {last}",
+                    name(client.id)
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for the writers for as long as any of them gets on.
     async fn finish_writing(&mut self) -> Result<(), String> {
         loop {
             let before = self.log.acknowledged();
@@ -86,6 +118,14 @@ impl Story {
     async fn look(&mut self, reference: &Reference) -> Vec<String> {
         self.end_removed().await;
         let clients = self.clients.lock().clone();
+        if let Some(client) = clients.first() {
+            // An operation that has timed out may still take effect.
+            let ended = client.ask(|engine| async move {
+                let is_held = engine.catalog().unsettled().keys().next().is_some();
+                if is_held { engine.end_silence(super::operations::SPARE).await } else { Ok(()) }
+            });
+            ended.await;
+        }
         let mut catalogs = Vec::new();
         for client in &clients {
             match catalog(client).await {
@@ -187,7 +227,7 @@ pub async fn rows(client: &Client) -> Result<Rows, String> {
             if !missing.is_empty() {
                 return Err(format!("{missing:?} do not answer"));
             }
-            rows.insert(endpoint, sorted(shown.iter().flatten().map(|row| &**row)));
+            rows.insert(endpoint.to_owned(), sorted(shown.iter().flatten().map(|row| &**row)));
         }
         Ok(rows)
     });

@@ -1,12 +1,14 @@
-//! Hardware that gets worse: slow disks, bad sectors, slow connections. They hold up checkpoints on their way, and make
-//! replicas miss one.
+//! Degraded hardware: slow and full disks, bad sectors, slow links, members that stall, and disks that are replaced.
 
-use super::member::name;
+use super::member::{Member, REPLACED, name};
 use super::story::Story;
 use std::time::Duration;
 
 /// Longest additional time for a flush or a message, in milliseconds.
 const DELAY_MAX: u64 = 40;
+
+/// Longest time for which a member does not run, in milliseconds.
+const STALL_MAX: u64 = 2_000;
 
 impl Story {
     pub fn wear_out(&mut self) {
@@ -19,30 +21,66 @@ impl Story {
         };
         let (id, delay) = (client.id, Duration::from_millis(chance.below(DELAY_MAX)));
         self.is_late = true;
-        match chance.below(6) {
-            0 => {
+        match chance.below(12) {
+            0 | 6 => {
                 self.log.note(format!("{} takes {delay:?} for each flush", name(id)));
                 client.with_disk(|log, state| {
                     log.slow_down(delay);
                     state.simulated().slow_down(delay);
                 });
             }
-            1 => {
+            1 | 7 => {
                 self.log.note(format!("{} has a bad sector", name(id)));
                 client.with_disk(|log, _| log.fail_reads(1));
             }
-            2 if id != other.id => {
+            2 | 8 if id != other.id => {
                 self.log.note(format!("{} reaches {} after up to {delay:?}", name(id), name(other.id)));
                 self.cluster.net.slow_down(id, other.id, delay);
             }
+            3 => {
+                let stall = Duration::from_millis(chance.below(STALL_MAX));
+                self.log.note(format!("{} stalls for {stall:?}", name(id)));
+                simulator::pause_group(id, stall);
+            }
+            4 => {
+                self.log.note(format!("the disk of {} is full", name(id)));
+                client.set_disk_full(true);
+            }
+            5 | 9 => {
+                self.log.note("all disks have space".to_owned());
+                clients.iter().for_each(|client| client.set_disk_full(false));
+            }
             _ => {}
         }
+    }
+
+    /// Restarts a member with an empty disk, once all replicas are complete. Further faults follow while it catches up.
+    pub async fn replace_disk(&mut self) -> Result<(), String> {
+        let is_original = |member: &Member| member.id <= self.cluster.founders;
+        if !self.members.iter().all(is_original) || self.removed.is_some() {
+            return Ok(());
+        }
+        self.renew_hardware();
+        self.restart_all().await?;
+        if !self.catch_up().await {
+            return Err("the replicas do not catch up although all members run".to_owned());
+        }
+        let at = self.chance.below(self.members.len() as u64) as usize;
+        let member = &mut self.members[at];
+        self.log.note(format!("{} starts with an empty disk", name(member.id)));
+        member.kill(false).await;
+        self.cluster.cards.forget(member.id);
+        *member = Member::new(member.id + REPLACED, &self.cluster);
+        member.start().await?;
+        self.list_clients();
+        Ok(())
     }
 
     /// Replaces all that is slow or broken.
     pub fn renew_hardware(&self) {
         self.cluster.net.heal();
         for client in self.clients.lock().iter() {
+            client.set_disk_full(false);
             client.with_disk(|log, state| {
                 log.slow_down(Duration::ZERO);
                 log.fail_reads(0);

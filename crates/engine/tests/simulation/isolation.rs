@@ -100,75 +100,81 @@ impl Scene {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn groups_and_escalations_keep_firing_when_the_majority_returns() {
-    let mut scene = Scene::open(3).await;
-    // This timer starts during the isolation, and usually ends after it.
-    let later = handler("later", "escalate", json!({"after": "4s", "topic": "later"}));
-    scene.story.define_handler(TOPIC, later).await.unwrap();
-    scene.story.define_handler("later", scene.story.receivers.post("later")).await.unwrap();
-    scene.story.prepare().await.unwrap();
-    scene.kill_majority().await;
-    scene.write(3, &["a"], CRITICAL).await;
-    scene.story.receivers.wait_for("escalated", "a", CRITICAL).await;
-    scene.story.receivers.wait_for("grouped", &group_id("a"), CRITICAL).await;
-    scene.settle().await;
-    scene.assert_changes("a", &[CRITICAL]);
-    scene.story.receivers.wait_for("later", "a", CRITICAL).await;
+#[test]
+fn groups_and_escalations_keep_firing_when_the_majority_returns() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        // This timer starts during the isolation, and usually ends after it.
+        let later = handler("later", "escalate", json!({"after": "4s", "topic": "later"}));
+        scene.story.define_handler(TOPIC, later).await.unwrap();
+        scene.story.define_handler("later", scene.story.receivers.post("later")).await.unwrap();
+        scene.story.prepare().await.unwrap();
+        scene.kill_majority().await;
+        scene.write(3, &["a"], CRITICAL).await;
+        scene.story.receivers.wait_for("escalated", "a", CRITICAL).await;
+        scene.story.receivers.wait_for("grouped", &group_id("a"), CRITICAL).await;
+        scene.settle().await;
+        scene.assert_changes("a", &[CRITICAL]);
+        scene.story.receivers.wait_for("later", "a", CRITICAL).await;
 
-    scene.write(3, &["a"], OK).await;
-    scene.wait_for(&["a"], OK).await;
-    scene.settle().await;
-    scene.assert_changes("a", &[CRITICAL, OK]);
-    assert_eq!(scene.story.receivers.changes("later", "a"), [CRITICAL, OK]);
-    scene.story.close().await;
+        scene.write(3, &["a"], OK).await;
+        scene.wait_for(&["a"], OK).await;
+        scene.settle().await;
+        scene.assert_changes("a", &[CRITICAL, OK]);
+        assert_eq!(scene.story.receivers.changes("later", "a"), [CRITICAL, OK]);
+        scene.story.close().await;
+    });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn notifications_that_were_pending_at_the_loss_of_quorum_do_not_follow_the_recovery() {
-    let mut scene = Scene::open(3).await;
-    scene.story.receivers.set_down(true);
-    scene.write(3, &HOSTS, CRITICAL).await;
-    let survivor = scene.client(3);
-    until_async("the pending notifications", async || {
-        let pending = survivor.ask(|engine| async move {
-            engine.catalog().deliveries().filter(|one| one.topic.starts_with("main:")).count()
-        });
-        pending.await == Some(HOSTS.len())
-    })
-    .await;
-    scene.kill_majority().await;
-    scene.story.receivers.set_down(false);
-    scene.wait_for(&HOSTS, CRITICAL).await;
-    scene.write(3, &HOSTS, OK).await;
-    scene.wait_for(&HOSTS, OK).await;
-    scene.settle().await;
-    for host in HOSTS {
-        assert_eq!(scene.story.receivers.changes("script", host), [CRITICAL, OK], "{host}");
-    }
-    scene.story.close().await;
+#[test]
+fn notifications_that_were_pending_at_the_loss_of_quorum_do_not_follow_the_recovery() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.story.receivers.set_down(true);
+        scene.write(3, &HOSTS, CRITICAL).await;
+        let survivor = scene.client(3);
+        until_async("the pending notifications", async || {
+            let pending = survivor.ask(|engine| async move {
+                engine.catalog().deliveries().filter(|one| one.topic.starts_with("main:")).count()
+            });
+            pending.await == Some(HOSTS.len())
+        })
+        .await;
+        scene.kill_majority().await;
+        scene.story.receivers.set_down(false);
+        scene.wait_for(&HOSTS, CRITICAL).await;
+        scene.write(3, &HOSTS, OK).await;
+        scene.wait_for(&HOSTS, OK).await;
+        scene.settle().await;
+        for host in HOSTS {
+            assert_eq!(scene.story.receivers.changes("script", host), [CRITICAL, OK], "{host}");
+        }
+        scene.story.close().await;
+    });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_orderly_restart_in_a_pair_repeats_no_notification() {
-    let mut scene = Scene::open(2).await;
-    let owner = scene.owner(1, "main:t:alert2").await;
-    let survivor = 3 - owner;
-    scene.story.receivers.set_delay(Duration::from_millis(200));
-    scene.write(survivor, &HOSTS, CRITICAL).await;
-    until("a delivery in flight", || !scene.story.receivers.accepted("script").is_empty()).await;
-    scene.story.members[owner as usize - 1].stop().await;
-    scene.story.list_clients();
-    scene.story.receivers.set_delay(Duration::ZERO);
-    scene.client(survivor).until_isolated().await;
-    scene.wait_for(&HOSTS, CRITICAL).await;
-    scene.write(survivor, &HOSTS, OK).await;
-    scene.wait_for(&HOSTS, OK).await;
-    scene.settle().await;
-    for host in HOSTS {
-        assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK], "{host}");
-    }
-    scene.story.close().await;
+#[test]
+fn an_orderly_restart_in_a_pair_repeats_no_notification() {
+    super::scene(async || {
+        let mut scene = Scene::open(2).await;
+        let owner = scene.owner(1, "main:t:alert2").await;
+        let survivor = 3 - owner;
+        scene.story.receivers.set_delay(Duration::from_millis(200));
+        scene.write(survivor, &HOSTS, CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.accepted("script").is_empty()).await;
+        scene.story.members[owner as usize - 1].stop().await;
+        scene.story.list_clients();
+        scene.story.receivers.set_delay(Duration::ZERO);
+        scene.client(survivor).until_isolated().await;
+        scene.wait_for(&HOSTS, CRITICAL).await;
+        scene.write(survivor, &HOSTS, OK).await;
+        scene.wait_for(&HOSTS, OK).await;
+        scene.settle().await;
+        for host in HOSTS {
+            assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK], "{host}");
+        }
+        scene.story.close().await;
+    });
 }
 
 /// Three members without isolation, and the receiver `slow`, whose handler waits for as long as a test runs. Returns the owner
@@ -182,224 +188,241 @@ async fn with_slow_receiver() -> (Scene, u64, u64) {
     (scene, owner, owner % 3 + 1)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_returns_does_not_repeat_what_another_has_in_flight() {
-    let (mut scene, owner, other) = with_slow_receiver().await;
-    scene.story.members[owner as usize - 1].stop().await;
-    scene.story.list_clients();
-    let held = scene.story.receivers.hold_next("slow");
-    scene.write(other, &["h0"], CRITICAL).await;
-    until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
-    scene.story.restart_all().await.unwrap();
-    for member in [other, owner] {
-        until_async("the member to own its topic", async || scene.owner(member, TOPIC).await == owner).await;
-    }
-    drop(held);
-    scene.write(owner, &["h0"], OK).await;
-    scene.settle().await;
-    assert_eq!(scene.story.receivers.levels("slow", "h0"), [CRITICAL, OK]);
-    scene.story.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_delivery_that_ends_after_the_loss_of_quorum_is_not_corrected_at_the_rejoin() {
-    let mut scene = Scene::open(2).await;
-    let survivor = scene.owner(1, "main:t:alert2").await;
-    let held = scene.story.receivers.hold_next("script");
-    scene.write(survivor, &["h0"], CRITICAL).await;
-    until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
-    scene.story.members[2 - survivor as usize].kill(false).await;
-    scene.story.list_clients();
-    drop(held);
-    scene.client(survivor).until_isolated().await;
-    scene.write(survivor, &["h0"], OK).await;
-    scene.wait_for(&["h0"], OK).await;
-    scene.settle().await;
-    assert_eq!(scene.story.receivers.levels("script", "h0"), [CRITICAL, OK]);
-    scene.story.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_delivery_of_a_former_owner_that_arrives_after_the_recovery_is_corrected() {
-    let (mut scene, owner, other) = with_slow_receiver().await;
-    let held = scene.story.receivers.hold_next("slow");
-    scene.write(other, &["h0"], CRITICAL).await;
-    until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
-    scene.story.cut_off(owner);
-    scene.write(other, &["h0"], OK).await;
-    scene.story.receivers.wait_for("slow", "h0", OK).await;
-    drop(held);
-    scene.story.receivers.wait_for("slow", "h0", CRITICAL).await;
-    scene.settle().await;
-    scene.story.receivers.wait_for("slow", "h0", OK).await;
-    scene.story.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_isolated_member_raises_deadman_alerts_only_for_hosts_that_wrote_to_it() {
-    let mut scene = Scene::open(3).await;
-    // It repeats its alerts in every interval, so the result does not depend on when a host last wrote.
-    let script = format!(
-        "stream|from().measurement('beat').groupBy('host')|deadman(0.0, 1s)\
-         .id('{{{{ index .Tags \"host\" }}}}').post('{}')",
-        scene.story.receivers.url("deadman")
-    );
-    scene.story.define_task("deadman", &script).await.unwrap();
-    scene.story.prepare().await.unwrap();
-    scene.write_to(1, "beat", &HOSTS, OK).await;
-    assert!(scene.story.catch_up().await);
-    scene.story.isolate(3).await;
-    let isolated = wall();
-
-    let local = ["l0", "l1", "l2", "l3", "l4", "l5"];
-    scene.write_to(3, "beat", &local, OK).await;
-    let raised = || {
-        let accepted = scene.story.receivers.accepted("deadman").into_iter();
-        let raised = accepted.filter(|one| one.provisional && one.time > isolated);
-        raised.map(|one| one.id).collect::<Vec<_>>()
-    };
-    until("two intervals without points", || {
-        let raised = raised();
-        local.iter().all(|host| raised.iter().filter(|id| id == host).count() >= 2)
-    })
-    .await;
-    assert_eq!(raised().into_iter().collect::<BTreeSet<_>>(), local.map(String::from).into());
-    scene.story.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn points_of_one_host_on_both_sides_of_a_partition_cause_no_false_change() {
-    let mut scene = Scene::open(3).await;
-    scene.write(1, &["relapses"], CRITICAL).await;
-    scene.wait_for(&["relapses"], CRITICAL).await;
-    scene.settle().await;
-    scene.story.isolate(3).await;
-    // Each step is a change for the side that gets it.
-    for (host, member, level) in [
-        ("relapses", 3, OK),
-        ("relapses", 1, OK),
-        ("relapses", 1, CRITICAL),
-        ("recovers", 3, CRITICAL),
-        ("recovers", 1, CRITICAL),
-        ("recovers", 1, OK),
-        ("fires", 1, CRITICAL),
-        ("fires", 3, CRITICAL),
-        ("flickers", 3, CRITICAL),
-    ] {
-        let count = || scene.story.receivers.levels("script", host).len();
-        let before = count();
-        scene.write(member, &[host], level).await;
-        until(&format!("{host} to be {level} on {}", name(member)), || count() > before).await;
-    }
-    // The majority sees no change in this one.
-    scene.write(1, &["flickers"], OK).await;
-    scene.settle().await;
-    let changes = |scene: &Scene, host| scene.story.receivers.changes("script", host);
-    assert_eq!(changes(&scene, "relapses"), [CRITICAL, OK, CRITICAL]);
-    assert_eq!(changes(&scene, "recovers"), [CRITICAL, OK]);
-    assert_eq!(changes(&scene, "fires"), [CRITICAL]);
-
-    // The alert nodes continue from these levels, not from those of the backfilled points.
-    scene.write(1, &["relapses", "fires", "flickers"], OK).await;
-    scene.write(1, &["recovers"], CRITICAL).await;
-    scene.wait_for(&["relapses", "fires", "flickers"], OK).await;
-    scene.wait_for(&["recovers"], CRITICAL).await;
-    scene.settle().await;
-    assert_eq!(changes(&scene, "flickers"), [CRITICAL, OK]);
-    scene.story.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_slow_member_rejoins_while_points_keep_coming() {
-    let mut scene = Scene::open(3).await;
-    scene.kill_majority().await;
-    for level in [CRITICAL, OK, CRITICAL, OK] {
-        scene.write(3, &HOSTS, level).await;
-        scene.wait_for(&HOSTS, level).await;
-    }
-    for other in [1, 2] {
-        scene.story.cluster.net.slow_down(3, other, Duration::from_millis(60));
-    }
-    scene.client(3).with_disk(|log, _| log.slow_down(Duration::from_millis(20)));
-    scene.story.restart_all().await.unwrap();
-    let (has_rejoined, mut points) = (AtomicBool::new(false), 4 * HOSTS.len());
-    let load = async {
-        while !has_rejoined.load(Relaxed) {
-            scene.write(3, &["busy"], if points % 40 < 20 { CRITICAL } else { OK }).await;
-            points += 1;
-            tokio::time::sleep(Duration::from_millis(2)).await;
+#[test]
+fn a_member_that_returns_does_not_repeat_what_another_has_in_flight() {
+    super::scene(async || {
+        let (mut scene, owner, other) = with_slow_receiver().await;
+        scene.story.members[owner as usize - 1].stop().await;
+        scene.story.list_clients();
+        let held = scene.story.receivers.hold_next("slow");
+        scene.write(other, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        scene.story.restart_all().await.unwrap();
+        for member in [other, owner] {
+            until_async("the member to own its topic", async || scene.owner(member, TOPIC).await == owner)
+                .await;
         }
-    };
-    let rejoin = async {
-        until_async("the rejoin", async || !scene.client(3).is_isolated().await).await;
-        has_rejoined.store(true, Relaxed);
-    };
-    tokio::join!(load, rejoin);
-    scene.settle().await;
-    for host in HOSTS {
-        assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK, CRITICAL, OK], "{host}");
-    }
-    until_async(&format!("{points} points to be counted"), async || {
-        let shown = scene.client(1).ask(|engine| async move { engine.endpoint("t", "n").await }).await;
-        let rows = shown.flatten().map(|(shown, _)| shown).unwrap_or_default();
-        let row = rows.iter().flatten().next().map(|row| crate::support::row_text(row)).unwrap_or_default();
-        let count = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].clone();
-        if count == points { Ok(()) } else { Err(row) }
-    })
-    .await;
-    scene.story.close().await;
+        drop(held);
+        scene.write(owner, &["h0"], OK).await;
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.levels("slow", "h0"), [CRITICAL, OK]);
+        scene.story.close().await;
+    });
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_isolated_member_reports_itself_accepts_prometheus_alerts_and_obeys_silences() {
-    let mut scene = Scene::open(3).await;
-    for topic in [BUILT_IN, RECEIVED] {
-        scene.story.define_handler(topic, scene.story.receivers.post(topic)).await.unwrap();
-    }
-    scene.write(3, &["ends"], CRITICAL).await;
-    scene.wait_for(&["ends"], CRITICAL).await;
-    scene.settle().await;
-    for host in ["begins", "ends", "passes"] {
-        let put =
-            |engine: std::sync::Arc<engine::Engine>| async move { engine.put_silence(silence(host)).await };
-        scene.story.change(put).await.unwrap();
-    }
-    scene.story.prepare().await.unwrap();
-    let reports = |scene: &Scene| scene.story.receivers.levels(BUILT_IN, "isolated:member=m3");
-    // A busy machine may have isolated the member before.
-    let earlier = reports(&scene).len();
-    scene.story.isolate(3).await;
+#[test]
+fn a_delivery_that_ends_after_the_loss_of_quorum_is_not_corrected_at_the_rejoin() {
+    super::scene(async || {
+        let mut scene = Scene::open(2).await;
+        let survivor = scene.owner(1, "main:t:alert2").await;
+        let held = scene.story.receivers.hold_next("script");
+        scene.write(survivor, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        scene.story.members[2 - survivor as usize].kill(false).await;
+        scene.story.list_clients();
+        drop(held);
+        scene.client(survivor).until_isolated().await;
+        scene.write(survivor, &["h0"], OK).await;
+        scene.wait_for(&["h0"], OK).await;
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.levels("script", "h0"), [CRITICAL, OK]);
+        scene.story.close().await;
+    });
+}
 
-    let now = wall();
-    let isolated = scene.client(3);
-    let sent =
-        isolated.ask(|engine| async move { engine.receive_alerts(prometheus_alert(now, -5, 900)).await });
-    sent.await.expect("it runs").expect("the alert is accepted");
-    scene.story.receivers.wait_for(RECEIVED, "Down", CRITICAL).await;
-    scene.write(3, &["begins", "passes"], CRITICAL).await;
-    scene.write(3, &["ends", "passes"], OK).await;
-    scene.wait_for(&["ends"], OK).await;
-    until("the report of the isolation", || reports(&scene).len() > earlier).await;
-    assert_eq!(reports(&scene)[earlier..], [CRITICAL]);
+#[test]
+fn a_delivery_of_a_former_owner_that_arrives_after_the_recovery_is_corrected() {
+    super::scene(async || {
+        let (mut scene, owner, other) = with_slow_receiver().await;
+        let held = scene.story.receivers.hold_next("slow");
+        scene.write(other, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        scene.story.cut_off(owner);
+        scene.write(other, &["h0"], OK).await;
+        scene.story.receivers.wait_for("slow", "h0", OK).await;
+        drop(held);
+        scene.story.receivers.wait_for("slow", "h0", CRITICAL).await;
+        scene.settle().await;
+        scene.story.receivers.wait_for("slow", "h0", OK).await;
+        scene.story.close().await;
+    });
+}
 
-    scene.story.renew_hardware();
-    until("the end of the isolation", || reports(&scene).len() > earlier + 1).await;
-    assert_eq!(reports(&scene)[earlier..earlier + 2], [CRITICAL, OK]);
-    assert_eq!(scene.story.receivers.levels("script", "begins"), [""; 0]);
-    for host in ["begins", "ends", "passes"] {
-        scene.story.change(|engine| async move { engine.end_silence(host).await }).await.unwrap();
-    }
-    scene.settle().await;
-    scene.assert_changes("begins", &[CRITICAL]);
-    scene.assert_changes("ends", &[CRITICAL, OK]);
-    scene.assert_changes("passes", &[]);
-    assert_eq!(scene.story.receivers.changes(RECEIVED, "Down"), [CRITICAL]);
+#[test]
+fn an_isolated_member_raises_deadman_alerts_only_for_hosts_that_wrote_to_it() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        // It repeats its alerts in every interval, so the result does not depend on when a host last wrote.
+        let script = format!(
+            "stream|from().measurement('beat').groupBy('host')|deadman(0.0, 1s)\
+         .id('{{{{ index .Tags \"host\" }}}}').post('{}')",
+            scene.story.receivers.url("deadman")
+        );
+        scene.story.define_task("deadman", &script).await.unwrap();
+        scene.story.prepare().await.unwrap();
+        scene.write_to(1, "beat", &HOSTS, OK).await;
+        assert!(scene.story.catch_up().await);
+        scene.story.isolate(3).await;
+        let isolated = wall();
 
-    // The cluster has taken the alert over, so any member can end it.
-    let end = |engine: std::sync::Arc<engine::Engine>| async move {
-        engine.receive_alerts(prometheus_alert(now, -5, 0)).await
-    };
-    scene.story.change(end).await.unwrap();
-    scene.story.receivers.wait_for(RECEIVED, "Down", OK).await;
-    scene.story.close().await;
+        let local = ["l0", "l1", "l2", "l3", "l4", "l5"];
+        scene.write_to(3, "beat", &local, OK).await;
+        let raised = || {
+            let accepted = scene.story.receivers.accepted("deadman").into_iter();
+            let raised = accepted.filter(|one| one.provisional && one.time > isolated);
+            raised.map(|one| one.id).collect::<Vec<_>>()
+        };
+        until("two intervals without points", || {
+            let raised = raised();
+            local.iter().all(|host| raised.iter().filter(|id| id == host).count() >= 2)
+        })
+        .await;
+        assert_eq!(raised().into_iter().collect::<BTreeSet<_>>(), local.map(String::from).into());
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn points_of_one_host_on_both_sides_of_a_partition_cause_no_false_change() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.write(1, &["relapses"], CRITICAL).await;
+        scene.wait_for(&["relapses"], CRITICAL).await;
+        scene.settle().await;
+        scene.story.isolate(3).await;
+        // Each step is a change for the side that gets it.
+        for (host, member, level) in [
+            ("relapses", 3, OK),
+            ("relapses", 1, OK),
+            ("relapses", 1, CRITICAL),
+            ("recovers", 3, CRITICAL),
+            ("recovers", 1, CRITICAL),
+            ("recovers", 1, OK),
+            ("fires", 1, CRITICAL),
+            ("fires", 3, CRITICAL),
+            ("flickers", 3, CRITICAL),
+        ] {
+            let count = || scene.story.receivers.levels("script", host).len();
+            let before = count();
+            scene.write(member, &[host], level).await;
+            until(&format!("{host} to be {level} on {}", name(member)), || count() > before).await;
+        }
+        // The majority sees no change in this one.
+        scene.write(1, &["flickers"], OK).await;
+        scene.settle().await;
+        let changes = |scene: &Scene, host| scene.story.receivers.changes("script", host);
+        assert_eq!(changes(&scene, "relapses"), [CRITICAL, OK, CRITICAL]);
+        assert_eq!(changes(&scene, "recovers"), [CRITICAL, OK]);
+        assert_eq!(changes(&scene, "fires"), [CRITICAL]);
+
+        // The alert nodes continue from these levels, not from those of the backfilled points.
+        scene.write(1, &["relapses", "fires", "flickers"], OK).await;
+        scene.write(1, &["recovers"], CRITICAL).await;
+        scene.wait_for(&["relapses", "fires", "flickers"], OK).await;
+        scene.wait_for(&["recovers"], CRITICAL).await;
+        scene.settle().await;
+        assert_eq!(changes(&scene, "flickers"), [CRITICAL, OK]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_slow_member_rejoins_while_points_keep_coming() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.kill_majority().await;
+        for level in [CRITICAL, OK, CRITICAL, OK] {
+            scene.write(3, &HOSTS, level).await;
+            scene.wait_for(&HOSTS, level).await;
+        }
+        for other in [1, 2] {
+            scene.story.cluster.net.slow_down(3, other, Duration::from_millis(60));
+        }
+        scene.client(3).with_disk(|log, _| log.slow_down(Duration::from_millis(20)));
+        scene.story.restart_all().await.unwrap();
+        let (has_rejoined, mut points) = (AtomicBool::new(false), 4 * HOSTS.len());
+        let load = async {
+            while !has_rejoined.load(Relaxed) {
+                scene.write(3, &["busy"], if points % 40 < 20 { CRITICAL } else { OK }).await;
+                points += 1;
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            }
+        };
+        let rejoin = async {
+            until_async("the rejoin", async || !scene.client(3).is_isolated().await).await;
+            has_rejoined.store(true, Relaxed);
+        };
+        tokio::join!(load, rejoin);
+        scene.settle().await;
+        for host in HOSTS {
+            assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK, CRITICAL, OK], "{host}");
+        }
+        until_async(&format!("{points} points to be counted"), async || {
+            let shown = scene.client(1).ask(|engine| async move { engine.endpoint("t", "n").await }).await;
+            let rows = shown.flatten().map(|(shown, _)| shown).unwrap_or_default();
+            let row =
+                rows.iter().flatten().next().map(|row| crate::support::row_text(row)).unwrap_or_default();
+            let count = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].clone();
+            if count == points { Ok(()) } else { Err(row) }
+        })
+        .await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn an_isolated_member_reports_itself_accepts_prometheus_alerts_and_obeys_silences() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        for topic in [BUILT_IN, RECEIVED] {
+            scene.story.define_handler(topic, scene.story.receivers.post(topic)).await.unwrap();
+        }
+        scene.write(3, &["ends"], CRITICAL).await;
+        scene.wait_for(&["ends"], CRITICAL).await;
+        scene.settle().await;
+        for host in ["begins", "ends", "passes"] {
+            let put = |engine: std::sync::Arc<engine::Engine>| async move {
+                engine.put_silence(silence(host)).await
+            };
+            scene.story.change(put).await.unwrap();
+        }
+        scene.story.prepare().await.unwrap();
+        let reports = |scene: &Scene| scene.story.receivers.levels(BUILT_IN, "isolated:member=m3");
+        // A busy machine may have isolated the member before.
+        let earlier = reports(&scene).len();
+        scene.story.isolate(3).await;
+
+        let now = wall();
+        let isolated = scene.client(3);
+        let sent =
+            isolated.ask(|engine| async move { engine.receive_alerts(prometheus_alert(now, -5, 900)).await });
+        sent.await.expect("it runs").expect("the alert is accepted");
+        scene.story.receivers.wait_for(RECEIVED, "Down", CRITICAL).await;
+        scene.write(3, &["begins", "passes"], CRITICAL).await;
+        scene.write(3, &["ends", "passes"], OK).await;
+        scene.wait_for(&["ends"], OK).await;
+        until("the report of the isolation", || reports(&scene).len() > earlier).await;
+        assert_eq!(reports(&scene)[earlier..], [CRITICAL]);
+
+        scene.story.renew_hardware();
+        until("the end of the isolation", || reports(&scene).len() > earlier + 1).await;
+        assert_eq!(reports(&scene)[earlier..earlier + 2], [CRITICAL, OK]);
+        assert_eq!(scene.story.receivers.levels("script", "begins"), [""; 0]);
+        for host in ["begins", "ends", "passes"] {
+            scene.story.change(|engine| async move { engine.end_silence(host).await }).await.unwrap();
+        }
+        scene.settle().await;
+        scene.assert_changes("begins", &[CRITICAL]);
+        scene.assert_changes("ends", &[CRITICAL, OK]);
+        scene.assert_changes("passes", &[]);
+        assert_eq!(scene.story.receivers.changes(RECEIVED, "Down"), [CRITICAL]);
+
+        // The cluster has taken the alert over, so any member can end it.
+        let end = |engine: std::sync::Arc<engine::Engine>| async move {
+            engine.receive_alerts(prometheus_alert(now, -5, 0)).await
+        };
+        scene.story.change(end).await.unwrap();
+        scene.story.receivers.wait_for(RECEIVED, "Down", OK).await;
+        scene.story.close().await;
+    });
 }

@@ -8,6 +8,7 @@ use cluster::raft::Timing;
 use engine::{Alone, ClusterOptions, Engine, Options};
 use futures::FutureExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use store::{DataDir, Log, State};
@@ -18,8 +19,6 @@ use tokio::runtime::{Builder, Handle, Runtime};
 /// Shards of a simulated cluster.
 pub const SHARDS: u32 = 2;
 
-/// Raft discards the response to a heartbeat that takes longer than the heartbeat interval. With a shorter one, the leaders on
-/// a busy machine are never confirmed, and no write succeeds.
 const TIMING: Timing = Timing {
     heartbeat: Duration::from_millis(250),
     election: Duration::from_millis(500)..Duration::from_millis(900),
@@ -95,6 +94,13 @@ impl Client {
         until_async("the isolation", async || self.is_isolated().await).await;
     }
 
+    pub fn set_disk_full(&self, is_full: bool) {
+        self.with_disk(|log, state| {
+            log.set_disk_full(is_full);
+            state.simulated().is_full.store(is_full, Relaxed);
+        });
+    }
+
     /// Changes how the disk behaves until the member is killed.
     pub fn with_disk(&self, change: impl FnOnce(&Log, &State)) {
         if let Some(engine) = self.engine.upgrade() {
@@ -104,14 +110,16 @@ impl Client {
     }
 }
 
-/// The name of a member.
+/// Added to the id of a member whose disk is replaced. It keeps its name.
+pub const REPLACED: MemberId = 100;
+
 pub fn name(id: MemberId) -> String {
-    format!("m{id}")
+    format!("m{}", id % REPLACED)
 }
 
 impl Member {
     pub fn new(id: MemberId, cluster: &Cluster) -> Member {
-        let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a folder");
+        let dir = tempfile::tempdir().expect("a folder");
         Member { id, life: None, clock_offset: 0, dir, cluster: cluster.clone() }
     }
 
@@ -125,7 +133,8 @@ impl Member {
             return Ok(());
         }
         let mut builder = Builder::new_multi_thread();
-        let runtime = builder.worker_threads(1).thread_name(name(self.id)).enable_all().build();
+        builder.worker_threads(1).thread_name(name(self.id)).enable_all();
+        let runtime = simulator::in_group(self.id, || builder.build());
         let runtime = runtime.map_err(|error| error.to_string())?;
         let (options, path) = (self.options(), self.dir.path().to_owned());
         let opened = runtime.spawn(async move {
@@ -183,6 +192,8 @@ impl Member {
             log.power_off();
             state.simulated().power_off();
         }
+        // Its threads wait for space, and must end.
+        engine.disk().1.simulated().is_full.store(false, Relaxed);
         Some(engine)
     }
 
@@ -267,7 +278,7 @@ impl Member {
             gossip_bind: address.clone(),
             gossip_advertise: address.clone(),
             peers: Vec::new(),
-            bootstrap_expect: if self.id <= *founders { *founders as usize } else { 0 },
+            bootstrap_expect: if self.id % REPLACED <= *founders { *founders as usize } else { 0 },
             secret: String::new(),
             replication: 3,
             rpc_bind: address.clone(),

@@ -59,6 +59,7 @@ mod member;
 #[path = "../../../cluster/tests/raft_sim/net.rs"]
 mod net;
 mod network;
+mod operations;
 mod oracle;
 mod points;
 mod power;
@@ -67,66 +68,125 @@ mod setup;
 mod story;
 mod writers;
 
-use futures::StreamExt;
 use oracle::Reference;
+use simulator::{Outcome, Test};
 use std::io::Write;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
 use story::Story;
-
-/// Number of seeds without `FARAD_SEEDS`. Eight consecutive seeds cover every kind of cluster.
-fn default_seeds() -> u64 {
-    if test_support::is_full_run() { 20 } else { 8 }
-}
-
-/// Seeds that run at once, if the machine has the cores.
-const AT_ONCE: usize = 4;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Returns what is wrong, and the story that led to it.
-async fn play(seed: u64, reference: &Reference) -> Option<(String, String)> {
-    let mut story = match Story::begin(seed).await {
-        Ok(story) => story,
-        Err(why) => return Some((format!("seed {seed} does not begin: {why}"), String::new())),
-    };
-    let wrong = match story.unfold().await {
-        Ok(()) => story.end(reference).await,
-        Err(why) => vec![why],
-    };
-    if !wrong.is_empty() {
-        story.note_groups().await;
-    }
-    let told = story.log.text();
-    story.close().await;
-    if variable("FARAD_SEED").is_some() {
-        // Without a reader there is nobody to tell.
-        let _ = writeln!(std::io::stderr(), "{told}");
-    }
-    (!wrong.is_empty())
-        .then(|| (format!("seed {seed}: {}", wrong.join("\n    ")), format!("Seed {seed}:\n{told}")))
+fn print(text: &str) {
+    writeln!(std::io::stderr(), "{text}").expect("standard error is open");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn whatever_happens_a_cluster_counts_and_alerts_as_a_member_alone() {
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .enable_all()
+        .build()
+        .unwrap()
+        .block_on(future)
+}
+
+/// Runs the body of a simulation, with the members' log if `FARAD_LOG` asks for it.
+fn simulate(body: impl Future<Output = ()>) {
     if let Ok(filter) = std::env::var("FARAD_LOG") {
-        tracing_subscriber::fmt().with_env_filter(filter).with_thread_names(true).init();
+        let format =
+            tracing_subscriber::fmt().with_timer(tracing_subscriber::fmt::time::uptime()).with_ansi(false);
+        format.with_env_filter(filter).with_thread_names(true).with_writer(std::io::stderr).init();
     }
-    let seeds: Vec<u64> = match variable("FARAD_SEED") {
-        Some(seed) => vec![seed; variable("FARAD_TIMES").unwrap_or(1) as usize],
-        None => (0..variable("FARAD_SEEDS").unwrap_or_else(default_seeds)).collect(),
+    block_on(body);
+}
+
+/// Runs a fixed sequence of faults. `FARAD_SEED` selects another order of the threads.
+fn scene<F: AsyncFnOnce() + Send + 'static>(body: F) {
+    let outcome = Test::of::<F>(|_, _| simulate(body())).run(variable("FARAD_SEED").unwrap_or(1), "");
+    assert!(outcome.has_passed, "{}", outcome.output);
+}
+
+/// Prints the timeline of a seed, and panics with what is wrong at its end.
+fn play(seed: u64, reference: &str) {
+    simulate(async {
+        let mut story = Story::begin(seed).await.expect("the members start");
+        let wrong = match story.unfold().await {
+            Ok(()) => story.end(&Reference::decode(reference)).await,
+            Err(why) => vec![why],
+        };
+        if !wrong.is_empty() {
+            story.note_groups().await;
+        }
+        print(&story.log.text());
+        assert!(wrong.is_empty(), "{}", wrong.join("\n    "));
+        story.close().await;
+    });
+}
+
+/// Runs seeds on all cores.
+fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
+    let (reference, next) = (block_on(Reference::new()).encode(), AtomicUsize::new(0));
+    let work = || {
+        let seeds = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)));
+        seeds.map(|seed| (*seed, test.run(*seed, &reference))).collect::<Vec<_>>()
     };
-    let reference = Reference::new().await;
-    let play = |seed| play(seed, &reference);
-    let played = futures::stream::iter(seeds).map(play).buffer_unordered(AT_ONCE);
-    let played: Vec<_> = played.collect().await;
-    let (wrong, stories): (Vec<String>, Vec<String>) = played.into_iter().flatten().unzip();
-    // The summary comes last, because a test report shows the end of the output.
-    assert!(
-        wrong.is_empty(),
-        "{}\n\n{} seeds failed:\n{}",
-        stories.join("\n\n"),
-        wrong.len(),
-        wrong.join("\n")
-    );
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let mut outcomes: Vec<_> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
+    outcomes.sort_by_key(|(seed, _)| *seed);
+    outcomes
+}
+
+#[test]
+fn a_cluster_with_faults_ends_like_a_single_server_without() {
+    let test = Test::new(|seed, reference| play(seed, &reference));
+    // Eight consecutive seeds cover every kind of cluster.
+    let default = if test_support::is_full_run() { 200 } else { 24 };
+    let count = variable("FARAD_SEEDS").unwrap_or(if variable("FARAD_SEED").is_some() { 1 } else { default });
+    let first = variable("FARAD_SEED").unwrap_or(0);
+    let outcomes = run_all(&test, &Vec::from_iter(first..first + count));
+    for (seed, outcome) in outcomes.iter().filter(|(_, outcome)| !outcome.has_passed || count == 1) {
+        print(&format!("FARAD_SEED={seed}:\n{}", outcome.output));
+    }
+    let total = |time: fn(&Outcome) -> Duration| outcomes.iter().map(|(_, one)| time(one)).sum::<Duration>();
+    let (virtual_time, real_time) = (total(|one| one.virtual_time), total(|one| one.real_time));
+    print(&format!("{count} seeds took {virtual_time:.0?} of virtual time and {real_time:.1?} of real time"));
+    let failed: Vec<u64> =
+        outcomes.iter().filter(|(_, one)| !one.has_passed).map(|(seed, _)| *seed).collect();
+    assert!(failed.is_empty(), "these seeds failed; FARAD_SEED repeats one: {failed:?}");
+}
+
+#[test]
+fn a_seed_has_the_same_trace_in_every_run() {
+    let test = Test::new(|seed, reference| play(seed, &reference));
+    let seeds: Vec<u64> = (0..variable("FARAD_SEEDS").unwrap_or(4)).flat_map(|seed| [seed; 2]).collect();
+    let outcomes = run_all(&test, &seeds);
+    for [(seed, one), (_, other)] in outcomes.as_chunks().0 {
+        assert_eq!(one.trace, other.trace, "seed {seed}:\n{}\n\nand then:\n{}", one.output, other.output);
+    }
+    assert_ne!(outcomes[0].1.trace, outcomes[2].1.trace);
+}
+
+/// Prints how much faster than real time the simulation is.
+#[test]
+fn a_cluster_under_light_load_runs_for_ten_minutes() {
+    let test = Test::new(|_, _| {
+        simulate(async {
+            let story = scenes::open_with(3, store::Sync::Interval(Duration::from_secs(1)), None).await;
+            story.define_tasks().await.unwrap();
+            let client = story.members[0].client().unwrap();
+            for number in 0..600 {
+                writers::write(&client, 0, number).await.unwrap();
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            story.check_receivers().await.unwrap();
+        });
+    });
+    let Outcome { has_passed, output, virtual_time, real_time, .. } = test.run(1, "");
+    assert!(has_passed, "{output}");
+    print(&format!("{virtual_time:.0?} of virtual time took {real_time:.1?}"));
 }

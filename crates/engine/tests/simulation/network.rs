@@ -46,6 +46,13 @@ impl std::fmt::Debug for SimNetwork {
     }
 }
 
+impl Cards {
+    /// Gossip forgets a member when another one takes its address.
+    pub fn forget(&self, id: MemberId) {
+        self.0.lock().remove(&id);
+    }
+}
+
 impl SimNetwork {
     pub fn new(net: Net, cards: Cards, about: About) -> Arc<SimNetwork> {
         let me = about.id;

@@ -14,11 +14,12 @@ type EventKey = (String, String, String);
 #[derive(Debug)]
 pub struct Reference {
     rows: Rows,
-    events: BTreeMap<EventKey, Value>,
+    /// As JSON.
+    events: BTreeMap<EventKey, String>,
 }
 
 /// The rows of each endpoint, in order.
-pub type Rows = BTreeMap<&'static str, Vec<String>>;
+pub type Rows = BTreeMap<String, Vec<String>>;
 
 /// Puts the rows of an endpoint in the order of their texts.
 pub fn sorted<'a>(rows: impl IntoIterator<Item = &'a model::Row>) -> Vec<String> {
@@ -49,11 +50,21 @@ impl Reference {
         let mut rows = Rows::new();
         for (task, endpoint) in ENDPOINTS {
             let (shown, _) = member.engine.endpoint(task, endpoint).await.expect("the endpoint is there");
-            rows.insert(endpoint, sorted(shown.iter().flatten().map(|row| &**row)));
+            rows.insert(endpoint.to_owned(), sorted(shown.iter().flatten().map(|row| &**row)));
         }
-        let events = sink.accepted().iter().map(read).map(|(key, _, event)| (key, event)).collect();
+        let events =
+            sink.accepted().iter().map(read).map(|(key, _, event)| (key, event.to_string())).collect();
         member.stop().await;
         Reference { rows, events }
+    }
+
+    pub fn encode(&self) -> String {
+        serde_json::to_string(&(&self.rows, Vec::from_iter(&self.events))).expect("JSON")
+    }
+
+    pub fn decode(json: &str) -> Reference {
+        let (rows, events): (Rows, Vec<_>) = serde_json::from_str(json).expect("a reference");
+        Reference { rows, events: events.into_iter().collect() }
     }
 
     /// Returns the differences. None means that all points were counted once and all events have come. A member that went on
@@ -100,7 +111,7 @@ impl Reference {
         // The last levels that receivers heard of alerts that a member alone did not see whole.
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
         for (key, idempotency_key, event) in deliveries.iter().map(read) {
-            let mut expected = self.events.get(&key).cloned();
+            let mut expected = self.events.get(&key).map(|event| event.parse::<Value>().expect("JSON"));
             let is_provisional = event["provisional"] == true;
             if is_provisional && let Some(expected) = &mut expected {
                 // After a power failure a member alone may not know what was told last.

@@ -50,17 +50,19 @@ async fn end(mut story: Story) {
 }
 
 /// The catalog is flushed at once. The logs of the shards are not, and lose the starts of the tasks.
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn no_points_are_missing_in_tasks_whose_start_was_lost_in_a_power_failure() {
-    for founders in [1, 3] {
-        let mut story = open(founders, Sync::Interval(Duration::from_secs(60))).await;
-        if founders > 1 {
-            assert!(story.catch_up().await);
+#[test]
+fn no_points_are_missing_in_tasks_whose_start_was_lost_in_a_power_failure() {
+    super::scene(async || {
+        for founders in [1, 3] {
+            let mut story = open(founders, Sync::Interval(Duration::from_secs(60))).await;
+            if founders > 1 {
+                assert!(story.catch_up().await);
+            }
+            story.define_tasks().await.unwrap();
+            story.black_out().await.unwrap();
+            end(story).await;
         }
-        story.define_tasks().await.unwrap();
-        story.black_out().await.unwrap();
-        end(story).await;
-    }
+    });
 }
 
 /// Four members, of which three keep the shard.
@@ -109,85 +111,90 @@ async fn cast(story: &Story) -> Parts {
 }
 
 /// The catalog places a shard elsewhere when it has not heard yet that a member has become a voter of its group.
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
-    let mut story = open(3, Sync::Always).await;
-    story.define_tasks().await.unwrap();
-    story.join().await.unwrap();
-    let Parts { shard, leader, voter, follower, next } = cast(&story).await;
-    until_async("a write", async || write(&voter, 0, 0).await.ok()).await;
-    // The leader does not hear what the catalog says from now on.
-    let to = name(next.id);
-    until_async("the new leader of the control group", async || {
-        let (client, to) = (leader.clone(), to.clone());
-        client.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
-        (status(&next).await.control.role == Role::Leader).then_some(())
-    })
-    .await;
-    let net = story.cluster.net.clone();
-    net.cut(next.id, leader.id, true);
-    // Only the leader and the voter have what is written now.
-    net.cut(leader.id, follower.id, true);
-    net.cut(follower.id, leader.id, true);
-    until_async("a write", async || write(&voter, 0, 1).await.ok()).await;
+#[test]
+fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
+    super::scene(async || {
+        let mut story = open(3, Sync::Always).await;
+        story.define_tasks().await.unwrap();
+        story.join().await.unwrap();
+        let Parts { shard, leader, voter, follower, next } = cast(&story).await;
+        until_async("a write", async || write(&voter, 0, 0).await.ok()).await;
+        // The leader does not hear what the catalog says from now on.
+        let to = name(next.id);
+        until_async("the new leader of the control group", async || {
+            let (client, to) = (leader.clone(), to.clone());
+            client.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
+            (status(&next).await.control.role == Role::Leader).then_some(())
+        })
+        .await;
+        let net = story.cluster.net.clone();
+        net.cut(next.id, leader.id, true);
+        // Only the leader and the voter have what is written now.
+        net.cut(leader.id, follower.id, true);
+        net.cut(follower.id, leader.id, true);
+        until_async("a write", async || write(&voter, 0, 1).await.ok()).await;
 
-    let replicas = vec![leader.id, follower.id, next.id];
-    let (epoch, places_before) = places(&next).await;
-    let mut shards: Vec<_> = places_before.into_iter().map(|place| (place.replicas, place.leader)).collect();
-    shards[shard as usize] = (replicas, leader.id);
-    let voters = vec![leader.id, follower.id];
-    for command in [Command::ShardVoters { shard, voters }, Command::Place { epoch, shards }] {
-        let topic = Topic { kind: kind::PROPOSE, group: 0 };
-        net.carrier(voter.id).call(next.id, topic, command.encode().into(), LIMIT).await.unwrap();
-    }
-    until_async("the new placement", async || {
-        let (_, places) = places(&voter).await;
-        let place = &places[shard as usize];
-        (!place.replicas.contains(&voter.id) && !place.voters.contains(&voter.id)).then_some(())
-    })
-    .await;
-    let begun = Instant::now();
-    while begun.elapsed() < WATCH_TIME {
-        let group = status(&voter).await.shards[shard as usize].group.clone();
-        assert_ne!(group.role, Role::None, "it has given up a copy that the group counts on");
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+        let replicas = vec![leader.id, follower.id, next.id];
+        let (epoch, places_before) = places(&next).await;
+        let mut shards: Vec<_> =
+            places_before.into_iter().map(|place| (place.replicas, place.leader)).collect();
+        shards[shard as usize] = (replicas, leader.id);
+        let voters = vec![leader.id, follower.id];
+        for command in [Command::ShardVoters { shard, voters }, Command::Place { epoch, shards }] {
+            let topic = Topic { kind: kind::PROPOSE, group: 0 };
+            net.carrier(voter.id).call(next.id, topic, command.encode().into(), LIMIT).await.unwrap();
+        }
+        until_async("the new placement", async || {
+            let (_, places) = places(&voter).await;
+            let place = &places[shard as usize];
+            (!place.replicas.contains(&voter.id) && !place.voters.contains(&voter.id)).then_some(())
+        })
+        .await;
+        let begun = Instant::now();
+        while begun.elapsed() < WATCH_TIME {
+            let group = status(&voter).await.shards[shard as usize].group.clone();
+            assert_ne!(group.role, Role::None, "it has given up a copy that the group counts on");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
 
-    // Without the leader it is the last one that has the write.
-    let at = story.members.iter().position(|member| member.id == leader.id).unwrap();
-    story.members[at].kill(false).await;
-    story.list_clients();
-    net.heal();
-    until_async("the return of what was written", async || {
-        let rows = rows(&voter).await.ok()?;
-        (rows["visits"].len() == 2 * VISITORS as usize).then_some(())
-    })
-    .await;
-    story.write_all();
-    end(story).await;
+        // Without the leader it is the last one that has the write.
+        let at = story.members.iter().position(|member| member.id == leader.id).unwrap();
+        story.members[at].kill(false).await;
+        story.list_clients();
+        net.heal();
+        until_async("the return of what was written", async || {
+            let rows = rows(&voter).await.ok()?;
+            (rows["visits"].len() == 2 * VISITORS as usize).then_some(())
+        })
+        .await;
+        story.write_all();
+        end(story).await;
+    });
 }
 
 /// The founder is killed when the others have hardly heard of the cluster. They must not found a second one.
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn members_wait_for_a_founder_that_went_away() {
-    let mut story = open(3, Sync::Interval(Duration::from_secs(60))).await;
-    let clients = story.clients.lock().clone();
-    let founded = until_async("the founding", async || cluster_id(&clients[0]).await).await;
-    story.members[0].kill(false).await;
-    story.list_clients();
-    story.join().await.unwrap();
-    let begun = Instant::now();
-    while begun.elapsed() < WATCH_TIME * 4 {
-        for client in &clients[1..] {
-            let id = cluster_id(client).await;
-            assert!(id.is_none_or(|id| id == founded), "there are two clusters");
+#[test]
+fn members_wait_for_a_founder_that_went_away() {
+    super::scene(async || {
+        let mut story = open(3, Sync::Interval(Duration::from_secs(60))).await;
+        let clients = story.clients.lock().clone();
+        let founded = until_async("the founding", async || cluster_id(&clients[0]).await).await;
+        story.members[0].kill(false).await;
+        story.list_clients();
+        story.join().await.unwrap();
+        let begun = Instant::now();
+        while begun.elapsed() < WATCH_TIME * 4 {
+            for client in &clients[1..] {
+                let id = cluster_id(client).await;
+                assert!(id.is_none_or(|id| id == founded), "there are two clusters");
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    story.restart_all().await.unwrap();
-    story.define_tasks().await.unwrap();
-    story.write_all();
-    end(story).await;
+        story.restart_all().await.unwrap();
+        story.define_tasks().await.unwrap();
+        story.write_all();
+        end(story).await;
+    });
 }
 
 async fn cluster_id(client: &Client) -> Option<String> {
@@ -208,99 +215,107 @@ async fn leader(clients: &[Client], shard: Option<usize>) -> Option<Client> {
 }
 
 /// A member that has points from a time alone is restarted, and is cut off again before it could bring them.
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn new_points_do_not_overtake_those_that_a_member_took_alone() {
-    let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
-    story.define_tasks().await.unwrap();
-    story.prepare().await.unwrap();
-    let (net, clients) = (story.cluster.net.clone(), story.clients.lock().clone());
-    let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
-    let cut = |other: &Client| {
-        net.cut(member.id, other.id, true);
-        net.cut(other.id, member.id, true);
-    };
-    others.iter().for_each(cut);
-    let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await?.then_some(());
-    until_async("the time alone", is_alone).await;
-    for number in 0..20 {
-        until_async("a write", async || write(member, 0, number).await.ok()).await;
-    }
-    story.members[0].kill(false).await;
-
-    // The member hears a majority, but not the leader of a shard.
-    let unheard = until_async("the leader of a shard", async || leader(others, Some(0)).await).await;
-    let heard = others.iter().find(|other| other.id != unheard.id).expect("there are two");
-    until_async("the leader of the control group", async || {
-        let (leads, to) = (leader(others, None).await?, name(heard.id));
-        if leads.id != heard.id {
-            leads.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
+#[test]
+fn new_points_do_not_overtake_those_that_a_member_took_alone() {
+    super::scene(async || {
+        let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
+        story.define_tasks().await.unwrap();
+        story.prepare().await.unwrap();
+        let (net, clients) = (story.cluster.net.clone(), story.clients.lock().clone());
+        let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
+        let cut = |other: &Client| {
+            net.cut(member.id, other.id, true);
+            net.cut(other.id, member.id, true);
+        };
+        others.iter().for_each(cut);
+        let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await?.then_some(());
+        until_async("the time alone", is_alone).await;
+        for number in 0..20 {
+            until_async("a write", async || write(member, 0, number).await.ok()).await;
         }
-        Some(())
-    })
-    .await;
-    net.heal();
-    cut(&unheard);
-    // Time to find the majority after the start, before it would isolate itself again.
-    story.members[0].set_alone_after(Duration::from_secs(3));
-    story.members[0].start().await.unwrap();
-    story.list_clients();
-    until_async("the attempt to bring the points", async || story.members[0].uses_alone_dir().then_some(()))
+        story.members[0].kill(false).await;
+
+        // The member hears a majority, but not the leader of a shard.
+        let unheard = until_async("the leader of a shard", async || leader(others, Some(0)).await).await;
+        let heard = others.iter().find(|other| other.id != unheard.id).expect("there are two");
+        until_async("the leader of the control group", async || {
+            let (leads, to) = (leader(others, None).await?, name(heard.id));
+            if leads.id != heard.id {
+                leads.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
+            }
+            Some(())
+        })
         .await;
-    cut(heard);
-    let member = story.members[0].client().expect("it runs");
-    let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
-    until_async("its end", async || (!story.members[0].uses_alone_dir() || is_alone().await).then_some(()))
+        net.heal();
+        cut(&unheard);
+        // Time to find the majority after the start, before it would isolate itself again.
+        story.members[0].set_alone_after(Duration::from_secs(3));
+        story.members[0].start().await.unwrap();
+        story.list_clients();
+        until_async("the attempt to bring the points", async || {
+            story.members[0].uses_alone_dir().then_some(())
+        })
         .await;
-    net.heal();
-    until_async("a write", async || write(&member, 0, 20).await.ok()).await;
-    story.write_all();
-    end(story).await;
+        cut(heard);
+        let member = story.members[0].client().expect("it runs");
+        let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
+        until_async("its end", async || {
+            (!story.members[0].uses_alone_dir() || is_alone().await).then_some(())
+        })
+        .await;
+        net.heal();
+        until_async("a write", async || write(&member, 0, 20).await.ok()).await;
+        story.write_all();
+        end(story).await;
+    });
 }
 
 /// All lose their power. One member kept points that the others have lost, and is alone when they are written again.
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
-    // The first writes must all go through Raft, so no member may become isolated before the power fails, however busy
-    // the machine is. Points that it took in isolation would be backfilled ahead of the earlier, lost ones.
-    let mut story = open_with(3, Sync::Interval(LIMIT), Some(LIMIT)).await;
-    story.define_tasks().await.unwrap();
-    assert!(story.catch_up().await);
-    let clients = story.clients.lock().clone();
-    let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
-    // Nothing that is written now gets to their disks.
-    others.iter().for_each(|other| other.with_disk(|log, _| log.slow_down(FLUSH_TIME)));
-    for number in 0..20 {
-        until_async("a write", async || write(member, 0, number).await.ok()).await;
-    }
-    let ended: Vec<_> = story.members.iter_mut().map(|member| member.switch_off(member.id > 1)).collect();
-    for (member, engine) in story.members.iter().zip(ended) {
-        member.close(engine.expect("it ran")).await;
-    }
+#[test]
+fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
+    super::scene(async || {
+        // The first writes must all go through Raft, so no member may become isolated before the power fails, however busy
+        // the machine is. Points that it took in isolation would be backfilled ahead of the earlier, lost ones.
+        let mut story = open_with(3, Sync::Interval(LIMIT), Some(LIMIT)).await;
+        story.define_tasks().await.unwrap();
+        assert!(story.catch_up().await);
+        let clients = story.clients.lock().clone();
+        let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
+        // Nothing that is written now gets to their disks.
+        others.iter().for_each(|other| other.with_disk(|log, _| log.slow_down(FLUSH_TIME)));
+        for number in 0..20 {
+            until_async("a write", async || write(member, 0, number).await.ok()).await;
+        }
+        let ended: Vec<_> = story.members.iter_mut().map(|member| member.switch_off(member.id > 1)).collect();
+        for (member, engine) in story.members.iter().zip(ended) {
+            member.close(engine.expect("it ran")).await;
+        }
 
-    story.members.iter_mut().for_each(|member| member.set_alone_after(Duration::from_millis(300)));
-    story.members[0].start().await.unwrap();
-    let member = story.members[0].client().expect("it runs");
-    for number in 0..21 {
-        until_async("a write", async || write(&member, 0, number).await.ok()).await;
-    }
-    let net = story.cluster.net.clone();
-    for other in others {
-        net.cut(member.id, other.id, true);
-        net.cut(other.id, member.id, true);
-    }
-    story.restart_all().await.unwrap();
-    // The others may go on alone as well, without the points.
-    story.is_late = true;
-    let others = story.clients.lock()[1..].to_vec();
-    for shard in 0..SHARDS as usize {
-        until_async("a leader without that member", async || leader(&others, Some(shard)).await).await;
-    }
-    net.heal();
-    until_async("the return of what was written", async || {
-        let rows = rows(&member).await.ok()?;
-        (rows["visits"].len() == 21 * VISITORS as usize).then_some(())
-    })
-    .await;
-    story.write_all();
-    end(story).await;
+        story.members.iter_mut().for_each(|member| member.set_alone_after(Duration::from_millis(300)));
+        story.members[0].start().await.unwrap();
+        let member = story.members[0].client().expect("it runs");
+        for number in 0..21 {
+            until_async("a write", async || write(&member, 0, number).await.ok()).await;
+        }
+        let net = story.cluster.net.clone();
+        for other in others {
+            net.cut(member.id, other.id, true);
+            net.cut(other.id, member.id, true);
+        }
+        story.restart_all().await.unwrap();
+        // The others may go on alone as well, without the points.
+        story.is_late = true;
+        let others = story.clients.lock()[1..].to_vec();
+        for shard in 0..SHARDS as usize {
+            until_async("a leader without that member", async || leader(&others, Some(shard)).await).await;
+        }
+        net.heal();
+        until_async("the return of what was written", async || {
+            let rows = rows(&member).await.ok()?;
+            (rows["visits"].len() == 21 * VISITORS as usize).then_some(())
+        })
+        .await;
+        story.write_all();
+        end(story).await;
+    });
 }

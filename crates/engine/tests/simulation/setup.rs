@@ -1,5 +1,5 @@
-//! Defines tasks and handlers, and waits until a cluster is ready for faults. On a busy machine leaders change and members
-//! become isolated without any fault, so every step is repeated until it succeeds.
+//! Defines tasks and handlers, and waits until a cluster is ready for faults. Leaders may change meanwhile, so every step is repeated
+//! until it succeeds.
 
 use super::member::name;
 use super::points;

@@ -9,10 +9,8 @@ use super::writers::{Clients, write_all};
 use crate::support::{receivers::Receivers, sink::Sink};
 use cluster::MemberId;
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use test_support::chance::Chance;
-use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 
 /// Seconds by which a clock may be ahead or behind.
@@ -22,11 +20,7 @@ const SKEW_MAX: i64 = 3600;
 const FAULTS_MAX: Duration = Duration::from_secs(8);
 
 /// Time-out of a request by an operator.
-const ORDER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Limits the clusters that run at once, over all tests. Their heartbeats and checkpoints take CPU even when they are idle.
-static CLUSTERS: LazyLock<Semaphore> =
-    LazyLock::new(|| Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from).min(4)));
+pub const ORDER_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub struct Story {
     pub log: Log,
@@ -40,14 +34,13 @@ pub struct Story {
     /// Decides on the hardware.
     pub hardware: Chance,
     /// Orders of operators that go on in the background.
-    orders: JoinSet<()>,
+    pub orders: JoinSet<()>,
     /// The member that is to leave the cluster.
     pub removed: Option<MemberId>,
     /// A member may lack points when it goes on alone.
     pub is_late: bool,
     /// Writers choose a member at random even if members can be isolated. Otherwise each then has a member of its own.
     pub is_scattered: bool,
-    _permit: SemaphorePermit<'static>,
 }
 
 impl Story {
@@ -76,7 +69,6 @@ impl Story {
 
     /// Starts the founders.
     pub async fn open(cluster: Cluster, chance: Chance, hardware: Chance) -> Result<Story, String> {
-        let permit = CLUSTERS.acquire().await.map_err(|error| error.to_string())?;
         let log = Log::new();
         log.note(format!(
             "{} members begin with {:?}, checkpoints every {:?}, shards move after {:?}",
@@ -96,7 +88,6 @@ impl Story {
             removed: None,
             is_late: false,
             is_scattered: false,
-            _permit: permit,
         };
         for at in 0..story.members.len() {
             story.members[at].start().await?;
@@ -154,7 +145,7 @@ impl Story {
     }
 
     async fn happen(&mut self) -> Result<(), String> {
-        match self.chance.below(24) {
+        match self.chance.below(28) {
             0 | 1 => self.kill(false).await,
             2 | 3 if self.cluster.sync == store::Sync::Always => self.kill(true).await,
             2 => return self.fail_power().await,
@@ -165,6 +156,7 @@ impl Story {
             16 => self.hand_over(),
             17 if self.cluster.alone_after.is_none() => return self.join().await,
             18 if self.cluster.alone_after.is_none() => self.remove(),
+            19 if self.cluster.alone_after.is_none() => return self.replace_disk().await,
             _ => self.happen_anywhere(),
         }
         Ok(())
@@ -172,8 +164,9 @@ impl Story {
 
     /// What may happen to a member alone as well.
     pub fn happen_anywhere(&mut self) {
-        match self.chance.below(5) {
+        match self.chance.below(8) {
             0 => self.checkpoint(),
+            5..=7 => self.operate(),
             1 => self.jump_clock(),
             2 => {
                 self.log.note("the receiver of alerts answers 500".to_owned());
@@ -304,7 +297,7 @@ impl Story {
         self.cluster.net.heal();
     }
 
-    fn client(&self) -> Option<Client> {
+    pub fn client(&self) -> Option<Client> {
         let clients = self.clients.lock();
         clients.get(self.chance.below(clients.len() as u64) as usize).cloned()
     }

@@ -3,7 +3,7 @@
 use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -12,6 +12,8 @@ pub struct Simulated {
     dir: PathBuf,
     /// Microseconds that a flush takes longer.
     flush_delay: AtomicU64,
+    /// Every write fails for lack of space.
+    pub is_full: AtomicBool,
     power: Mutex<Power>,
 }
 
@@ -28,7 +30,12 @@ enum Power {
 
 impl Simulated {
     pub(super) fn new(dir: &Path) -> Simulated {
-        Simulated { dir: dir.to_owned(), flush_delay: AtomicU64::new(0), power: Mutex::default() }
+        Simulated {
+            dir: dir.to_owned(),
+            flush_delay: AtomicU64::new(0),
+            is_full: false.into(),
+            power: Mutex::default(),
+        }
     }
 
     /// Makes each flush take so much longer from now on.

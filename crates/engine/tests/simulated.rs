@@ -1,0 +1,4 @@
+//! Whole clusters in a deterministic simulation.
+
+mod simulation;
+mod support;

@@ -1,0 +1,67 @@
+//! Changes that operators make during faults. None of them may alter the expected rows and events, and any may fail.
+
+use super::member::name;
+use super::story::{ORDER_TIMEOUT, Story};
+use crate::support::receivers::{TOPIC, alert_script, silence};
+use alert::{HandlerSpec, SilenceSpec};
+use engine::{Engine, TaskChange, TaskError};
+
+/// The id of the task, the handler and the silence that come and go.
+pub const SPARE: &str = "spare";
+
+#[derive(Debug)]
+enum Operation {
+    ToggleTask,
+    /// Reloads a running task with an edited script, which must keep its state.
+    EditTask(&'static str),
+    ToggleHandler(HandlerSpec),
+    /// Silences the topic, whose receivers only need to end up with the last levels.
+    ToggleSilence,
+}
+
+impl Story {
+    pub fn operate(&mut self) {
+        let Some(client) = self.client() else { return };
+        let (operation, what) = match self.chance.below(4) {
+            0 => (Operation::ToggleTask, "creates or deletes a task"),
+            1 => (
+                Operation::EditTask(["levels", "windows", "visits"][self.chance.below(3) as usize]),
+                "edits a task",
+            ),
+            2 => (Operation::ToggleHandler(self.receivers.post(SPARE)), "creates or deletes a handler"),
+            _ => (Operation::ToggleSilence, "begins or ends a silence"),
+        };
+        self.log.note(format!("{} {what}", name(client.id)));
+        self.orders.spawn(async move {
+            let done = client.ask(|engine| async move { perform(&engine, operation).await });
+            let _ = tokio::time::timeout(ORDER_TIMEOUT, done).await;
+        });
+    }
+}
+
+async fn perform(engine: &Engine, operation: Operation) -> Result<(), TaskError> {
+    let (has_task, has_handler, is_silenced) = {
+        let catalog = engine.catalog();
+        let has_handler = catalog.topic(TOPIC).is_some_and(|topic| topic.handler(SPARE).is_some());
+        (catalog.task(SPARE).is_some(), has_handler, catalog.unsettled().keys().next().is_some())
+    };
+    match operation {
+        Operation::ToggleTask if has_task => engine.delete_task(SPARE).await.map(drop),
+        Operation::ToggleTask => {
+            engine.create_task(super::points::task(SPARE, &alert_script("cpu", ""))).await.map(drop)
+        }
+        Operation::EditTask(id) => {
+            let script = engine.catalog().task(id).map(|task| format!("// edited\n{}", task.script));
+            engine.update_task(id, TaskChange { script, ..TaskChange::default() }).await?;
+            engine.reload_task(id, false).await.map(drop)
+        }
+        Operation::ToggleHandler(_) if has_handler => engine.delete_handler(TOPIC, SPARE).await,
+        Operation::ToggleHandler(handler) => engine.define_handler(TOPIC, handler).await,
+        Operation::ToggleSilence if is_silenced => engine.end_silence(SPARE).await,
+        Operation::ToggleSilence => {
+            engine
+                .put_silence(SilenceSpec { matchers: vec![format!("topic={TOPIC}")], ..silence(SPARE) })
+                .await
+        }
+    }
+}
