@@ -3,7 +3,8 @@
 # make test-all      also all cluster scenarios and the Docker and Terraform tests
 # make upgrade-test  a rolling upgrade from the last release, under load
 # make soak          seeded faults on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak,
-#                    then many simulated clusters: FARAD_SEEDS=5000 make soak
+#                    then `make simulate`
+# make simulate      simulated clusters with seeded faults: FARAD_SEEDS=5000 make simulate
 # make api-fuzz      ten minutes of requests generated from the API's description
 # make fuzz          five minutes of cargo-fuzz for each parser; TARGETS="tickscript influxql" and FARAD_FUZZ_SECONDS=10 select less
 # make check         format, lints (Rust, Python, JavaScript) and tests
@@ -24,7 +25,7 @@ TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"targ
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
 .PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all upgrade-test \
-	deb dist soak api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth fmt lint deny fresh proto check
+	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
@@ -56,7 +57,11 @@ deb dist: prerequisites
 
 soak: prerequisites-test
 	$(CARGO) test --workspace --test scenarios -- --ignored --exact soak
-	FARAD_SEED= FARAD_SEEDS=$(or $(FARAD_SEEDS),500) $(CARGO) test --workspace --test engine simulation::
+	$(MAKE) simulate FARAD_SEED=0
+
+simulate: prerequisites-test
+	FARAD_SEEDS=$(or $(FARAD_SEEDS),500) $(CARGO) test --workspace --profile simulation --test simulation -- \
+		--nocapture with_faults
 
 api-fuzz: prerequisites-test
 	FARAD_FUZZ_SECONDS=$(or $(FARAD_FUZZ_SECONDS),600) $(CARGO) test --workspace --test node api_fuzz::

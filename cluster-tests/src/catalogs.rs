@@ -23,13 +23,25 @@ const TOPICS: &str = "/kapacitor/v1/alerts/topics?consistency=linearizable";
 
 /// Waits until the catalogs of all running members are equal.
 pub fn equal(cluster: &Cluster) -> Outcome {
+    until_equal(cluster, |member| catalog(member, cluster.alone()))
+}
+
+/// Waits until all running members have the same tasks.
+pub fn equal_tasks(cluster: &Cluster) -> Outcome {
+    until_equal(cluster, |member| Ok(vec![("tasks".to_owned(), member.json(TASKS)?.to_string())]))
+}
+
+fn until_equal(
+    cluster: &Cluster,
+    read: impl Fn(&Member) -> Result<Vec<(String, String)>, String>,
+) -> Outcome {
     wait::until("the catalogs of all members to be equal", LIMIT, || {
         let mut first: Option<(String, Vec<(String, String)>)> = None;
         for member in cluster.running_members() {
-            let told = catalog(member, cluster.alone())?;
+            let parts = read(member)?;
             match &first {
-                None => first = Some((member.name(), told)),
-                Some((other, theirs)) => differ(&member.name(), &told, other, theirs)?,
+                None => first = Some((member.name(), parts)),
+                Some((other, theirs)) => differ(&member.name(), &parts, other, theirs)?,
             }
         }
         Ok(())

@@ -121,7 +121,8 @@ impl Run {
     /// Defines one more task, for [`Run::write_bulk`].
     pub fn define_bulk(&self) -> Outcome {
         oracle::define_one(&self.cluster, &BULK.request(&self.receiver.url()))?;
-        catalogs::equal(&self.cluster)
+        // Only the tasks: alerts keep changing while the feeder writes.
+        catalogs::equal_tasks(&self.cluster)
     }
 
     /// Writes so many megabytes of other points to a member, or fewer when they are refused, and returns the

@@ -148,8 +148,8 @@ async fn serve(
             "there are no tasks here; to import those of Kapacitor, run: kapacitorctl import {database}"
         );
     }
-    // Cannot fail: nothing else sets it.
     let backend = api::Backend::start(&engine).await;
+    // Cannot fail: nothing else sets it.
     let _ = running.set(Arc::downgrade(&backend.jobs));
     engine.reconcile().await;
     if let Some(load_dir) = load_dir.clone() {

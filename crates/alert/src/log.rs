@@ -43,6 +43,22 @@ impl NotificationLog {
         self.entries.keys()
     }
 
+    /// The id of an alert as the log stores it.
+    pub(crate) fn shared_id(&self, id: &str) -> Option<Name> {
+        self.entries.get_key_value(id).map(|(id, _)| id.clone())
+    }
+
+    /// Adds stored entries. They share the names of their handlers with those of the previous alert.
+    pub fn load(&mut self, id: Name, mut entries: Vec<Sent>) {
+        let previous = self.entries.values().next_back().map(|entries| &**entries).unwrap_or_default();
+        for sent in &mut entries {
+            if let Some(same) = previous.iter().find(|other| other.handler == sent.handler) {
+                sent.handler = same.handler.clone();
+            }
+        }
+        self.set(id, entries);
+    }
+
     /// Replaces all entries of an alert.
     pub fn set(&mut self, id: Name, entries: Vec<Sent>) {
         if entries.is_empty() {

@@ -314,7 +314,8 @@ impl Topic {
 
     /// Remembers a state that was saved. Its texts were bounded then, and all members must show the same.
     pub fn load(&mut self, state: EventState) {
-        self.keep(&state.id.as_str().into(), Arc::new(state), usize::MAX);
+        let id = self.log.shared_id(&state.id).unwrap_or_else(|| state.id.as_str().into());
+        self.keep(&id, Arc::new(state), usize::MAX);
     }
 
     fn keep(&mut self, id: &Name, state: Arc<EventState>, text_bytes_max: usize) -> Remembered {

@@ -35,8 +35,13 @@ impl Catalog {
     /// The live member that ranks highest for a duty (rendezvous hashing), so that a member that joins or leaves moves only
     /// its own duties. If no member is live, all count. A witness owns nothing. `None` on a single server.
     pub fn owner(&self, duty: Duty<'_>) -> Option<MemberId> {
+        self.owner_among(duty, |member| member.status == MemberStatus::Alive)
+    }
+
+    /// Like [`Self::owner`], for a member without quorum, whose catalog cannot say who is live.
+    pub fn owner_among(&self, duty: Duty<'_>, is_live: impl Fn(&Member) -> bool) -> Option<MemberId> {
         let candidates = self.members.values().filter(|member| !member.is_witness());
-        let rank = |member: &&Member| (member.status == MemberStatus::Alive, duty.rank(member), member.id);
+        let rank = |member: &&Member| (is_live(member), duty.rank(member), member.id);
         candidates.max_by_key(rank).map(|member| member.id)
     }
 

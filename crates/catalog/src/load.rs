@@ -304,7 +304,7 @@ impl Catalog {
             }
             Key::Version => self.version = Some(codec::decode("the cluster version", value)?),
             Key::Sent(topic, id) => {
-                self.topics.entry(&topic).log.set(id, codec::decode("a notification log", value)?)
+                self.topics.entry(&topic).log.load(id, codec::decode("a notification log", value)?)
             }
             Key::Unsettled(topic, id) => {
                 self.topics.unsettled.load(&topic, &id, codec::decode("an unsettled alert", value)?);

@@ -34,7 +34,9 @@ impl Engine {
         if now <= before {
             return Ok(());
         }
-        let (all, max) = (description(share), self.options().memory.limit(share));
+        // A task that was accepted must be able to restart, also while memory is short.
+        let (all, plan) = (description(share), &self.options().memory);
+        let max = if share == Share::CompiledTasks { plan.max(share) } else { plan.limit(share) };
         let (mut bytes, mut longest) = (now, None);
         for (name, length) in there {
             bytes += length;

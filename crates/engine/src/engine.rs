@@ -89,9 +89,15 @@ impl Engine {
         &self.host.options
     }
 
-    /// True if this member owns a duty. An isolated member owns all duties.
-    pub fn is_owner(&self, duty: Duty<'_>) -> bool {
-        self.is_isolated() || self.catalog().is_owner(self.host.replicated.me, duty)
+    /// True if this member scrapes a target. Without quorum, the members that reach each other divide all targets.
+    pub fn scrapes(&self, target: &str) -> bool {
+        let (duty, me) = (Duty::ScrapeTarget(target), self.host.replicated.me);
+        if self.membership.lost().is_none() {
+            return self.catalog().is_owner(me, duty);
+        }
+        let reachable = self.membership.reachable();
+        let is_live = |member: &catalog::Member| member.id == me || reachable.iter().any(|name| **name == *member.name);
+        self.catalog().owner_among(duty, is_live) == Some(me)
     }
 
     pub fn cluster_version(&self) -> ClusterVersion {

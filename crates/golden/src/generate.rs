@@ -169,7 +169,6 @@ impl de::Deserializer<'static> for &mut Generator {
         deserialize_bytes() |_, visitor| visitor.visit_borrowed_bytes(BYTES),
         deserialize_byte_buf() |_, visitor| visitor.visit_borrowed_bytes(BYTES),
         deserialize_unit() |_, visitor| visitor.visit_unit(),
-        deserialize_unit_struct(_name: &'static str) |_, visitor| visitor.visit_unit(),
         deserialize_option() |this, visitor| match this.items() {
             0 => visitor.visit_none(),
             _ => visitor.visit_some(this),
@@ -184,6 +183,11 @@ impl de::Deserializer<'static> for &mut Generator {
 
     fn is_human_readable(&self) -> bool {
         false
+    }
+
+    fn deserialize_unit_struct<V: Visitor<'static>>(self, _: &str, visitor: V) -> Result<V::Value, Error> {
+        self.types.insert(type_name::<V::Value>());
+        visitor.visit_unit()
     }
 
     fn deserialize_newtype_struct<V: Visitor<'static>>(self, _: &str, visitor: V) -> Result<V::Value, Error> {

@@ -18,7 +18,8 @@ clients = []
 
 
 def tell(**line):
-    print(json.dumps(line), flush=True)
+    # One write, so that the lines of two threads cannot mix.
+    print(json.dumps(line) + "\n", end="", flush=True)
 
 
 def partitions(port):

@@ -74,8 +74,8 @@ impl Reservation {
     pub fn grow(&mut self, bytes: usize) -> bool {
         let bytes = bytes as u64;
         let used = self.budget.used.fetch_add(bytes, Relaxed) + bytes;
-        // A sole user may always borrow. Otherwise a large body would be refused for as long as memory is short.
-        let borrows = used > self.budget.reserved && used > self.bytes + bytes;
+        // Only what the others use counts. Otherwise a large body would be refused for as long as memory is short.
+        let borrows = used - self.bytes - bytes > self.budget.reserved;
         if used > self.max || borrows && (self.budget.is_memory_short)() {
             self.budget.used.fetch_sub(bytes, Relaxed);
             return false;

@@ -153,7 +153,7 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };
         // A member that does not know its cluster yet cannot tell whose target it is.
-        let is_own = engine.ready().await.is_ok() && engine.is_owner(catalog::Duty::ScrapeTarget(&key));
+        let is_own = engine.ready().await.is_ok() && engine.scrapes(&key);
         // A slow target must not keep the engine from ending.
         drop(engine);
         if is_own && let Err(error) = job.scrape(&endpoint, &labels).await {

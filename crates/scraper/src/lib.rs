@@ -1,6 +1,6 @@
 //! Scrapes Prometheus targets: the tables `[[scraper]]`, each with the targets that a discovery table yields.
 //!
-//! In a cluster every member looks for targets, and each target is scraped by one member ([`catalog::Duty`]).
+//! In a cluster every member looks for targets, and each target is scraped by one member ([`Engine::scrapes`]).
 
 mod discovery;
 mod endpoint;

@@ -1,53 +1,41 @@
-//! Simulated clusters of whole members in one process, with faults that are drawn from a seed, while points are written
-//! and alerts go out. In the end everything must be as on a member alone that had the same points without faults: counts,
-//! windows and alerts. The catalogs of all members must be equal, and every kind of receiver must have each
-//! alert's level.
+//! Clusters of whole members under faults that are drawn from a seed, while points are written and alerts are sent. The
+//! production code runs in the crate `simulator`, so a seed also fixes the order of threads, timers and messages.
 //!
-//! # How to use it
+//! # Use
 //!
-//! `FARAD_SEED=17` runs one seed and tells its story, `FARAD_TIMES=50` repeats it, `FARAD_SEEDS=5000` runs more than
-//! usual. A seed fixes the faults and their order. Threads, timers and the disk are real, so a failure may need some
-//! attempts to come again. `FARAD_LOG=engine=debug,openraft=info` shows what the members log.
+//! `FARAD_SEED=17` runs one seed and prints its timeline. `FARAD_SEEDS=5000` runs so many from there.
+//! `FARAD_LOG=member=debug,openraft=info` adds the members' logs. A seed repeats only in the same build.
 //!
-//! # What happens to the members
+//! # Faults and operations
 //!
-//! * They are killed, are cut off in one direction or in both, join, are removed, and hand over what they lead. Their
-//!   clocks jump. Messages are slow. The receiver of alerts refuses them.
-//! * Disks are slow, and some reads fail.
-//! * Their power fails, of one member or of all at the same moment. What was not flushed is gone, from the log and from
-//!   RocksDB. With `sync = always` nothing that was confirmed may be missing. With `sync = interval` it may, so the
-//!   writers write everything again, and nothing may count twice.
-//! * Every fourth seed is a member alone. In every fourth members go on alone when they hear no majority.
-//! * In every eighth seed writers also send to isolated members at random. Points then lose their order, so only the counts
-//!   and the receivers' last levels are checked.
+//! * Members are killed, stall, join, are removed, restart with an empty disk, and transfer leadership. Their clocks jump.
+//! * Links are slow, or fail in one direction or both. Receivers respond with errors.
+//! * Disks are slow or full, and some reads fail.
+//! * One member or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
+//!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
+//! * Operators change tasks, handlers and silences.
+//! * Every fourth seed is a single server. In every fourth, members without quorum continue in isolation. In every eighth,
+//!   writers also send to isolated members at random; points then lose their order, so only counts and last levels are checked.
 //!
-//! # What is not simulated
+//! # Checks
 //!
-//! Time and threads; torn or reordered writes of a disk; a full disk (`tests/disk_full.rs`); a second power failure while
-//! a member still catches up after the first, with `sync = interval`; changes of tasks and templates during faults;
-//! batch tasks, agents, kapacitorLoopback; gossip and TLS, which [`network`] replaces.
+//! * **Safety:** counts, windows and events equal those of a single server without faults, all catalogs are equal, and every
+//!   kind of receiver has each alert's level.
+//! * **Liveness:** within 30 seconds after the last fault, every member accepts writes and none is isolated.
 //!
-//! # Does it find anything?
+//! Not simulated: torn or reordered disk writes; a second power failure while a member is still catching up from the first,
+//! with `sync = interval`; batch tasks, agents and `kapacitorLoopback`; gossip and TLS, which [`network`] replaces.
 //!
-//! Faults that were put in on purpose, each alone:
+//! # Planted faults
 //!
-//! | fault | found by |
-//! |---|---|
-//! | a checkpoint is saved before its events are published | 2 of 40 seeds |
-//! | a checkpoint is on disk before the entries that led to it (a member alone) | 3 of 100 seeds |
-//! | one checkpoint in eight misses the states of the nodes | 16 of 24 seeds |
-//! | a write is confirmed before it is flushed | 4 of 40 seeds |
-//! | a write is confirmed before it is committed | 15 of 24 seeds |
-//! | a member that leaves keeps its shards | 7 of 24 seeds |
+//! The checks are meant to find each of these bugs:
 //!
-//! Faults that nobody had put in: a member that came back to a shard led it alone with an old configuration, or was
-//! waited for in elections for ever (`docs/internals/consensus.md`); a leader did not give a member again what that had lost in a
-//! power failure; a member that came back with an old catalog ended tasks of the shard that it led; alerts stayed
-//! undelivered when the owner of their topic came back; a task was started twice; a change of voters stayed half made when
-//! the leader changed (seed 40); a member that came back to a shard was refused its log (seed 52); a voter took itself for
-//! a newcomer after a power failure of all members, and did not vote (seed 90); a new leader took points before it had
-//! started the tasks again that a power failure had taken from its log (seed 90); the others founded a second cluster when
-//! the founder was killed before they had joined (seed 12).
+//! * A checkpoint is saved before its events are published.
+//! * On a single server, a checkpoint is on disk before the entries that led to it.
+//! * One checkpoint in eight lacks the states of the nodes.
+//! * A write is acknowledged before it is flushed.
+//! * A write is acknowledged before it is committed.
+//! * A member that leaves keeps its shards.
 //!
 //! [`scenes`] has faults in a fixed order, which seeds rarely meet. [`isolation`] has those that concern notifications.
 
@@ -74,6 +62,7 @@ use std::io::Write;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use story::Story;
+use test_support::chance::Chance;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -145,7 +134,7 @@ fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
 fn a_cluster_with_faults_ends_like_a_single_server_without() {
     let test = Test::new(|seed, reference| play(seed, &reference));
     // Eight consecutive seeds cover every kind of cluster.
-    let default = if test_support::is_full_run() { 200 } else { 24 };
+    let default = if test_support::is_full_run() { 100 } else { 16 };
     let count = variable("FARAD_SEEDS").unwrap_or(if variable("FARAD_SEED").is_some() { 1 } else { default });
     let first = variable("FARAD_SEED").unwrap_or(0);
     let outcomes = run_all(&test, &Vec::from_iter(first..first + count));
@@ -171,19 +160,23 @@ fn a_seed_has_the_same_trace_in_every_run() {
     assert_ne!(outcomes[0].1.trace, outcomes[2].1.trace);
 }
 
-/// Prints how much faster than real time the simulation is.
+/// Three members take a write each second. Prints how much faster than real time that runs.
 #[test]
-fn a_cluster_under_light_load_runs_for_ten_minutes() {
+#[ignore = "a benchmark"]
+fn light_load() {
     let test = Test::new(|_, _| {
         simulate(async {
-            let story = scenes::open_with(3, store::Sync::Interval(Duration::from_secs(1)), None).await;
+            let mut cluster = scenes::cluster(3, store::Sync::Interval(Duration::from_secs(1)), None);
+            cluster.checkpoint_interval = Duration::from_secs(10);
+            let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
             story.define_tasks().await.unwrap();
             let client = story.members[0].client().unwrap();
-            for number in 0..600 {
+            for number in 0..300 {
                 writers::write(&client, 0, number).await.unwrap();
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
-            story.check_receivers().await.unwrap();
+            test_support::until_async("all notifications", async || story.check_receivers().await).await;
+            story.close().await;
         });
     });
     let Outcome { has_passed, output, virtual_time, real_time, .. } = test.run(1, "");

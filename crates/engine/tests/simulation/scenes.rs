@@ -30,7 +30,11 @@ async fn open(founders: u64, sync: Sync) -> Story {
 }
 
 pub async fn open_with(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Story {
-    let cluster = Cluster {
+    Story::open(cluster(founders, sync, alone_after), Chance::new(founders), Chance::new(0)).await.unwrap()
+}
+
+pub fn cluster(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Cluster {
+    Cluster {
         net: Net::new(founders, Duration::ZERO),
         cards: Cards::default(),
         sync,
@@ -38,8 +42,7 @@ pub async fn open_with(founders: u64, sync: Sync, alone_after: Option<Duration>)
         replace_after: Duration::from_secs(300),
         checkpoint_interval: Duration::from_millis(100),
         alone_after,
-    };
-    Story::open(cluster, Chance::new(founders), Chance::new(0)).await.unwrap()
+    }
 }
 
 async fn end(mut story: Story) {

@@ -30,9 +30,9 @@ impl Host {
         if self.configuration.current.borrow().influxdb != config.influxdb {
             self.effects.influx.store(Arc::new(influx));
         }
+        self.configuration.unusable.forget();
         self.configuration.current.send_replace(config);
         tracing::info!("the configuration has new overrides");
-        self.configuration.unusable.forget();
         self.log_unusable_since(&before);
     }
 }

@@ -28,7 +28,10 @@ impl Host {
         // Tasks that start after an override are built with it.
         self.update_configuration();
         let catalog = self.replicated.catalog.read_recursive();
-        self.update_taps(&catalog);
+        // Only the outer engine of an isolated member forwards points to recordings.
+        if self.options.provisional.is_none() {
+ self.update_taps(&catalog);
+}
         let revisions: Vec<u64> = catalog.runs().map(|(_, run)| run.revision).collect();
         if self.runs.known.lock().revisions != revisions {
             let run = |(id, of): (&model::Name, &catalog::Run)| {
