@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
 /// whose flags it shares.
-const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert timeline catalog files certificates http-client influx scaler config handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member engine jobs listeners scraper console api-types api testkit kapacitor-db cli node";
+const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert timeline catalog files certificates http-client influx scaler config handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper console api-types api testkit kapacitor-db cli node";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 8] = [
@@ -91,9 +91,10 @@ fn every_package_uses_only_what_stands_upstream() {
     for (at, package) in packages.iter().enumerate() {
         for (table, name) in dependencies(&read(&folder(package).join("Cargo.toml"))) {
             let own = name.strip_prefix("farad-").map(|own| packages.iter().position(|other| *other == own));
-            // Any test may use the kit that runs the cases. The tests of `engine` cover the whole server below the API.
+            // Any test may use the kits for cases and for clusters. The tests of `engine` cover the whole server below the API.
             let is_backend = *package == "engine" && ["farad-jobs", "farad-listeners"].contains(&&*name);
-            let for_tests = table == "dev-dependencies" && (name == "farad-testkit" || is_backend);
+            let for_tests = table == "dev-dependencies"
+                && (["farad-testkit", "farad-test-cluster"].contains(&&*name) || is_backend);
             if own.is_some_and(|place| place.is_none_or(|place| place >= at)) && !for_tests {
                 wrong.push(format!("{package} must not use {name}: it is not upstream of it"));
             }

@@ -4,7 +4,7 @@
 use crate::aggregate::via;
 use crate::decide::{Verdict, refusal};
 use crate::unsettled::AlertKey;
-use crate::{Handler, HandlerSpec, Known, Labels, NO_SHARD, Role, Topic, Topics, Unsettled, Wake};
+use crate::{Handler, HandlerSpec, Known, Labels, NO_SHARD, Role, Sent, Topic, Topics, Unsettled, Wake};
 use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -278,7 +278,9 @@ fn current_event(topics: &Topics, name: &Name, recent: Arc<Event>) -> Arc<Event>
         _ => recent.state.clone(),
     };
     let is_recent = (state.level, state.time) == was;
-    let last_sent = topic.log.of(id).iter().filter(|sent| sent.isolated).map(|sent| sent.time).max();
+    // A rejoin that timed out may have sent a correction of this very event, one nanosecond after it.
+    let is_corrected = |sent: &&Sent| sent.isolated || sent.time == state.time.saturating_add(1);
+    let last_sent = topic.log.of(id).iter().filter(is_corrected).map(|sent| sent.time).max();
     // A correction must be later than what it corrects, and must not reuse the idempotency key of an earlier notification.
     match last_sent.filter(|time| *time >= state.time && topics.rejoining.is_empty()) {
         Some(time) => state.time = time.saturating_add(1),

@@ -1,7 +1,6 @@
 //! Load directories of a server alone and of the members of a cluster.
 
-#[path = "../../engine/tests/support/cluster.rs"]
-mod cluster_options;
+use test_cluster::options as cluster_options;
 
 use api::load_dir::LoadDir;
 use catalog::{Status, load_dir};

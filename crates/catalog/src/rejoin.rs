@@ -160,9 +160,16 @@ impl Catalog {
         // One that is in flight is reported as late.
         superseded.iter().for_each(|delivery| self.withdraw(delivery.id));
         if later.is_empty() {
-            // Each side has grouped only the alerts that it saw, so a group is always computed again.
-            let candidates = if is_group { Known::UNCERTAIN } else { [sent.level, other] };
-            self.topics.unsettle(name, event, |unsettled| unsettled.known.set(&sent.handler, candidates));
+            self.topics.unsettle(name, event, |unsettled| {
+                // Two other members may already disagree, and the log has only one of their entries.
+                let [first, second] = unsettled.known.candidates(&sent.handler);
+                let other =
+                    if first == second { other } else { unsettled.known.of(&sent.handler, sent.level) };
+                // Each side has grouped only the alerts that it saw, so a group is always computed again.
+                unsettled
+                    .known
+                    .set(&sent.handler, if is_group { Known::UNCERTAIN } else { [sent.level, other] });
+            });
         }
         (sent.time, sent.index) = (time, self.applied);
         self.record(name, id, sent);

@@ -96,7 +96,8 @@ impl Engine {
             return self.catalog().is_owner(me, duty);
         }
         let reachable = self.membership.reachable();
-        let is_live = |member: &catalog::Member| member.id == me || reachable.iter().any(|name| **name == *member.name);
+        let is_live =
+            |member: &catalog::Member| member.id == me || reachable.iter().any(|name| **name == *member.name);
         self.catalog().owner_among(duty, is_live) == Some(me)
     }
 

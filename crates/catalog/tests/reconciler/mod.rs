@@ -259,3 +259,25 @@ fn a_rejoin_without_progress_ends_by_the_clock_of_the_reconciler() {
     });
     assert_eq!(rejoining, [true, true, false]);
 }
+
+#[test]
+fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_another_level() {
+    let mut side = play(OutboxLimits::default(), &[point(Critical)]).cluster;
+    let (fork, topic) = (side.member.catalog.applied(), model::Name::from("cpu"));
+    let state = side.member.catalog.topic(&topic).unwrap().events(Critical).next().unwrap().clone();
+    let event = catalog::received::event((*state).clone(), Ok, model::TagSet::empty(), Vec::new());
+    for (member, level) in [(2, Ok), (3, Critical), (4, Critical)] {
+        let (handler, time) = ("direct".into(), state.time);
+        let sent =
+            vec![alert::Sent { handler, level, time, at: 0, index: fork + 1, member, isolated: false }];
+        let merged = catalog::rejoin::Merged {
+            topic: topic.clone(),
+            event: event.clone().into(),
+            sent,
+            deadline: None,
+        };
+        side.apply(catalog::Command::Merge { member, fork, alerts: vec![merged] });
+    }
+    let unsettled = side.member.catalog.unsettled().get(&topic, &state.id.as_str().into()).unwrap();
+    assert_eq!(unsettled.known.of("direct", Critical), Ok);
+}

@@ -8,9 +8,9 @@ use cluster::raft::{self, Group, Groups, Options, Timing};
 use store::{Log, State};
 use tempfile::TempDir;
 
-use super::net::Net;
 use super::oracle::Oracle;
 use super::recorder::{Applied, Disk, Recorder};
+use test_cluster::net::Net;
 
 pub const GROUP: u64 = 1;
 

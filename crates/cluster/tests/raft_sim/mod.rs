@@ -6,7 +6,6 @@
 //! `FARAD_SEEDS=300` tries more seeds than usual, `FARAD_SEED=17` just that one.
 
 mod member;
-mod net;
 mod oracle;
 mod recorder;
 mod story;

@@ -10,8 +10,8 @@ use cluster::raft::{EntryId, Group, Proposal, ProposeError};
 use tokio::time::Instant;
 
 use super::member::Member;
-use super::net::Net;
 use super::oracle::Oracle;
+use test_cluster::net::Net;
 use test_support::chance::Chance;
 
 /// Longest wait of a proposer, a reader or an operator for an answer.

@@ -8,9 +8,9 @@ use cluster::MemberId;
 use cluster::raft::{Error, Group, Timing};
 
 use super::member::Member;
-use super::net::Net;
 use super::oracle::Oracle;
 use super::story::proposal;
+use test_cluster::net::Net;
 
 /// Starts three members. The first one founds the group with `voters`, and leads.
 async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>) {

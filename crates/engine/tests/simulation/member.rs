@@ -1,6 +1,5 @@
 //! A simulated member: its disk and, while it runs, its engine.
 
-use super::net::Net;
 use super::network::{Cards, SimNetwork};
 use cluster::MemberId;
 use cluster::gossip::About;
@@ -13,6 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use store::{DataDir, Log, State};
 use tempfile::TempDir;
+use test_cluster::net::Net;
 use test_support::{LIMIT, until_async};
 use tokio::runtime::{Builder, Handle, Runtime};
 

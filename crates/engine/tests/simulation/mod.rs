@@ -44,8 +44,6 @@ mod hardware;
 mod isolation;
 mod log;
 mod member;
-#[path = "../../../cluster/tests/raft_sim/net.rs"]
-mod net;
 mod network;
 mod operations;
 mod oracle;

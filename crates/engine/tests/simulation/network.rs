@@ -1,6 +1,5 @@
 //! The network of a simulated member: requests travel through [`Net`], and discovery follows its cuts.
 
-use super::net::Net;
 use bytes::Bytes;
 use cluster::gossip::{self, About, Seen};
 use cluster::rpc::{self, Address, Names, ServerStats};
@@ -12,6 +11,7 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use test_cluster::net::Net;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;

@@ -144,11 +144,22 @@ impl Reference {
         }
         let missing = self.events.keys().filter(|key| !found.contains_key(*key));
         let missing = missing.filter(|(id, ..)| !misjudged.contains_key(id));
+        // A pending notification is dropped once an isolated member has sent a later one.
+        let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
+        let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
+        let missing = missing
+            .filter(|(id, time, _)| !provisional.iter().any(|(of, later, _)| of == id && later > time));
         wrong.extend(missing.map(|key| format!("the event {key:?} has not come")));
         for (id, level) in misjudged {
             let last = self.events.keys().rfind(|(of, ..)| *of == id).map(|(.., level)| level);
             if last != Some(&level) {
-                wrong.push(format!("receivers know {id} as {level} in the end instead of {last:?}"));
+                let arrived = deliveries.iter().map(read).filter(|((of, ..), ..)| *of == id);
+                let arrived: Vec<_> = arrived
+                    .map(|((_, time, level), _, event)| (time, level, event["provisional"] == true))
+                    .collect();
+                wrong.push(format!(
+                    "receivers know {id} as {level} in the end instead of {last:?}: {arrived:?}"
+                ));
             }
         }
     }

@@ -2,7 +2,6 @@
 
 use super::ending::rows;
 use super::member::{Client, Cluster, SHARDS, name};
-use super::net::Net;
 use super::network::Cards;
 use super::oracle::Reference;
 use super::points::VISITORS;
@@ -14,6 +13,7 @@ use cluster::{MemberId, Topic};
 use engine::status::{ClusterStatus, Role};
 use std::time::{Duration, Instant};
 use store::Sync;
+use test_cluster::net::Net;
 use test_support::chance::Chance;
 use test_support::{LIMIT, until_async};
 

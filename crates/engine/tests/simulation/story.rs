@@ -2,7 +2,6 @@
 
 use super::log::Log;
 use super::member::{Client, Cluster, Member, name};
-use super::net::Net;
 use super::network::Cards;
 use super::points::WRITERS;
 use super::writers::{Clients, write_all};
@@ -10,6 +9,7 @@ use crate::support::{receivers::Receivers, sink::Sink};
 use cluster::MemberId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use test_cluster::net::Net;
 use test_support::chance::Chance;
 use tokio::task::JoinSet;
 

@@ -4,12 +4,13 @@
 
 pub mod agent;
 pub mod child;
-pub mod cluster;
 pub mod fake_influxdb;
 pub mod kubernetes;
 pub mod op;
 pub mod receivers;
 pub mod sink;
+
+pub use test_cluster::options as cluster;
 
 use catalog::{Catalog, Command};
 use engine::{Engine, NewTask, Options, TaskError};

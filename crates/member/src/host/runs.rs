@@ -30,8 +30,8 @@ impl Host {
         let catalog = self.replicated.catalog.read_recursive();
         // Only the outer engine of an isolated member forwards points to recordings.
         if self.options.provisional.is_none() {
- self.update_taps(&catalog);
-}
+            self.update_taps(&catalog);
+        }
         let revisions: Vec<u64> = catalog.runs().map(|(_, run)| run.revision).collect();
         if self.runs.known.lock().revisions != revisions {
             let run = |(id, of): (&model::Name, &catalog::Run)| {

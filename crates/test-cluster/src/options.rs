@@ -1,7 +1,6 @@
 //! The options of members that form a cluster in one process.
-#![allow(dead_code, reason = "each test file uses its part")]
 
-use engine::{ClusterOptions, Options};
+use member::options::{ClusterOptions, Options};
 use std::time::Duration;
 
 const SECRET: &str = "of this test, 73c1e0a94f6bd258";

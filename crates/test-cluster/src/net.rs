@@ -1,6 +1,5 @@
 //! A simulated network that delays, cuts (also one way) and breaks connections. Like TCP, it
-//! neither loses nor duplicates anything within a stream. The simulation of whole members (`crates/engine`) uses
-//! it, too.
+//! neither loses nor duplicates anything within a stream.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
