@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover together with it are
 /// never sent.
-const INHIBITOR_GRACE: Time = 2_000_000_000;
+pub const INHIBITOR_GRACE: Time = 2_000_000_000;
 
 /// An event whose time is further ahead of the clock has a wrong timestamp, and supersedes nothing.
 const CLOCK_TOLERANCE: Time = 60_000_000_000;

@@ -250,13 +250,13 @@ impl Catalog {
         Outcome::Done
     }
 
-    /// Removes the inhibitors that the chosen groups of a task have set.
-    pub(crate) fn release_inhibitors(&mut self, task: &Name, is_chosen: impl Fn(&Source) -> bool) {
+    /// Removes the inhibitors that the chosen groups of a task have set. The alerts that they held are sent at `due`.
+    pub(crate) fn release_inhibitors(&mut self, task: &Name, due: Time, is_chosen: impl Fn(&Source) -> bool) {
         let sources = self.topics.inhibitors.of_task(task).filter(|source| is_chosen(source));
         for source in sources.cloned().collect::<Vec<_>>() {
             self.dirty.insert(Key::of_source(&source));
             for released in self.topics.inhibitors.set(source, Vec::new()) {
-                self.topics.unsettled.wake(&Wake::Inhibitor(released), Time::MIN);
+                self.topics.unsettled.wake(&Wake::Inhibitor(released), due);
             }
         }
     }

@@ -56,7 +56,7 @@ impl Catalog {
             let others = others.filter_map(firing).filter(|(.., begun)| *begun == event.state.begun());
             let resolved: Vec<_> = event.topics.iter().filter_map(firing).chain(others).collect();
             event.topics = resolved.iter().map(|(name, ..)| name.clone()).collect();
-            self.end_inhibition(&event);
+            self.end_inhibition(&event, terms.0);
             let event = Arc::new(Event { identity: self.next_identity(), ..event });
             let Outcome::Published(mut one) = self.publish(&[event], terms.0, terms.1) else { continue };
             // A new task with the id of a deleted one may have the same receivers.
@@ -80,7 +80,7 @@ impl Catalog {
     }
 
     /// Releases the alerts that a resolved one inhibits. Its node would only do that with its next point.
-    fn end_inhibition(&mut self, event: &Event) {
+    fn end_inhibition(&mut self, event: &Event, now: Time) {
         // An anonymous topic names its task and node. For a named one, only the history knows the task.
         let anonymous = event.topics.iter().find_map(|topic| Some((Task::of_topic(topic)?, topic)));
         let last = |topic: &Name| self.history.get(self.history.last(&event.state.id, topic, Time::MAX)?);
@@ -88,7 +88,7 @@ impl Catalog {
         let Some(task) = task.or_else(|| Some(event.topics.iter().find_map(last)?.task.clone())) else {
             return;
         };
-        self.release_inhibitors(&task, |source| {
+        self.release_inhibitors(&task, now.saturating_add(alert::INHIBITOR_GRACE), |source| {
             source.has_group_of(&event.tags)
                 && anonymous.is_none_or(|(_, topic)| topic.rsplit(':').next() == Some(&*source.node))
         });

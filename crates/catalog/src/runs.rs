@@ -3,7 +3,7 @@
 use crate::key::Key;
 use crate::{Catalog, Outcome, Rejection, Status, Task};
 use alert::{Handler, HandlerSpec};
-use model::Name;
+use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl Catalog {
         let since = self.runs.get(id).filter(|_| continues.is_some()).map_or(revision, |run| run.since);
         if since == revision {
             // The alerts that held others back are forgotten.
-            self.release_inhibitors(id, |_| true);
+            self.release_inhibitors(id, Time::MIN, |_| true);
         }
         let continues = continues.unwrap_or_default();
         match self.runs.get(id) {
@@ -105,7 +105,7 @@ impl Catalog {
 
     /// Removes the run of a task and its inhibitors. A task that does not run is no error.
     pub(crate) fn stop_task(&mut self, id: &Name) -> Outcome {
-        self.release_inhibitors(id, |_| true);
+        self.release_inhibitors(id, Time::MIN, |_| true);
         if self.runs.remove(id).is_some() {
             self.ending.insert(id.clone(), self.applied);
             self.dirty.extend([Key::Run(id.clone()), Key::Ending(id.clone())]);

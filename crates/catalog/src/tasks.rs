@@ -76,7 +76,7 @@ impl Catalog {
         }
         self.forget_ending(id);
         // Its last events may have inhibited other alerts again.
-        self.release_inhibitors(id, |_| true);
+        self.release_inhibitors(id, Time::MIN, |_| true);
         topics.iter().for_each(|topic| drop(self.close_topic(topic)));
         if self.tasks.contains_key(id) { Outcome::Done } else { self.delete_task(id) }
     }

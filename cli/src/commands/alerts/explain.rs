@@ -86,7 +86,10 @@ fn status(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -
 fn describe_pending(pending: &PendingNotifications, zone: &TimeZone) -> String {
     let PendingNotifications { count, level, queued, attempts, error } = pending;
     let more = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
-    let failure =
-        if error.is_empty() { String::new() } else { format!(" (attempt {attempts} failed: {error})") };
+    let failure = match attempts {
+        _ if error.is_empty() => String::new(),
+        0 => format!(" (behind a notification that failed: {error})"),
+        _ => format!(" (attempt {attempts} failed: {error})"),
+    };
     format!("{level}{more} pending since {}{failure}", go::rfc822_in(queued, zone))
 }

@@ -281,3 +281,17 @@ fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_anot
     let unsettled = side.member.catalog.unsettled().get(&topic, &state.id.as_str().into()).unwrap();
     assert_eq!(unsettled.known.of("direct", Critical), Ok);
 }
+
+#[test]
+fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
+    let mut world = World::new(OutboxLimits::default());
+    ["a", "b"].iter().for_each(|host| world.step(&Step::Point { host, level: Critical, isolated: false }));
+    let side = &mut world.cluster;
+    let id = side.member.catalog.deliveries().find(|one| &*one.handler.id == "direct").unwrap().id;
+    side.apply(catalog::Command::DeliveryFailed { id, attempts: 1, next_at: 0, error: "429".into() });
+    let explained = side.member.catalog.explain("b", 0);
+    let mut receivers = explained.iter().flat_map(|topic| &topic.receivers);
+    let (next, error) =
+        receivers.find(|one| &*one.handler.spec.id == "direct").unwrap().next.as_ref().unwrap();
+    assert_eq!((next.attempts, *error), (0, "429"));
+}
