@@ -82,11 +82,6 @@ EXCLUSIONS = [
         r"restart /tasks/(union|join_fill)/",
         "On a slow machine the rejoin outlasts the idle timeout of these nodes. The later stages compare them.",
     ),
-    (
-        "08c927d9",
-        r"\w+ /config/smtp/\.redacted: 2 items, expected 1; missing \[\], extra \['oauth-client-secret'\]",
-        "The section has a new secret.",
-    ),
 ]
 
 

@@ -294,7 +294,11 @@ fn set(setting: &mut dyn Setting, field: &Field, value: &Value) -> Result<(), St
 
 impl Shown {
     fn of(section: &Field, table: &dyn Table) -> Shown {
-        let settings = || table.fields().iter().zip(table.settings());
+        // Farad's own secrets appear only when set, so that `redacted` is otherwise the list that Kapacitor's clients know.
+        let listed = |(field, setting): &(&Field, &dyn Setting)| {
+            !(field.own && field.redacted && texts(setting.shape()).is_empty())
+        };
+        let settings = || table.fields().iter().zip(table.settings()).filter(listed);
         let option = |(field, setting): (&Field, &dyn Setting)| {
             let mut value = match (field.redacted, setting.shape()) {
                 (true, Shape::Map(entries)) if !entries.is_empty() => {

@@ -262,3 +262,11 @@ fn a_problem_in_a_disabled_section_of_the_file_counts_once_it_is_enabled() {
     enabled.dns[0].enabled = true;
     assert_eq!(enabled.check(&file), Err("dns[0].port: must be set for type A".to_owned()));
 }
+
+#[test]
+fn a_secret_that_kapacitor_lacks_is_listed_only_when_set() {
+    assert_eq!(file().shown()["smtp"][0].redacted, ["password"]);
+    let config = overridden(&[("smtp/", json!({"set": {"oauth-client-secret": "s3cret"}}))]).unwrap();
+    assert_eq!(config.shown()["smtp"][0].redacted, ["password", "oauth-client-secret"]);
+    assert_eq!(option(&config, "smtp", "", "oauth-client-secret"), json!(true));
+}
