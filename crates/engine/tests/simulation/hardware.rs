@@ -82,7 +82,7 @@ impl Story {
         for client in self.clients.lock().iter() {
             client.set_disk_full(false);
             client.with_disk(|log, state| {
-                log.slow_down(Duration::ZERO);
+                log.slow_down(self.cluster.flush_time);
                 log.fail_reads(0);
                 state.simulated().slow_down(Duration::ZERO);
             });

@@ -31,6 +31,8 @@ pub struct Cluster {
     pub net: Net,
     pub cards: Cards,
     pub sync: store::Sync,
+    /// Duration of a log flush on a healthy disk.
+    pub flush_time: Duration,
     /// Members that found the cluster together. Later ones join it. A single one stays alone.
     pub founders: u64,
     /// Time that a member may be down before its shards move.
@@ -148,6 +150,7 @@ impl Member {
         let opened = opened.map_err(|why| format!("{} does not start: {why}", name(self.id)));
         match opened {
             Ok(engine) => {
+                engine.disk().0.slow_down(self.cluster.flush_time);
                 engine.disk().1.simulated().expect_power_failure();
                 runtime
                     .spawn(checkpoint_regularly(Arc::downgrade(&engine), self.cluster.checkpoint_interval));

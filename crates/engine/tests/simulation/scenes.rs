@@ -38,6 +38,7 @@ pub fn cluster(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Clus
         net: Net::new(founders, Duration::ZERO),
         cards: Cards::default(),
         sync,
+        flush_time: Duration::ZERO,
         founders,
         replace_after: Duration::from_secs(300),
         checkpoint_interval: Duration::from_millis(100),

@@ -56,6 +56,7 @@ impl Story {
             } else {
                 store::Sync::Interval(Duration::from_secs(1))
             },
+            flush_time: Duration::from_millis([0, 1, 20][hardware.below(3) as usize]),
             founders: if seed % 4 == 3 { 1 } else { 3 },
             replace_after: Duration::from_secs(if chance.one_in(2) { 2 } else { 300 }),
             checkpoint_interval: Duration::from_millis(20 + hardware.below(200)),
