@@ -110,6 +110,8 @@ impl Reference {
         let mut found: BTreeMap<EventKey, &str> = BTreeMap::new();
         // The last levels that receivers heard of alerts that a member alone did not see whole.
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
+        let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
+        let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
         for (key, idempotency_key, event) in deliveries.iter().map(read) {
             let mut expected = self.events.get(&key).map(|event| event.parse::<Value>().expect("JSON"));
             let is_provisional = event["provisional"] == true;
@@ -117,6 +119,12 @@ impl Reference {
                 // After a power failure a member alone may not know what was told last.
                 expected["previousLevel"] = event["previousLevel"].clone();
                 expected["provisional"] = true.into();
+            }
+            // During a rejoin the previous level is the one that the receiver may have from an isolated member.
+            let previous = &event["previousLevel"];
+            let was_sent = provisional.iter().any(|(id, _, level)| *id == key.0 && previous == level);
+            if let Some(expected) = expected.as_mut().filter(|_| was_sent) {
+                expected["previousLevel"] = previous.clone();
             }
             if let Some(expected) = expected.as_mut().filter(|_| found.contains_key(&key)) {
                 // After a late delivery of a former owner the current level is repeated. Its data may be gone by then.
@@ -145,8 +153,6 @@ impl Reference {
         let missing = self.events.keys().filter(|key| !found.contains_key(*key));
         let missing = missing.filter(|(id, ..)| !misjudged.contains_key(id));
         // A pending notification is dropped once an isolated member has sent a later one.
-        let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
-        let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
         let missing = missing
             .filter(|(id, time, _)| !provisional.iter().any(|(of, later, _)| of == id && later > time));
         wrong.extend(missing.map(|key| format!("the event {key:?} has not come")));
