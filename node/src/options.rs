@@ -6,7 +6,7 @@ use config::tables::{Auth, Influxdb, SubscriptionMode, Sync as SyncConfig, Witho
 use engine::{Alone, ClusterOptions, Configure, Configured, Scalers};
 use handler::{Endpoint, Services};
 use influx::{Credentials, MetaNode};
-use limits::{MemoryBudget, MemoryPlan, Share};
+use limits::{Failure, MemoryBudget, MemoryPlan, Share};
 use pipeline::nodes::http_post::Endpoint as NodeEndpoint;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -54,8 +54,9 @@ pub fn engine(
     options.recordings_dir = config.replay.dir.clone().into();
     options.recordings_bytes_max = config.replay.size_max.0;
     let own_paths = [data_dir.own_paths(), vec![options.recordings_dir.clone()]].concat();
-    options.configure =
-        Configure::new(move |config, server| configured(config, server, &disabled, &own_paths));
+    options.configure = Configure::new(move |config, server| {
+        configured(config, server, &disabled, &own_paths).map_err(Failure::Permanent)
+    });
     options.set(options.configure.call(config, &server)?);
     Ok(options)
 }
@@ -125,7 +126,7 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
     let options = move |data_dir: &DataDir| {
         let mut own = own.clone();
         own.replay.dir = data_dir.path().join("replay").display().to_string();
-        let mut options = engine(&own, data_dir, server.clone(), &disabled)?;
+        let mut options = engine(&own, data_dir, server.clone(), &disabled).map_err(Failure::Permanent)?;
         let configure = options.configure.clone();
         options.configure = Configure::new(move |config, server| {
             let mut config = config.clone();

@@ -7,8 +7,8 @@ mod udp;
 
 use config::Config;
 use inputs::{Error, Lines};
-use listeners::HttpConnection;
-use listeners::Listeners;
+use limits::Failure;
+use listeners::{HttpConnection, Listeners};
 use tokio::sync::mpsc;
 
 /// HTTP connections of OpenTSDB that wait for the API.
@@ -42,12 +42,12 @@ pub fn check(config: &Config) -> Result<(), String> {
 }
 
 /// Appends what a parser makes of one datagram or line.
-fn append(out: &mut Vec<u8>, parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Result<(), String> {
+fn append(out: &mut Vec<u8>, parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Result<(), Failure> {
     let mut sink = |chunk: &[u8]| out.extend_from_slice(chunk);
     let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink);
     let parsed = parse(&mut lines);
     lines.finish();
-    parsed.map_err(|error| error.to_string())
+    parsed.map_err(Failure::permanent)
 }
 
 /// A number of the configuration that cannot be negative.

@@ -245,7 +245,7 @@ fn reload(jobs: Arc<Jobs>, load_dir: Option<Arc<LoadDir>>, has_certificates: boo
         }
         match jobs.engine.reload_sources().await {
             Ok(()) => tracing::info!("received SIGHUP: reloaded the sources of sideload nodes"),
-            Err(error) => tracing::error!(error, "failed to reload sideload sources"),
+            Err(error) => tracing::error!(%error, "failed to reload sideload sources"),
         }
     });
 }
@@ -260,7 +260,7 @@ pub fn restore(file: &Path, data_dir: &Path) -> Result<(), String> {
         std::io::Seek::rewind(&mut &backup).map_err(unreadable)?;
     }
     let data_dir = DataDir::open_to_restore(data_dir).map_err(|error| error.to_string())?;
-    engine::backup::restore(&data_dir, &id(&data_dir, "server.id")?, BufReader::new(backup))
+    Ok(engine::backup::restore(&data_dir, &id(&data_dir, "server.id")?, BufReader::new(backup))?)
 }
 
 /// An id of the server or its cluster, which is made at the first start.

@@ -2,6 +2,7 @@
 
 mod session;
 
+use limits::Failure;
 use model::Name;
 use parking_lot::Mutex;
 use pipeline::node::Call;
@@ -87,13 +88,13 @@ impl Agents {
     }
 
     /// Has an agent validate the options of a node.
-    pub async fn check(&self, function: &str, init: &Init) -> Result<(), String> {
+    pub async fn check(&self, function: &str, init: &Init) -> Result<(), Failure> {
         let Some(function) = self.configured.get(function) else { return Ok(()) };
         match Agent::start(function, init, None).await {
             Ok((agent, _)) => drop(tokio::spawn(agent.stop())),
             // The node retries until the agent is available.
             Err(error) if error.is_retryable() => {}
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(Failure::permanent(error)),
         }
         Ok(())
     }

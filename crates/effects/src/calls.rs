@@ -2,9 +2,10 @@
 //! calls are rejected.
 
 use crate::lanes::bytes;
-use crate::{Effects, influx, posts, scale};
+use crate::{Effects, influx, posts};
 use model::Name;
 use pipeline::node::{Answer, Call, Influx, Request};
+use pipeline::nodes::{autoscale, http_post};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -81,13 +82,13 @@ impl Effects {
         match &call.request {
             Request::Post { .. } => {
                 self.report_error(call, format!("{}: {why}", posts::FAILED), String::new());
-                self.answer(call, true, posts::no_answer()).await;
+                self.answer(call, true, http_post::answer_bytes(0, &[])).await;
             }
             Request::Influx { what, .. } => {
                 self.answer(call, true, influx::refusal(what, why)).await;
             }
             Request::Scale { .. } => {
-                self.answer(call, true, scale::refusal(why)).await;
+                self.answer(call, true, autoscale::answer_bytes(&Err(why.to_owned()))).await;
             }
             // Never rejected: their nodes bound the queue.
             Request::Agent { .. } => {}
@@ -105,7 +106,7 @@ impl Effects {
         let (task, node, call) = (call.task.clone(), call.node.clone(), (identity.index, identity.sequence));
         let logged = home.answer(identity.shard, Answer { task, node, call, last, bytes }).await;
         if let Err(why) = &logged {
-            tracing::debug!(shard = identity.shard, why, "the response to a call could not be logged");
+            tracing::debug!(shard = identity.shard, %why, "the response to a call could not be logged");
         }
         logged.is_ok()
     }
@@ -117,7 +118,7 @@ async fn drain_queue(effects: Arc<Effects>, key: (Name, Name)) {
     while let Some(calls) = effects.next(&key) {
         let call = &calls[0];
         let Some(home) = effects.home() else { return };
-        let runs = home.running(&call.task).is_some();
+        let runs = (home.find_task)(&call.task).is_some();
         if runs {
             ended = None;
         }

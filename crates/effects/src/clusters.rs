@@ -2,8 +2,7 @@
 
 use crate::lanes::Unwritten;
 use influx::{Answer, Cluster, Error, Reachable, Room, Write};
-use limits::MemoryBudget;
-use limits::{MemoryPlan, Share};
+use limits::{Failure, MemoryBudget, MemoryPlan, Share, permanent};
 use pipeline::node::Influx;
 use status::InfluxView;
 use std::collections::BTreeMap;
@@ -68,6 +67,10 @@ impl Default for Clusters {
 fn response_budget() -> Arc<MemoryBudget> {
     static BUDGET: OnceLock<Arc<MemoryBudget>> = OnceLock::new();
     BUDGET.get_or_init(|| MemoryBudget::of(MemoryPlan::of_process(), Share::InfluxResponses, 0)).clone()
+}
+
+pub fn failure(error: Error) -> Failure {
+    Failure::new(error.is_temporary(), error)
 }
 
 /// A memory allowance for one response, whose first `free` bytes are not counted.
@@ -140,19 +143,12 @@ impl Clusters {
         self.by_name.iter().map(view).collect()
     }
 
-    /// Runs a query for a recording. The outer error means that there is no such InfluxDB.
-    pub async fn ask(&self, cluster: &str, what: &Influx) -> Result<Result<Answer, Error>, String> {
-        let named = self.find(cluster)?;
-        let _permit = named.queries.acquire().await.map_err(|error| error.to_string())?;
-        Ok(named.ask(what).await)
-    }
-
-    pub fn find(&self, name: &str) -> Result<&Named, String> {
+    pub fn find(&self, name: &str) -> Result<&Named, Failure> {
         let name = if name.is_empty() { &self.default } else { name };
         self.by_name.get(name).ok_or_else(|| match self.by_name.is_empty() {
-            true => "no InfluxDB is configured: add an [[influxdb]] section to the configuration".to_owned(),
+            true => permanent!("no InfluxDB is configured: add an [[influxdb]] section to the configuration"),
             false => {
-                format!("no InfluxDB is called {name:?}: the names are those of the [[influxdb]] sections")
+                permanent!("no InfluxDB is called {name:?}: the names are those of the [[influxdb]] sections")
             }
         })
     }

@@ -74,7 +74,7 @@ impl Effects {
         match what {
             Influx::Select { .. } | Influx::Flux { .. } => match clusters.find(cluster) {
                 Ok(named) => self.query(call, named, what).await,
-                Err(why) => drop(self.answer(call, true, refusal(what, &why)).await),
+                Err(why) => drop(self.answer(call, true, failed(why)).await),
             },
             Influx::Write { .. } | Influx::CreateDatabase { .. } => self.write(calls, cluster).await,
             // Already counted in `make_calls`.
@@ -133,7 +133,7 @@ impl Effects {
             let has_moved = || pending.iter().any(|(call, before)| term(call) != *before);
             let written = match merge::request(&calls).await {
                 Ok(what) => self.write_merged(&calls, cluster, &what, has_moved).await,
-                Err(why) => Written::Done(Err(Refused::all(why))),
+                Err(why) => Written::Done(Err(Refused::all(why.into()))),
             };
             match written {
                 Written::Done(outcome) => {
@@ -170,12 +170,12 @@ impl Effects {
                     tracing::error!(
                         task = &*call.task,
                         node = &*call.node,
-                        why,
+                        %why,
                         "points are queued for an unknown InfluxDB"
                     );
                     return Written::Postponed;
                 }
-                Err(why) => return Written::Done(Err(Refused::all(why))),
+                Err(why) => return Written::Done(Err(Refused::all(why.into()))),
             };
             match named.write(part).await {
                 Err(error) if is_retryable(what, &error) => {

@@ -13,9 +13,8 @@ pub mod outlet;
 mod posts;
 pub mod scale;
 pub mod source;
-mod unwritten;
 
-pub use home::{Home, NotWritten, ServerRequest};
+pub use home::{Home, ServerRequest};
 
 use agents::Agents;
 use arc_swap::ArcSwap;
@@ -23,6 +22,7 @@ use clusters::Clusters;
 use handler::http::Clients;
 use lanes::Lanes;
 use limits::LogThrottle;
+use loopback::LoopbackQueue;
 use model::Event;
 use outlet::Outlet;
 use parking_lot::Mutex;
@@ -36,7 +36,6 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
-use unwritten::LoopbackQueue;
 
 /// Log lines per second about errors in points. Further lines are only counted.
 const ERROR_LINES_MAX: u32 = 400;
@@ -158,7 +157,7 @@ impl Effects {
     fn report_error(&self, call: &Call, message: String, pairs: String) {
         let Some(home) = self.home() else { return };
         let (task, node) = (call.task.clone(), call.node.clone());
-        if let Some(running) = home.running(&task)
+        if let Some(running) = (home.find_task)(&task)
             && let Some(at) = running.names.iter().position(|name| *name == node)
         {
             running.stats(at).error(1, &message, shard::clock::wall());

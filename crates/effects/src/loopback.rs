@@ -2,16 +2,46 @@
 //! sequence number (its position in the shard's log), so that the receiving shards deduplicate it when the log is replayed.
 //! Pending writes are part of the shard's checkpoint.
 
-use crate::unwritten::bytes;
-use crate::{Effects, NotWritten};
-use limits::{Backoff, LogThrottle};
+use crate::Effects;
+use limits::{Backoff, Failure, LogThrottle};
+use parking_lot::Mutex;
 use pipeline::node::Write;
+use shard::backlog::Backlog;
 use shard::taken::{loopback_number, loopback_sender};
+use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 const WRITE_BACKOFF: Backoff = Backoff::millis(20, 2_000);
+
+/// The memory that a queued write uses.
+fn bytes(write: &Write) -> usize {
+    size_of::<Write>() + write.lines.len()
+}
+
+/// The pending writes of one shard.
+#[derive(Default)]
+pub struct LoopbackQueue {
+    waiting: Mutex<Waiting>,
+    /// The sequence number of the last completed write.
+    pub written: AtomicU64,
+}
+
+#[derive(Default)]
+struct Waiting {
+    writes: VecDeque<Arc<Write>>,
+    running: bool,
+}
+
+impl LoopbackQueue {
+    /// Drops the queued writes.
+    pub fn forget(&self, backlog: &Backlog) {
+        let writes = std::mem::take(&mut self.waiting.lock().writes);
+        writes.iter().for_each(|write| backlog.remove(bytes(write)));
+        self.written.store(0, Relaxed);
+    }
+}
 
 impl Effects {
     /// Appends a write to the shard's queue.
@@ -56,7 +86,7 @@ async fn drain_queue(effects: Arc<Effects>, shard: u32) {
                 // Nothing else here yields when standalone: tasks that write to each other would occupy all threads.
                 tokio::task::yield_now().await;
             }
-            Err(NotWritten::Invalid(error)) => {
+            Err(Failure::Permanent(error)) => {
                 tracing::error!(
                     task,
                     node,
@@ -65,7 +95,7 @@ async fn drain_queue(effects: Arc<Effects>, shard: u32) {
                 );
                 effects.complete_write(shard, &write);
             }
-            Err(NotWritten::Later(error)) => {
+            Err(Failure::Transient(error)) => {
                 if warnings.due(Instant::now()).is_some() {
                     tracing::warn!(
                         shard,

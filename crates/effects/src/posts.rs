@@ -10,24 +10,13 @@ use std::time::Duration;
 /// Kapacitor's log message for a failed POST.
 pub const FAILED: &str = "failed to POST data";
 
-/// The result of a POST that received no response.
-pub fn no_answer() -> Vec<u8> {
-    answer_bytes(0, &[])
-}
-
 impl Effects {
     pub(super) async fn post(&self, call: &Call) {
-        let status = self.status_of(call).await;
-        self.answer(call, true, answer_bytes(status, &[])).await;
-    }
-
-    /// Posts, and returns the status of the response; 0 if there was none.
-    async fn status_of(&self, call: &Call) -> u16 {
         let (status, failure) = self.try_post(call).await;
         if let Some((message, pairs)) = failure {
             self.report_error(call, message, pairs);
         }
-        status
+        self.answer(call, true, answer_bytes(status, &[])).await;
     }
 
     /// Makes one attempt. Returns the response status (0 without a response) and, on failure, the log message and its

@@ -1,6 +1,7 @@
 //! Calls of autoscale nodes.
 
 use crate::Effects;
+use limits::{Failure, permanent};
 use pipeline::node::Call;
 use pipeline::nodes::autoscale::{Platform, Resource, answer_bytes};
 use scaler::Scaler;
@@ -32,27 +33,22 @@ impl Scalers {
     }
 
     /// An empty id also matches the platform's only section.
-    pub fn find(&self, platform: Platform, id: &str) -> Result<&Scaler, String> {
+    pub fn find(&self, platform: Platform, id: &str) -> Result<&Scaler, Failure> {
         if let Some(why) = self.refusal {
-            return Err(why.to_owned());
+            return Err(Failure::permanent(why));
         }
         let table = platform.table();
         let all: Vec<_> = self.sections.iter().filter(|((of, _), _)| *of == platform).collect();
         let named = all.iter().find(|((_, known), _)| known == id);
         match (named, &all[..]) {
             (Some((_, scaler)), _) => Ok(scaler),
-            (None, []) => Err(format!(
+            (None, []) => Err(permanent!(
                 "no {table} is configured: add a [[{table}]] section with enabled = true to the configuration"
             )),
             (None, [(_, scaler)]) if id.is_empty() => Ok(scaler),
-            _ => Err(format!("cluster {id:?} is not the id of any [[{table}]] section")),
+            _ => Err(permanent!("cluster {id:?} is not the id of any [[{table}]] section")),
         }
     }
-}
-
-/// The response to a rejected call.
-pub fn refusal(why: &str) -> Vec<u8> {
-    answer_bytes(&Err(why.to_owned()))
 }
 
 impl Effects {
@@ -62,7 +58,7 @@ impl Effects {
         let scalers = self.scalers.load_full();
         let outcome = match scalers.find(*platform, cluster) {
             Ok(scaler) => scaler.scale(scaled, change).await,
-            Err(why) => Err(why),
+            Err(why) => Err(why.into()),
         };
         if let (Ok(now), Some((old, new))) = (&outcome, change)
             && *now == new

@@ -2,6 +2,7 @@
 //! are worded for the user who enables the task or requests a reload.
 
 use crate::Effects;
+use limits::{Failure, permanent};
 use pipeline::nodes::sideload::{Content, Sideload, Source};
 use pipeline::task::Task;
 use shard::entry::Sources;
@@ -21,7 +22,7 @@ pub type Read = (Weak<Task>, Arc<OnceCell<Sources>>);
 impl Effects {
     /// Returns all sources of a task. They are read once, so that its shards on this member start with the same content.
     /// Fails with the first read error; the next call retries.
-    pub async fn read_sources(&self, task: &Arc<Task>) -> Result<Sources, String> {
+    pub async fn read_sources(&self, task: &Arc<Task>) -> Result<Sources, Failure> {
         if task.sideloads.is_empty() {
             return Ok(Sources::new());
         }
@@ -43,7 +44,7 @@ impl Effects {
         self.sources.lock().clear();
     }
 
-    async fn read_all(&self, task: &Task) -> Result<Sources, String> {
+    async fn read_all(&self, task: &Task) -> Result<Sources, Failure> {
         let mut sources = Sources::new();
         for sideload in &task.sideloads {
             sources.insert(sideload.node.to_string(), Arc::new(self.read(sideload).await?));
@@ -51,29 +52,31 @@ impl Effects {
         Ok(sources)
     }
 
-    pub async fn read(&self, sideload: &Sideload) -> Result<Content, String> {
+    pub async fn read(&self, sideload: &Sideload) -> Result<Content, Failure> {
         if !self.reads_sources {
-            return Err("'sideload' is disabled: this server was started with -disable-handlers".to_owned());
+            return Err(permanent!("'sideload' is disabled: this server was started with -disable-handlers"));
         }
         let content = match &sideload.source {
             Source::Folder(path) => {
                 let (path, node) = (path.clone(), sideload.clone());
                 let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &node));
-                read.await.map_err(|error| error.to_string())??
+                read.await.map_err(Failure::permanent)?.map_err(Failure::permanent)?
             }
             Source::Http { url, basic } => {
                 let failed = |why| format!("Error fetching sideload data from {url} :: {why}");
                 let limit = usize::try_from(sideload::BYTES_MAX).unwrap_or(usize::MAX);
                 let got = handler::http::get(&self.clients, url, basic.as_ref(), TIMEOUT, limit);
-                let body = got.await.map_err(failed)?;
+                let body = got.await.map_err(failed).map_err(Failure::Transient)?;
                 sideload::response(&body, sideload).map_err(|why| {
-                    failed(format!("failed to load body to update sideload cache for source {url:?}: {why}"))
+                    Failure::Permanent(failed(format!(
+                        "failed to load body to update sideload cache for source {url:?}: {why}"
+                    )))
                 })?
             }
         };
         let bytes = content.encode().len();
         if bytes > CONTENT_MAX {
-            return Err(format!(
+            return Err(permanent!(
                 "the values that sideload node {} wants of its source take {bytes} bytes, at most {CONTENT_MAX} are possible: ask for fewer fields and tags, or make the source smaller",
                 sideload.node
             ));

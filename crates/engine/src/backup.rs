@@ -28,7 +28,7 @@ const HEAD: &[u8] = b"farad backup 1\n";
 /// The key of the checksum.
 const END: &[u8] = b"";
 
-/// Stand before the keys of the two families.
+/// Key prefixes of the two families.
 const CHECKPOINTS: u8 = b's';
 const CATALOG: u8 = b'c';
 
@@ -36,24 +36,24 @@ const CHUNK_BYTES: usize = 256 << 10;
 const CHUNKS_MAX: usize = 4;
 
 /// Longest wait for a client that does not read.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Backup {
     /// Ends with an error if something is missing.
     pub chunks: mpsc::Receiver<io::Result<Bytes>>,
-    /// Shards without a replica on this member. Their tasks begin anew.
+    /// Shards without a replica on this member. Their tasks start from scratch.
     pub missing: Vec<u32>,
 }
 
 impl Engine {
-    /// Writes a backup while everything goes on. Returns `None` while another one is being written.
+    /// Writes a backup without pausing the server. Returns `None` while another one is being written.
     pub async fn backup(&self) -> Option<Backup> {
         let only = self.backing_up.clone().try_lock_owned().ok()?;
         self.membership.save_all().await;
         let (host, (sender, chunks)) = (&self.host, mpsc::channel(CHUNKS_MAX));
         let missing = (0..host.options.shards).filter(|shard| host.replica(*shard).is_none()).collect();
         let (state, shards) = (host.recovery.state.clone(), host.options.shards);
-        let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _only: only };
+        let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: only };
         tokio::task::spawn_blocking(move || write(&state, shards, out));
         Some(Backup { chunks, missing })
     }
@@ -121,12 +121,12 @@ struct Chunks {
     sender: mpsc::Sender<io::Result<Bytes>>,
     runtime: Handle,
     chunk: Vec<u8>,
-    _only: OwnedMutexGuard<()>,
+    _guard: OwnedMutexGuard<()>,
 }
 
 impl Chunks {
     fn send(&self, chunk: io::Result<Bytes>) -> io::Result<()> {
-        let sent = self.runtime.block_on(async { timeout(SILENCE_MAX, self.sender.send(chunk)).await });
+        let sent = self.runtime.block_on(async { timeout(CLIENT_TIMEOUT, self.sender.send(chunk)).await });
         sent?.map_err(|_| io::ErrorKind::BrokenPipe.into())
     }
 }

@@ -3,7 +3,7 @@
 use line::Builder;
 use parking_lot::Mutex;
 
-/// Builders that wait to be used again.
+/// Maximum builders in the pool.
 const BUILDERS_KEPT_MAX: usize = 16;
 
 /// Builders for the next writes: they remember the shape of what is written.

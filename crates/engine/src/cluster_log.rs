@@ -1,4 +1,4 @@
-//! The log of the cluster: members ask each other for the lines that somebody follows.
+//! The cluster-wide log: members fetch from each other the lines that a client follows.
 
 use crate::engine::Engine;
 use serde::{Deserialize, Serialize};

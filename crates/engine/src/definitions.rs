@@ -1,5 +1,5 @@
-//! Limits on what users define. The server keeps all of it in memory, and parts of it several times. What is there already
-//! stays, however large it is.
+//! Memory limits for definitions, which the server keeps in memory, some in several copies. Existing definitions are never
+//! rejected.
 
 use crate::engine::Engine;
 use crate::error::TaskError;
@@ -22,12 +22,12 @@ fn description(share: Share) -> &'static str {
 }
 
 impl Engine {
-    /// Refuses a definition of `now` bytes with which those of its kind would take too much memory. `there` are the names and
-    /// bytes of those that are there. The new one replaces some of them, with `before` bytes.
+    /// Rejects a definition of `now` bytes if those of its kind would exceed their memory share. `existing` has their names
+    /// and sizes. The new one replaces `before` bytes of them.
     pub fn check_memory<N: Display>(
         &self,
         share: Share,
-        there: impl Iterator<Item = (N, usize)>,
+        existing: impl Iterator<Item = (N, usize)>,
         before: usize,
         now: usize,
     ) -> Result<(), TaskError> {
@@ -38,7 +38,7 @@ impl Engine {
         let (all, plan) = (description(share), &self.options().memory);
         let max = if share == Share::CompiledTasks { plan.max(share) } else { plan.limit(share) };
         let (mut bytes, mut longest) = (now, None);
-        for (name, length) in there {
+        for (name, length) in existing {
             bytes += length;
             if longest.as_ref().is_none_or(|(_, longest)| length > *longest) {
                 longest = Some((name, length));
@@ -56,7 +56,7 @@ impl Engine {
         )))
     }
 
-    /// Refuses to start tasks with which all that run would take too much memory.
+    /// Rejects starts that would make the running tasks exceed their memory share.
     pub(crate) fn check_running<'t>(
         &self,
         tasks: impl IntoIterator<Item = &'t Arc<Task>>,

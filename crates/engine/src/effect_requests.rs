@@ -1,7 +1,8 @@
 //! Serves the requests that the side effects of tasks make of this server.
 
 use crate::engine::Engine;
-use effects::{NotWritten, ServerRequest};
+use effects::ServerRequest;
+use limits::Failure;
 use line::Precision;
 use member::error::WriteError;
 use pipeline::node::Write;
@@ -14,7 +15,7 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
         tokio::spawn(async move {
             match request {
                 ServerRequest::LogAnswer { shard, answer, reply } => {
-                    drop(reply.send(engine.host.answer(shard, answer).await));
+                    drop(reply.send(engine.host.log_response(shard, answer).await));
                 }
                 ServerRequest::Write { write, identity, reply } => {
                     drop(reply.send(write_back(&engine, &write, identity).await));
@@ -24,15 +25,10 @@ pub async fn serve(engine: Weak<Engine>, mut requests: UnboundedReceiver<ServerR
     }
 }
 
-async fn write_back(engine: &Engine, points: &Write, identity: (u64, u64)) -> Result<(), NotWritten> {
-    let later = |error: WriteError| NotWritten::Later(error.to_string());
-    engine.ready().await.map_err(later)?;
+async fn write_back(engine: &Engine, points: &Write, identity: (u64, u64)) -> Result<(), Failure> {
+    engine.ready().await.map_err(Failure::transient)?;
     let mut write = engine.write(&points.db, &points.rp, Precision::Nano);
     write.of_task(identity);
     write.feed(&points.lines);
-    match write.finish().await {
-        Ok(_) => Ok(()),
-        Err(WriteError::Line(error)) => Err(NotWritten::Invalid(error.to_string())),
-        Err(error) => Err(later(error)),
-    }
+    write.finish().await.map(drop).map_err(|error| Failure::new(!matches!(error, WriteError::Line(_)), error))
 }

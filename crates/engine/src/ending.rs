@@ -4,18 +4,18 @@ use model::Name;
 use std::collections::BTreeSet;
 use tokio::sync::watch;
 
-/// The tasks that have stopped and whose last events are on their way.
+/// The stopped tasks whose last events are not published yet.
 #[derive(Default)]
 pub struct Ending(watch::Sender<BTreeSet<Name>>);
 
 impl Ending {
-    /// Waits until nothing of an earlier run of a task is on its way.
+    /// Waits until the task's previous run has published all its events.
     pub async fn ended(&self, id: &str) {
-        // The sender is this one's own.
+        // The sender lives as long as `self`.
         let _ = self.0.subscribe().wait_for(|ending| !ending.contains(id)).await;
     }
 
-    /// The same of all tasks.
+    /// Like [`Self::ended`], for all tasks.
     pub async fn all_ended(&self) {
         let _ = self.0.subscribe().wait_for(BTreeSet::is_empty).await;
     }
@@ -24,7 +24,7 @@ impl Ending {
         self.0.borrow().contains(id)
     }
 
-    /// Returns false if the end of the task is already seen to.
+    /// Returns false if the task is already listed.
     pub fn add(&self, id: &Name) -> bool {
         self.0.send_if_modified(|ending| ending.insert(id.clone()))
     }

@@ -5,16 +5,15 @@ use crate::ending::Ending;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
 use crate::unread::Unread;
-use catalog::Catalog;
-use catalog::Duty;
+use catalog::{Catalog, Duty};
 use handler::Deliverer;
+use limits::Failure;
+use member::clustered::Member;
 use member::host::Host;
 use member::membership::Membership;
 use member::options::Options;
 use parking_lot::{Mutex, RwLockReadGuard};
-use shard::queue::Job;
-use status::ClusterVersion;
-use status::{ClusterError, ClusterStatus, MemberView};
+use status::{ClusterError, ClusterStatus, ClusterVersion, MemberView};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
@@ -33,6 +32,8 @@ pub struct Engine {
     pub(crate) weak: Weak<Engine>,
     pub host: Arc<Host>,
     pub membership: Arc<dyn Membership>,
+    /// `None` on a single server.
+    pub(crate) cluster: Option<Arc<Member>>,
     pub deliverer: Deliverer,
     pub(crate) builders: Builders,
     /// Serialises task changes.
@@ -50,7 +51,7 @@ pub struct Engine {
     pub(crate) unread: Unread,
     pub(crate) started: Instant,
     /// The nested engine that runs while this member is isolated.
-    pub(crate) alone: watch::Sender<Option<Arc<Engine>>>,
+    pub(crate) isolated: watch::Sender<Option<Arc<Engine>>>,
     /// Set when an operator forces this member to continue without the others.
     pub(crate) force_standalone: watch::Sender<bool>,
     /// Set when the server must restart.
@@ -76,7 +77,7 @@ impl Engine {
     }
 
     pub fn catalog(&self) -> RwLockReadGuard<'_, Catalog> {
-        self.host.replicated.catalog.read_recursive()
+        self.host.catalog()
     }
 
     /// The catalog for a long search. Waiting writers go first, so that many searches cannot starve them. The calling thread
@@ -101,18 +102,25 @@ impl Engine {
         self.catalog().owner_among(duty, is_live) == Some(me)
     }
 
+    pub(crate) fn cluster(&self) -> Result<&Member, ClusterError> {
+        self.cluster.as_deref().ok_or(ClusterError::NotClustered)
+    }
+
     pub fn cluster_version(&self) -> ClusterVersion {
         member::version::current(&self.host, &*self.membership)
     }
 
     /// Transfers this member's cluster-wide responsibilities to others before it stops.
     pub async fn leave(&self, limit: Duration) {
-        self.membership.leave(limit).await;
+        if let Some(member) = &self.cluster {
+            member.leave(limit).await;
+        }
     }
 
     /// Resolves with the reason when this member must stop because it was removed from its cluster.
     pub async fn ended(&self) -> String {
-        self.membership.ended().await
+        let Some(member) = &self.cluster else { return std::future::pending().await };
+        member.ended().await
     }
 
     /// The cluster status, merged from all members.
@@ -127,17 +135,17 @@ impl Engine {
 
     /// Adds the member whose peer port is at `address` to this cluster.
     pub async fn add_member(&self, address: String) -> Result<MemberView, ClusterError> {
-        self.membership.add_member(&address).await
+        self.cluster()?.add_member(&address).await
     }
 
     /// Removes a member permanently.
     pub async fn remove_member(&self, id_or_name: String) -> Result<(), ClusterError> {
-        self.membership.remove_member(&id_or_name).await
+        self.cluster()?.remove_member(&id_or_name).await
     }
 
     /// Transfers the leadership of a shard, or of the control group if `shard` is `None`.
     pub async fn hand_over(&self, shard: Option<u32>, to: Option<String>) -> Result<(), ClusterError> {
-        self.membership.hand_over(shard, to.as_deref()).await
+        self.cluster()?.hand_over(shard, to.as_deref()).await
     }
 
     /// Waits until reads on this member reflect every change acknowledged before the call.
@@ -146,18 +154,18 @@ impl Engine {
     }
 
     /// Reloads the certificates of the peer port.
-    pub fn reload(&self) -> Result<(), ClusterError> {
-        self.membership.reload().map_err(ClusterError::Invalid)
+    pub fn reload(&self) -> Result<(), Failure> {
+        self.cluster.as_deref().map_or(Ok(()), Member::reload)
     }
 
     /// The nested engine that runs while this member is isolated. It holds the state that only this member has.
     pub fn alone(&self) -> Option<Arc<Engine>> {
-        self.alone.borrow().clone()
+        self.isolated.borrow().clone()
     }
 
     /// True while this member continues without quorum.
     pub fn is_isolated(&self) -> bool {
-        self.alone.borrow().is_some()
+        self.isolated.borrow().is_some()
     }
 
     /// Why there is no quorum, or `None` if there is.
@@ -175,9 +183,9 @@ impl Engine {
     pub async fn stop(&self, limit: Duration) {
         let begun = Instant::now();
         self.host.stopping.send_replace(true);
-        if let Some(alone) = self.alone() {
+        if let Some(isolated) = self.alone() {
             // Its data is kept for the next start.
-            Box::pin(alone.stop(limit)).await;
+            Box::pin(isolated.stop(limit)).await;
         }
         let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
         if tokio::time::timeout(limit, self.checkpoint()).await.is_err() {
@@ -208,7 +216,7 @@ impl Engine {
         let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), self.reports_passed()).await;
         self.membership.close().await;
         self.host.close();
-        self.end_workers();
+        self.host.end_workers();
         let threads = std::mem::take(&mut *self.threads.lock());
         let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(join));
         let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), joined).await;
@@ -221,10 +229,6 @@ impl Engine {
             let _ = wait.await;
         }
     }
-
-    fn end_workers(&self) {
-        self.host.workers.iter().for_each(|worker| worker.push(Job::End));
-    }
 }
 
 impl Drop for Engine {
@@ -232,7 +236,7 @@ impl Drop for Engine {
     /// Their unfinished work is in the log.
     fn drop(&mut self) {
         self.host.close();
-        self.end_workers();
+        self.host.end_workers();
         self.membership.abort();
         // Breaks the reference cycle between in-flight writes and their intakes, which would keep the log open.
         self.host.replicas().iter().for_each(|replica| replica.intake.close());

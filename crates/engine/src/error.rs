@@ -1,20 +1,21 @@
 //! Errors of changes to tasks and other definitions.
 
-use member::error::ChangeError;
+use limits::Failure;
 use shard::definition::DefinitionError;
+use std::fmt::Display;
 
 /// A task is not defined, changed or started.
 #[derive(Debug, thiserror::Error)]
 pub enum TaskError {
-    /// The request is wrong.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// The script is wrong; the diagnostic says where.
+    /// The script is invalid; the diagnostic says where.
     #[error("invalid TICKscript: {line}")]
     Script {
         /// Kapacitor's one-line form.
         line: String,
-        /// All of it.
+        /// The full diagnostic.
         diagnostic: Box<tick::Diagnostic>,
     },
     /// There is no such task.
@@ -34,12 +35,28 @@ pub enum TaskError {
     TooLarge { bytes: usize, limit: usize },
 }
 
-impl From<ChangeError> for TaskError {
-    fn from(error: ChangeError) -> TaskError {
-        match error {
-            ChangeError::Rejected(text) => TaskError::Invalid(text),
-            ChangeError::Unavailable(text) | ChangeError::Unknown(text) => TaskError::Unavailable(text),
+impl TaskError {
+    pub fn invalid(why: impl Display) -> TaskError {
+        TaskError::Invalid(why.to_string())
+    }
+
+    pub fn unavailable(why: impl Display) -> TaskError {
+        TaskError::Unavailable(why.to_string())
+    }
+}
+
+impl From<Failure> for TaskError {
+    fn from(failure: Failure) -> TaskError {
+        match failure {
+            Failure::Transient(why) => TaskError::Unavailable(why),
+            Failure::Permanent(why) => TaskError::Invalid(why),
         }
+    }
+}
+
+impl From<TaskError> for Failure {
+    fn from(error: TaskError) -> Failure {
+        Failure::new(matches!(error, TaskError::Unavailable(_)), error)
     }
 }
 

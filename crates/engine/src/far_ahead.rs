@@ -6,8 +6,8 @@ use model::{Name, SourceRun, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Engine {
-    /// Takes out the points that are so far ahead of the clock that they would hold up windows, joins and
-    /// whatever else goes by the newest time.
+    /// Drops points so far ahead of the clock that they would stall windows, joins and other nodes that follow the newest
+    /// time.
     pub(crate) fn drop_far_ahead(&self, lanes: &mut Vec<(u32, Vec<SourceRun>)>) {
         let limit = i64::try_from(self.host.options.future_limit.as_nanos()).unwrap_or(i64::MAX);
         if limit == 0 {
@@ -41,7 +41,7 @@ impl Engine {
     }
 }
 
-/// Takes the points after a time out of a run; gives their ordinals.
+/// Removes the points after `latest` from a run, and returns their ordinals.
 fn keep_until(run: &mut SourceRun, latest: Time) -> Vec<u32> {
     let (kept, dropped): (Vec<u32>, Vec<u32>) =
         (0..run.times.len() as u32).partition(|&row| run.times[row as usize] <= latest);

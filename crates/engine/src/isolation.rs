@@ -8,6 +8,7 @@ mod rejoin;
 mod v2;
 
 use crate::engine::Engine;
+use limits::{Failure, transient};
 use member::fork;
 use member::membership::WriteTarget;
 use member::options::{Alone, Provisional};
@@ -42,7 +43,7 @@ pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
         }
         if let Err(why) = running.step(&settings).await {
             drop(running);
-            tracing::error!(why, "an operation during or after the loss of quorum failed; retrying");
+            tracing::error!(%why, "an operation during or after the loss of quorum failed; retrying");
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
@@ -56,7 +57,7 @@ pub fn hold_writes(engine: &Engine) {
 }
 
 impl Engine {
-    async fn step(&self, settings: &Alone) -> Result<(), String> {
+    async fn step(&self, settings: &Alone) -> Result<(), Failure> {
         let isolated = self.alone();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
         match self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after)) {
@@ -81,7 +82,7 @@ impl Engine {
                 };
                 let rejoined = tokio::select! {
                     rejoined = self.rejoin(&isolated) => rejoined,
-                    () = self.wait_for_quorum_loss(settings.after.unwrap_or(REJOIN_ABORT_AFTER)) => Err("quorum was lost again".to_owned()),
+                    () = self.wait_for_quorum_loss(settings.after.unwrap_or(REJOIN_ABORT_AFTER)) => Err(transient!("quorum was lost again")),
                 };
                 match rejoined {
                     Ok(rejoined) => self.end_isolation(isolated, rejoined).await?,
@@ -130,15 +131,15 @@ impl Engine {
     }
 
     /// Ends the isolation after a complete backfill.
-    async fn end_isolation(&self, isolated: Arc<Engine>, rejoined: Rejoined) -> Result<(), String> {
+    async fn end_isolation(&self, isolated: Arc<Engine>, rejoined: Rejoined) -> Result<(), Failure> {
         let Rejoined { points, differing } = rejoined;
-        if let Some(view) = &mut *self.host.alone.lock() {
+        if let Some(view) = &mut *self.host.isolation.lock() {
             (view.until, view.points, view.differing) = (Some(wall() / 1_000_000_000), points, differing);
         }
-        self.alone.send_replace(None);
+        self.isolated.send_replace(None);
         close(isolated).await;
         let dir = self.data_dir.alone_dir();
-        fork::forget(&dir).map_err(|error| format!("cannot remove {}: {error}", dir.display()))?;
+        fork::forget(&dir).map_err(|error| transient!("cannot remove {}: {error}", dir.display()))?;
         tracing::warn!(
             points,
             differing,
@@ -152,7 +153,7 @@ impl Engine {
         self.membership.lost().is_none() && self.membership.ready(Duration::ZERO).await.is_ok()
     }
 
-    async fn enter_isolation(&self, settings: &Alone) -> Result<(), String> {
+    async fn enter_isolation(&self, settings: &Alone) -> Result<(), Failure> {
         self.membership.set_isolated(true);
         self.membership.set_write_target(WriteTarget::Paused);
         self.membership.hold_deliveries().await;
@@ -161,20 +162,20 @@ impl Engine {
             self.resume_without_isolation();
         })?;
         self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
-        self.alone.send_replace(Some(isolated));
+        self.isolated.send_replace(Some(isolated));
         Ok(())
     }
 
     /// Opens the isolated engine, first forking it from the committed state if it does not exist. With `quiet` it is opened
     /// only to backfill its data.
-    async fn open_isolated(&self, settings: &Alone, quiet: bool) -> Result<Arc<Engine>, String> {
+    async fn open_isolated(&self, settings: &Alone, quiet: bool) -> Result<Arc<Engine>, Failure> {
         let (settings, host, dir) = (settings.clone(), self.host.clone(), self.data_dir.alone_dir());
         let opening = tokio::task::spawn_blocking(move || {
             if !fork::exists(&dir) {
                 fork::make(&host, &dir)?;
             }
-            *host.alone.lock() = fork::left_over(&dir);
-            let data_dir = DataDir::open(&dir).map_err(|error| error.to_string())?;
+            *host.isolation.lock() = fork::left_over(&dir);
+            let data_dir = DataDir::open(&dir).map_err(Failure::transient)?;
             let mut options = (settings.options)(&data_dir)?;
             options.shards = host.options.shards;
             options.server.clone_from(&host.options.server);
@@ -185,9 +186,9 @@ impl Engine {
                 options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_BYTES_MIN));
             options.past_log_bytes_max = 0;
             options.provisional = Some(Provisional { log_bytes_max, quiet });
-            Engine::open(options, data_dir).map_err(|error| error.to_string())
+            Engine::open(options, data_dir).map_err(Failure::transient)
         });
-        opening.await.map_err(|error| error.to_string())?
+        opening.await.map_err(Failure::permanent)?
     }
 }
 

@@ -21,7 +21,7 @@ impl Engine {
     /// Recovers every shard and starts working. Call this within a multi-threaded runtime, from a thread that may block.
     pub fn open(options: Options, data_dir: DataDir) -> Result<Arc<Engine>, Error> {
         let data_dir = Arc::new(data_dir);
-        let Opened { host, membership, threads, requests, reported } =
+        let Opened { host, membership, cluster, threads, requests, reported } =
             member::open::open(options, &data_dir)?;
         let engine = Arc::new_cyclic(|weak| Engine {
             weak: weak.clone(),
@@ -29,6 +29,7 @@ impl Engine {
             deliverer: host.replicated.deliverer.clone(),
             host,
             membership,
+            cluster,
             builders: Builders::default(),
             changing: tokio::sync::Mutex::default(),
             defining: tokio::sync::Mutex::default(),
@@ -38,7 +39,7 @@ impl Engine {
             refused: AtomicU64::new(0),
             unread: Unread::default(),
             started: Instant::now(),
-            alone: watch::Sender::default(),
+            isolated: watch::Sender::default(),
             restart: watch::Sender::default(),
             force_standalone: watch::Sender::default(),
             reported,

@@ -5,7 +5,6 @@ use crate::error::TaskError;
 use catalog::Command;
 use config::{Change, Config};
 use member::host::queries::TryOverrides;
-use member::wire::Settled;
 use pipeline::Server;
 use status::ServiceView;
 use std::sync::Arc;
@@ -13,16 +12,16 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
-/// Longest wait for tasks that take up a change. They go on doing so in the background.
-const TASKS_WAIT: Duration = Duration::from_secs(5);
+/// How long to wait for tasks to restart with a change. The restarts continue in the background.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Engine {
-    /// The configuration in force, and later ones.
+    /// The effective configuration and its later changes.
     pub fn configuration(&self) -> watch::Receiver<Arc<Config>> {
         self.host.configuration.current.subscribe()
     }
 
-    /// The configuration with all overrides that are agreed on. `None` if the API may not change it.
+    /// The configuration with all committed overrides. `None` if the API may not change it.
     pub fn overridden_config(&self) -> Option<Config> {
         let configuration = &self.host.configuration;
         let overrides = configuration.overrides(self.catalog().config_overrides())?;
@@ -30,8 +29,8 @@ impl Engine {
         Some(accepted.unwrap_or_else(|_| Config::clone(&configuration.current.borrow())))
     }
 
-    /// Changes the overrides of a section, once all members that are there can use the result. As in Kapacitor, a service can
-    /// be removed or switched off while handlers need it. Returns what this member cannot send alerts through since then.
+    /// Changes the overrides of a section, if all live members accept the result. As in Kapacitor, a service can be removed
+    /// or disabled while handlers need it. Returns the services that have become unusable on this member.
     pub async fn override_config(
         &self,
         section: &str,
@@ -50,10 +49,8 @@ impl Engine {
             (there.iter().map(|(_, bytes)| bytes).sum(), overrides.sizes().map(|(_, bytes)| bytes).sum());
         self.check_memory(limits::Share::Overrides, there.into_iter(), before, now)?;
         let element = element.unwrap_or_default();
-        block_in_place(|| self.host.try_overrides(&overrides, section, element))
-            .map_err(TaskError::Invalid)?;
-        let json =
-            serde_json::to_string(&overrides).map_err(|error| TaskError::Invalid(error.to_string()))?;
+        block_in_place(|| self.host.try_overrides(&overrides, section, element))?;
+        let json = serde_json::to_string(&overrides).map_err(TaskError::invalid)?;
         let call = TryOverrides {
             overrides: json.clone(),
             section: section.to_owned(),
@@ -62,14 +59,12 @@ impl Engine {
         if let Some(why) = self.membership.call_all(&call).await.values().flatten().next() {
             return Err(TaskError::Invalid(why));
         }
-        let index =
-            self.propose(Command::SetConfigOverrides { before: replicated.revision, json }).await?.index;
-        self.membership.settle(index, Settled::InForce).await;
+        self.enforce(Command::SetConfigOverrides { before: replicated.revision, json }).await?;
         drop(one);
         let nodes = nodes_that_read(&server, &configuration.server.load());
         if let Some(engine) = self.weak.upgrade().filter(|_| !nodes.is_empty()) {
             let restarted = tokio::spawn(async move { engine.restart_tasks_with(&nodes).await });
-            let _ = tokio::time::timeout(TASKS_WAIT, restarted).await;
+            let _ = tokio::time::timeout(RESTART_TIMEOUT, restarted).await;
         }
         let mut unusable = self.host.unusable_services();
         unusable.retain(|service| !unusable_before.contains(service));

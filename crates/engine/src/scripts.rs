@@ -11,7 +11,7 @@ use tokio::time::timeout;
 const CLIENT_REQUESTS_MAX: usize = 100;
 
 /// How long a request may stay queued.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Engine {
     /// Parses or compiles a script once a slot is free. Has no timeout, for the parts of a change that must not fail halfway.
@@ -29,7 +29,7 @@ impl Engine {
     /// # Errors
     /// [`TaskError::Unavailable`] if no slot becomes free in time.
     pub(crate) async fn try_compile<T>(&self, work: impl FnOnce() -> T) -> Result<T, TaskError> {
-        timeout(WAIT_MAX, self.compile(work)).await.map_err(|_| busy())
+        timeout(QUEUE_TIMEOUT, self.compile(work)).await.map_err(|_| busy())
     }
 
     /// Begins a client's request for a change of definitions. It ends when the permit is dropped.
@@ -37,7 +37,7 @@ impl Engine {
     /// # Errors
     /// [`TaskError::Unavailable`] if the client has too many queued requests, or on timeout.
     pub async fn begin_change(&self) -> Result<OwnedSemaphorePermit, TaskError> {
-        let permit = timeout(WAIT_MAX, self.scripts.clients.enter(CLIENT_REQUESTS_MAX)).await;
+        let permit = timeout(QUEUE_TIMEOUT, self.scripts.clients.enter(CLIENT_REQUESTS_MAX)).await;
         permit.ok().flatten().ok_or_else(|| {
             let text = "too many concurrent definitions and checks from your address: wait for the responses before you send more";
             TaskError::Unavailable(text.to_owned())
@@ -47,7 +47,7 @@ impl Engine {
     /// Begins a request that only checks scripts. It ends when the permits are dropped.
     pub async fn begin_check(&self) -> Result<(OwnedSemaphorePermit, SemaphorePermit<'_>), TaskError> {
         let own = self.begin_change().await?;
-        let permit = timeout(WAIT_MAX, self.scripts.checks.acquire()).await;
+        let permit = timeout(QUEUE_TIMEOUT, self.scripts.checks.acquire()).await;
         // The semaphore is never closed.
         Ok((own, permit.ok().and_then(Result::ok).ok_or_else(busy)?))
     }

@@ -1,7 +1,9 @@
 //! Tests of the services that Farad talks to.
 
 use crate::engine::Engine;
+use effects::clusters::failure;
 use handler::ServiceTest;
+use limits::{Failure, permanent};
 use pipeline::nodes::autoscale::Platform;
 use serde_json::{Map, Value, json};
 
@@ -44,7 +46,11 @@ impl Engine {
     }
 
     /// Tests a service and returns why it failed. `None` if no service has this name.
-    pub async fn test_service(&self, name: &str, options: &Map<String, Value>) -> Option<Result<(), String>> {
+    pub async fn test_service(
+        &self,
+        name: &str,
+        options: &Map<String, Value>,
+    ) -> Option<Result<(), Failure>> {
         if name == "influxdb" {
             let cluster = options.get("cluster").and_then(Value::as_str).unwrap_or_default();
             return Some(self.ping_influxdb(cluster).await);
@@ -53,22 +59,23 @@ impl Engine {
             let id = options.get("id").and_then(Value::as_str).unwrap_or_default();
             let scalers = self.host.effects.scalers.load_full();
             return Some(match scalers.find(platform, id) {
-                Ok(scaler) => scaler.ping().await,
+                Ok(scaler) => scaler.ping().await.map_err(Failure::Transient),
                 Err(why) => Err(why),
             });
         }
         if UNTESTED.iter().any(|(untested, _)| *untested == name) {
-            return Some(Err(format!(
+            return Some(Err(permanent!(
                 "there is no test for [[{name}]]; the server's log says why targets cannot be found or scraped"
             )));
         }
-        self.deliverer.test_service(name, options).await
+        Some(self.deliverer.test_service(name, options).await?.map_err(Failure::Transient))
     }
 
     /// An empty name means the default one.
-    async fn ping_influxdb(&self, name: &str) -> Result<(), String> {
+    async fn ping_influxdb(&self, name: &str) -> Result<(), Failure> {
         let clusters = self.host.effects.influx.load_full();
         let ping = clusters.find(name)?.cluster.ping().await;
-        ping.map(drop).map_err(|error| format!("failed to ping the influxdb cluster {name:?}: {error}"))
+        ping.map(drop)
+            .map_err(|error| failure(error).context(format!("failed to ping the influxdb cluster {name:?}")))
     }
 }

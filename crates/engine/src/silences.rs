@@ -3,10 +3,8 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alert::SilenceSpec;
-use catalog::Catalog;
-use catalog::Command;
+use catalog::{Catalog, Command};
 use member::batches::command_parts;
-use member::wire::Settled;
 use model::{Event, Level, Name, Time};
 use shard::clock::wall;
 use std::sync::Arc;
@@ -37,7 +35,7 @@ impl Engine {
         self.propose(Command::Acknowledge { alerts, author, comment, now: wall() }).await.map(|_| ())
     }
 
-    /// Ends alerts and resets their nodes: topic, event id, and the level that the user saw.
+    /// Resolves alerts and resets their nodes: topic, event id, and the level that the user saw.
     pub async fn resolve(
         &self,
         alerts: Vec<(Name, Name, Level)>,
@@ -45,13 +43,11 @@ impl Engine {
         comment: String,
     ) -> Result<(), TaskError> {
         let limits = self.host.replicated.outbox_limits();
-        let applied = self.propose(Command::Resolve { alerts, author, comment, now: wall(), limits }).await?;
-        self.membership.settle(applied.index, Settled::InForce).await;
-        Ok(())
+        self.enforce(Command::Resolve { alerts, author, comment, now: wall(), limits }).await.map(drop)
     }
 
-    /// Takes alerts that another program sends. Each lasts until a time, unless it is sent again. If there is no room for
-    /// the new ones, the others are still renewed or ended.
+    /// Accepts alerts from another program. Each fires until its expiry time, unless it is renewed. If there is no capacity
+    /// for the new ones, the others are still renewed or resolved.
     pub async fn receive_alerts(&self, alerts: Vec<(Arc<Event>, Time)>) -> Result<(), TaskError> {
         let isolated = self.alone().filter(|_| self.membership.lost().is_some());
         let engine = isolated.as_deref().unwrap_or(self);
@@ -73,7 +69,7 @@ impl Engine {
         result
     }
 
-    /// Takes acknowledgements back: topic and event id.
+    /// Withdraws acknowledgements: topic and event id.
     pub async fn unacknowledge(&self, alerts: Vec<(Name, Name)>) -> Result<(), TaskError> {
         self.propose(Command::Unacknowledge { alerts }).await.map(|_| ())
     }

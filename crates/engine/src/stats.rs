@@ -1,4 +1,4 @@
-//! Figures of the engine for the API.
+//! Statistics of the engine for the API.
 
 use crate::engine::Engine;
 use catalog::Duty;
@@ -9,18 +9,18 @@ use status::InfluxView;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// Figures of the engine as a whole.
+/// Statistics of the engine as a whole.
 #[derive(Clone, Debug)]
 pub struct EngineStats {
     /// Since the engine was opened.
     pub uptime: Duration,
-    /// Bytes that wait.
+    /// Queued bytes.
     pub waiting: Waiting,
     /// Bytes of points and events above which writers wait.
     pub queue_bytes_max: usize,
     /// Writes refused because the tasks did not keep up.
     pub writes_refused: u64,
-    /// Points that were taken but reach no task, by database and reason.
+    /// Accepted points that reach no task, by database and reason.
     pub unread: Vec<(model::Name, crate::unread::Reason, u64)>,
     /// Entries of the log that were skipped because they could not be run.
     pub entries_skipped: u64,
@@ -40,7 +40,7 @@ pub struct EngineStats {
     pub lanes: Vec<handler::LaneStats>,
 }
 
-/// Bytes of what waits, by where it stands on its way from a write to the handlers.
+/// Queued bytes, by stage between a write and the handlers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Waiting {
     /// Points, for the tasks.
@@ -61,10 +61,10 @@ impl Waiting {
 }
 
 impl Engine {
-    /// Points taken, by measurement, over all members.
+    /// Accepted points, by measurement, over all members.
     pub async fn ingress(&self) -> Vec<Ingress> {
         let mut all = self.local_ingress();
-        // No task has an empty id: only what came in is asked for.
+        // No task has an empty id, so this requests only the ingress.
         for (_, ingress) in self.membership.call_all(&GetTaskStats(vec![String::new()])).await.values() {
             for other in ingress {
                 let same = |one: &&mut Ingress| {
@@ -79,7 +79,7 @@ impl Engine {
         all
     }
 
-    /// Points taken by this member, by measurement.
+    /// Points accepted by this member, by measurement.
     pub fn local_ingress(&self) -> Vec<Ingress> {
         self.host.ingress()
     }
@@ -94,7 +94,7 @@ impl Engine {
         self.host.effects.influx.load().iter().map(|(_, named)| named.subscribed.load(Relaxed)).sum()
     }
 
-    /// Bytes of what waits.
+    /// Queued bytes.
     pub fn waiting(&self) -> Waiting {
         Waiting {
             points: self.host.backlog.entry_bytes(),
@@ -104,7 +104,7 @@ impl Engine {
         }
     }
 
-    /// Figures as a whole.
+    /// Statistics of the engine as a whole.
     pub fn stats(&self) -> EngineStats {
         let host = &self.host;
         let (groups, groups_expired) = host.statuses.groups();

@@ -12,10 +12,11 @@ mod templates;
 mod view;
 
 pub use change::{NewTask, TaskChange};
+use limits::Failure;
 pub use reload::Reloaded;
-use replay::topics;
+use replay::{specs, topics};
 pub use view::TaskView;
-pub use view::node_figures_of;
+pub use view::node_counters_of;
 
 use crate::engine::Engine;
 use crate::error::TaskError;
@@ -26,20 +27,19 @@ use handler::failed_to_create;
 use member::wire::{Applied, Settled};
 use pipeline::nodes::autoscale::Autoscale;
 use pipeline::task::Task;
-use replay::specs;
 use shard::definition::Definition;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Longest wait for the last events of a task when it is stopped.
-const END_WAIT: Duration = Duration::from_millis(300);
+const END_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Longest wait for the catalog before it is checked that the engine is still there.
-const READY_WAIT: Duration = Duration::from_secs(5);
+/// Interval at which a wait for the catalog checks that the engine still exists.
+const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Engine {
-    /// Makes what runs what the tasks say: the last process may have died between the two. Goes on in the background
-    /// if this member does not know yet what is agreed on.
+    /// Starts and stops tasks to match their status: the last process may have died between the two changes. Continues in the
+    /// background if this member has not caught up yet.
     pub async fn reconcile(&self) {
         if self.membership.ready(Duration::ZERO).await.is_ok() {
             return self.reconcile_now().await;
@@ -47,7 +47,7 @@ impl Engine {
         let engine = self.weak.clone();
         tokio::spawn(async move {
             while let Some(engine) = engine.upgrade() {
-                if engine.membership.ready(READY_WAIT).await.is_ok() {
+                if engine.membership.ready(READY_TIMEOUT).await.is_ok() {
                     return engine.reconcile_now().await;
                 }
             }
@@ -55,7 +55,7 @@ impl Engine {
     }
 
     async fn reconcile_now(&self) {
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         self.end_left_over();
         let (stops, starts) = {
             let catalog = self.catalog();
@@ -71,8 +71,8 @@ impl Engine {
             }
         }
         for task in starts {
-            // Whoever created or enabled it may start it at the same time: it must not lose its state again.
-            let started = self.start_from(&task, Before::Same).await;
+            // The request that enabled it may start it concurrently; it must not lose its state again.
+            let started = self.start_task(&task, Before::Same).await;
             // It may have been disabled or deleted meanwhile.
             let is_enabled = self.catalog().task(&task.id).is_some_and(|now| now.status == Status::Enabled);
             if let Err(error) = started
@@ -86,9 +86,9 @@ impl Engine {
         self.host.log_unusable_since(&[]);
     }
 
-    /// Makes a change that must be agreed on, and waits until it is in force.
+    /// Commits a catalog change and waits until it is applied locally.
     pub async fn propose(&self, command: Command) -> Result<Applied, TaskError> {
-        // A member alone refuses what a cluster could not take.
+        // A standalone server applies the same limit as a cluster.
         let (bytes, limit) = (command.encode().len(), PROPOSAL_BYTES_MAX);
         if bytes > limit {
             return Err(TaskError::TooLarge { bytes, limit });
@@ -96,13 +96,16 @@ impl Engine {
         Ok(self.membership.change(command).await?)
     }
 
-    /// Starts a task in every shard, with empty state. A failure is noted with the task.
-    pub(crate) async fn start_task(&self, task: &catalog::Task) -> Result<(), TaskError> {
-        self.start_from(task, Before::Nothing).await
+    /// Commits a change and waits until it has taken effect on all live members. Returns its index.
+    pub(crate) async fn enforce(&self, command: Command) -> Result<u64, TaskError> {
+        let index = self.propose(command).await?.index;
+        self.membership.settle(index, Settled::InForce).await;
+        Ok(index)
     }
 
-    async fn start_from(&self, task: &catalog::Task, before: Before<'_>) -> Result<(), TaskError> {
-        // It goes on from the levels that its last run leaves.
+    /// Starts a task in every shard. A failure is recorded in the task.
+    async fn start_task(&self, task: &catalog::Task, before: Before<'_>) -> Result<(), TaskError> {
+        // It continues from the levels of its previous run.
         self.last_run_ended(&task.id).await;
         let started = self.try_start(task, before).await.map(drop);
         let error = started.as_ref().err().map(ToString::to_string).unwrap_or_default();
@@ -110,7 +113,7 @@ impl Engine {
         started
     }
 
-    /// Notes with a task why it does not start.
+    /// Records in the task why it does not start.
     async fn note_error(&self, task: &catalog::Task, error: String) -> Result<(), TaskError> {
         if task.error != error {
             self.propose(Command::SetTaskError { id: task.id.clone(), error }).await?;
@@ -121,22 +124,25 @@ impl Engine {
     /// Starts a task as it is now defined. If it runs already, `before` says what keeps its state.
     async fn try_start(&self, task: &catalog::Task, before: Before<'_>) -> Result<Arc<Task>, TaskError> {
         let (built, start) = self.prepare(task, before).await?;
-        self.refuse_circles([&built])?;
-        self.check_running([&built])?;
-        self.refuse_unknown_services(&built)?;
-        self.check_room()?;
-        let (id, TaskStart { continues, definition, topics }) = (task.id.clone(), start);
-        let applied = self.propose(Command::StartTask { id, continues, definition, topics }).await?;
-        self.membership.settle(applied.index, Settled::InForce).await;
-        self.break_circle(&built).await?;
+        self.check_start(&built)?;
+        self.check_disk_space()?;
+        self.commit_start(&task.id, start).await?;
+        self.break_cycle(&built).await?;
         match self.newer(task) {
             Some(newer) => Box::pin(self.try_start(&newer, Before::Same)).await,
             None => Ok(built),
         }
     }
 
-    /// A name that no table of the configuration has would only be noticed when points wait for it.
-    fn refuse_unknown_services(&self, task: &Task) -> Result<(), TaskError> {
+    async fn commit_start(&self, id: &model::Name, start: TaskStart) -> Result<(), TaskError> {
+        let TaskStart { continues, definition, topics } = start;
+        self.enforce(Command::StartTask { id: id.clone(), continues, definition, topics }).await.map(drop)
+    }
+
+    /// Rejects a task that would close a cycle, exceed the memory limit, or use a service that is not configured.
+    fn check_start(&self, task: &Arc<Task>) -> Result<(), TaskError> {
+        self.reject_cycles([task])?;
+        self.check_running([task])?;
         let effects = &self.host.effects;
         let mut definitions = task.graph.nodes.iter().map(|node| &node.definition);
         let known = definitions.try_for_each(|definition| {
@@ -149,7 +155,7 @@ impl Engine {
             }
             Ok(())
         });
-        known.map_err(TaskError::Start)
+        known.map_err(|why: Failure| TaskError::Start(why.into()))
     }
 
     /// The definition of an enabled task, if another member has changed its template since.
@@ -163,20 +169,13 @@ impl Engine {
         let options = &self.host.options;
         let mut functions = self.functions_for(&task.script).await;
         functions.retain(|name, _| task.script.contains(name));
-        Definition {
-            id: task.id.clone(),
-            dbrps: task.dbrps.iter().map(|dbrp| (dbrp.db.clone(), dbrp.rp.clone())).collect(),
-            script: task.script.clone(),
-            vars: task.vars.clone(),
-            deadman: options.deadman.clone(),
-            time_zone: options.time_zone.clone(),
-            memory_max: options.task_memory().map(|limit| limit.bytes),
-            functions,
-        }
+        let (deadman, time_zone) = (options.deadman.clone(), options.time_zone.clone());
+        let memory_max = options.task_memory().map(|limit| limit.bytes);
+        Definition { deadman, time_zone, memory_max, ..view::definition(task, functions) }
     }
 
     /// Builds a task for a recording or a replay, which runs it in one shard of its own. Also returns what it was built of.
-    pub async fn build_alone(
+    pub async fn build_for_replay(
         &self,
         task: &catalog::Task,
         task_master: &str,
@@ -209,8 +208,8 @@ impl Engine {
         let built = built.map_err(not_started)?;
         self.check_handlers(&built)?;
         self.check_functions(&built).await?;
-        // The leader of each shard reads its own copy; here it is only found out whether there is one.
-        self.host.effects.read_sources(&built).await.map_err(TaskError::Start)?;
+        // Each shard's leader reads its own copy; this only checks that the sources are readable.
+        self.host.effects.read_sources(&built).await.map_err(|why| TaskError::Start(why.into()))?;
         let topics = topics(&built).map(|(name, handlers)| (name.into(), handlers)).collect();
         let continues = match before {
             Before::Nothing => None,
@@ -222,26 +221,24 @@ impl Engine {
         Ok((built, TaskStart { continues, definition: definition.encode(), topics }))
     }
 
-    /// Stops a task in every shard: it gets no points that are written from now on. What came before it
-    /// still runs, and its topics are closed behind the last event: see [`end`].
+    /// Stops a task in every shard. Points written earlier are still processed, and its topics close after the last event:
+    /// see [`end`].
     pub(crate) async fn stop_task(&self, id: &str) -> Result<(), TaskError> {
         if self.catalog().run(id).is_none() {
             return Ok(());
         }
-        self.check_room()?;
-        let index = self.propose(Command::StopTask { id: id.into() }).await?.index;
-        self.membership.settle(index, Settled::InForce).await;
+        self.check_disk_space()?;
+        let index = self.enforce(Command::StopTask { id: id.into() }).await?;
         let topics = end::open_topics(&self.catalog(), id);
         self.end_task(&id.into(), topics, index);
-        // Mostly it has ended by now, and whoever asked finds its topics closed.
-        let _ = tokio::time::timeout(END_WAIT, self.ending.ended(id)).await;
+        // It usually ends within this time, so that the client finds its topics closed.
+        let _ = tokio::time::timeout(END_TIMEOUT, self.ending.ended(id)).await;
         Ok(())
     }
 
-    /// Fails if the logs of the shards have no room for the change. The catalog must not change if the shards
-    /// cannot follow.
-    fn check_room(&self) -> Result<(), TaskError> {
-        let room = self.membership.check_room();
+    /// Fails if the shard logs have no disk space for the change. The catalog must not change if the shards cannot follow.
+    fn check_disk_space(&self) -> Result<(), TaskError> {
+        let room = self.membership.check_disk_space();
         room.map_err(|error| TaskError::Unavailable(format!("cannot log the task's change: {error}")))
     }
 
@@ -250,9 +247,7 @@ impl Engine {
             let failed = |error| TaskError::Start(failed_to_create(&spec.kind, error));
             self.deliverer.check(&spec).map_err(failed)?;
         }
-        task.alerts
-            .iter()
-            .filter_map(|alert| alert.named.as_deref())
-            .try_for_each(|name| self.check_topic(name))
+        let mut named = task.alerts.iter().filter_map(|alert| alert.named.as_deref());
+        named.try_for_each(|name| self.check_topic(name))
     }
 }

@@ -8,14 +8,14 @@ use futures::{StreamExt, TryStreamExt, stream};
 use model::EventState;
 use shard::clock::wall;
 
-/// Proposals that wait together.
-const RESTORED_TOGETHER: usize = 128;
+/// Maximum concurrent proposals.
+const CONCURRENT_RESTORES_MAX: usize = 128;
 
 impl Engine {
     /// Gives a topic the states of events that it does not know yet, without any handler seeing them. Returns how many
     /// there were.
     pub async fn restore_events(&self, topic: &str, states: Vec<EventState>) -> Result<usize, TaskError> {
-        alert::check_topic_name(topic).map_err(invalid)?;
+        alert::check_topic_name(topic).map_err(TaskError::invalid)?;
         self.check_topic(topic)?;
         let mut states = states;
         if let Some(topic) = self.catalog().topic(topic) {
@@ -26,7 +26,7 @@ impl Engine {
         let commands =
             states.into_iter().map(|state| Command::RestoreEvent { topic: topic.into(), state, now });
         let proposed = stream::iter(commands.map(|command| self.propose(command)));
-        proposed.buffered(RESTORED_TOGETHER).try_for_each(|_| async { Ok(()) }).await?;
+        proposed.buffered(CONCURRENT_RESTORES_MAX).try_for_each(|_| async { Ok(()) }).await?;
         Ok(count)
     }
 
@@ -36,17 +36,15 @@ impl Engine {
         self.propose(Command::DeleteTopic { topic: topic.into() }).await.map(|_| ())
     }
 
-    /// Puts a handler on a topic, which is made if it does not exist. [`TaskError::Invalid`] says what
-    /// is wrong with it.
+    /// Adds a handler to a topic, creating the topic if needed. An invalid handler gives [`TaskError::Invalid`].
     pub async fn define_handler(&self, topic: &str, handler: HandlerSpec) -> Result<(), TaskError> {
         self.check_handler(topic, &handler)?;
-        let _one = self.defining.lock().await;
+        let _guard = self.defining.lock().await;
         self.check_handler_memory(0, &handler)?;
         self.propose(Command::DefineHandler { topic: topic.into(), handler }).await.map(|_| ())
     }
 
-    /// Changes the handler `id` of a topic, which may get another id. What waits for it goes where it
-    /// leads now.
+    /// Replaces the handler `id` of a topic, possibly under another id. Its queued deliveries go to the new destination.
     pub async fn replace_handler(
         &self,
         topic: &str,
@@ -54,35 +52,31 @@ impl Engine {
         handler: HandlerSpec,
     ) -> Result<(), TaskError> {
         self.check_handler(topic, &handler)?;
-        let _one = self.defining.lock().await;
-        let before = self
-            .catalog()
-            .topic(topic)
-            .and_then(|topic| topic.handler(id))
-            .map(|handler| handler.spec.bytes());
+        let _guard = self.defining.lock().await;
+        let bytes = |topic: &alert::Topic| Some(topic.handler(id)?.spec.bytes());
+        let before = self.catalog().topic(topic).and_then(bytes);
         self.check_handler_memory(before.unwrap_or_default(), &handler)?;
         let (topic, id) = (topic.into(), id.into());
         let (now, limits) = (wall(), OutboxLimits::default());
         self.propose(Command::ReplaceHandler { topic, id, handler, now, limits }).await.map(|_| ())
     }
 
-    /// Takes a handler off a topic; one that is not there is no error. What waits for it is still
-    /// delivered.
+    /// Removes a handler from a topic; a missing one is no error. Its queued deliveries are still sent.
     pub async fn delete_handler(&self, topic: &str, id: &str) -> Result<(), TaskError> {
         let (topic, id) = (topic.into(), id.into());
         let (now, limits) = (wall(), OutboxLimits::default());
         self.propose(Command::DeleteHandler { topic, id, now, limits }).await.map(|_| ())
     }
 
-    /// Refuses a topic that nobody could look at, unless it is there already.
+    /// Rejects a topic name that the API cannot address, unless the topic exists.
     pub(crate) fn check_topic(&self, name: &str) -> Result<(), TaskError> {
         match self.catalog().topic(name) {
             Some(_) => Ok(()),
-            None => alert::check_new_name(name).map_err(invalid),
+            None => alert::check_new_name(name).map_err(TaskError::invalid),
         }
     }
 
-    /// Refuses a handler that takes too much memory. It replaces one of `before` bytes.
+    /// Rejects a handler that exceeds the memory limit. It replaces one of `before` bytes.
     fn check_handler_memory(&self, before: usize, spec: &HandlerSpec) -> Result<(), TaskError> {
         let catalog = self.catalog();
         let defined = catalog.topics().flat_map(|(name, topic)| {
@@ -95,26 +89,22 @@ impl Engine {
     /// Checks a handler, also its match expression, without putting it on its topic.
     pub fn check_handler(&self, topic: &str, spec: &HandlerSpec) -> Result<(), TaskError> {
         self.check_topic(topic)?;
-        alert::check_new_name(&spec.id).map_err(invalid)?;
-        spec.options.values().try_for_each(alert::spec::check_bounds).map_err(invalid)?;
+        alert::check_new_name(&spec.id).map_err(TaskError::invalid)?;
+        spec.options.values().try_for_each(alert::spec::check_bounds).map_err(TaskError::invalid)?;
         let inside = [alert::PUBLISH, alert::AGGREGATE, alert::ESCALATE].contains(&&*spec.kind);
         match self.deliverer.check(spec) {
             Ok(()) => {}
-            // As in Kapacitor such a handler is kept, and does nothing until its kind is switched on.
+            // As in Kapacitor, such a handler is kept, and does nothing until its kind is enabled.
             Err(handler::Error::Disabled(kind)) if !inside => {
                 tracing::error!(service = "alert", handler = &*spec.id, "handler '{kind}' is disabled");
             }
             Err(error) => return Err(TaskError::Invalid(error.to_string())),
         }
-        match alert::Handler::new(spec.clone()).map_err(invalid)?.role {
+        match alert::Handler::new(spec.clone()).map_err(TaskError::invalid)?.role {
             Role::Deliver => Ok(()),
             Role::Publish(topics) => topics.iter().try_for_each(|topic| self.check_topic(topic)),
             Role::Aggregate(aggregate) => self.check_topic(&aggregate.topic),
             Role::Escalate(escalate) => self.check_topic(&escalate.topic),
         }
     }
-}
-
-fn invalid(error: alert::Error) -> TaskError {
-    TaskError::Invalid(error.to_string())
 }

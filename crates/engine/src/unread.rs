@@ -1,5 +1,4 @@
-//! Points that were taken but reach no task, although somebody may well expect that they do. They are
-//! counted by database and reason, and the log tells of them.
+//! Accepted points that reach no task, probably by mistake. They are counted by database and reason, and logged.
 
 use limits::LogThrottle;
 use model::Name;
@@ -11,7 +10,7 @@ use std::time::{Duration, Instant};
 /// Interval between two warnings about the same database and reason.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Databases that are told apart.
+/// Maximum databases that are counted separately.
 const DATABASES_MAX: usize = 1000;
 
 /// Why points reach no task.
@@ -45,7 +44,7 @@ struct Count {
 }
 
 impl Unread {
-    /// Counts points. True: the log should tell of them.
+    /// Counts points. Returns true if a warning is due.
     pub fn add(&self, db: &Name, reason: Reason, points: u64) -> bool {
         let mut counts = self.0.lock();
         let key = (db.clone(), reason);

@@ -10,17 +10,17 @@ use std::time::{Duration, Instant};
 /// The user name in the URLs of subscriptions, as in Kapacitor. The password is a token.
 pub const SUBSCRIBER: &str = "~subscriber";
 
-/// Longest wait of somebody who logs in at a member that has just started.
-const KNOWN_MAX: Duration = Duration::from_secs(5);
+/// How long a login waits for a member that has just started to catch up.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Engine {
-    /// Waits until this member knows which users and sessions the others have ended before its start.
+    /// Waits until this member knows which users and sessions were removed while it was down.
     pub async fn know_users(&self) -> Result<(), TaskError> {
         let begun = Instant::now();
         while !self.membership.has_caught_up() && !self.is_isolated() {
-            if begun.elapsed() >= KNOWN_MAX {
+            if begun.elapsed() >= CATCH_UP_TIMEOUT {
                 let text = "this server has just started, and does not know yet who may use it: try again in a few seconds, or ask another member";
                 return Err(TaskError::Unavailable(text.to_owned()));
             }
@@ -42,7 +42,7 @@ impl Engine {
         self.propose(Command::DeleteUser { name: name.into() }).await.map(|_| ())
     }
 
-    /// Has the members agree on a key for the tokens of subscriptions, if there is none.
+    /// Commits a key for the tokens of subscriptions, if there is none.
     pub async fn make_subscription_key(&self) -> Result<(), TaskError> {
         if self.catalog().subscription_key().is_some() {
             return Ok(());
@@ -65,15 +65,15 @@ impl Engine {
         self.subscription_key().zip(tag).is_some_and(|(key, tag)| verified(key, tag))
     }
 
-    /// The key that signs the sessions of the console, which all members take. `None` until
-    /// [`Self::make_subscription_key`] was called in the cluster.
+    /// The key that signs console sessions, valid on all members. `None` until [`Self::make_subscription_key`] was called in
+    /// the cluster.
     pub fn session_key(&self) -> Option<hmac::Key> {
         // No database has such a name.
         let tag = hmac::sign(&self.subscription_key()?, b"\0sessions of the console");
         Some(hmac::Key::new(hmac::HMAC_SHA256, tag.as_ref()))
     }
 
-    /// Ends a session of the console on all members. Those that began before `oldest` are over by themselves.
+    /// Ends a console session on all members. Sessions that began before `oldest` have expired.
     pub async fn end_session(&self, user: &str, begun: Time, oldest: Time) -> Result<(), TaskError> {
         self.propose(Command::EndSession { user: user.into(), begun, oldest }).await.map(|_| ())
     }

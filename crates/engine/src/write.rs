@@ -4,8 +4,7 @@ use crate::engine::Engine;
 use catalog::Catalog;
 use line::{Builder, Limits, Parser, Precision, Summary};
 use member::error::WriteError;
-use member::router::Lanes;
-use member::router::{Database, Resolver};
+use member::router::{Database, Lanes, Resolver};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,21 +13,21 @@ use store::Position;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Longest time that a write waits until the member's catalog is up to date.
-const READY_MAX: Duration = Duration::from_secs(15);
+const READY_TIMEOUT_MAX: Duration = Duration::from_secs(15);
 
 /// The cluster version from which members scope the name of a write by its destination.
 const SCOPED_NAMES_VERSION: u32 = 3;
 
-/// By what a write is taken once.
+/// The key by which a write is deduplicated.
 #[derive(Clone, Copy)]
 enum Key {
-    /// Of writes with one name the first is taken.
+    /// Only the first write with this name is accepted.
     Name(u64),
-    /// Sender and number of points that a task writes back. Numbers that are not above the last are not taken.
+    /// Sender and sequence number of loopback points. Numbers that are not above the last one are duplicates.
     Loopback((u64, u64)),
 }
 
-/// A write under way.
+/// A write in progress.
 pub struct Write<'e> {
     engine: &'e Engine,
     database: Arc<Mutex<Database>>,
@@ -59,22 +58,21 @@ impl Engine {
         }
     }
 
-    /// Waits until writes can be routed. A member of a cluster that does not know which tasks there
-    /// are would lose points without anybody noticing.
+    /// Waits until writes can be routed. A member with a stale task list would silently lose points.
     pub async fn ready(&self) -> Result<(), WriteError> {
-        let limit = self.host.options.write_timeout.min(READY_MAX);
-        let mut alone = self.alone.subscribe();
+        let limit = self.host.options.write_timeout.min(READY_TIMEOUT_MAX);
+        let mut isolated = self.isolated.subscribe();
         tokio::select! {
-            ready = self.membership.ready(limit) => ready.map_err(WriteError::NotReady),
-            Ok(_) = alone.wait_for(Option::is_some) => Ok(()),
+            ready = self.membership.ready(limit) => ready.map_err(|why| WriteError::NotReady(why.into())),
+            Ok(_) = isolated.wait_for(Option::is_some) => Ok(()),
         }
     }
 
-    /// Waits for room, then logs what a builder has collected.
+    /// Waits for queue capacity, then logs the builder's points.
     async fn admit(&self, builder: &mut Builder, key: Option<Key>) -> Result<Option<Position>, WriteError> {
         let (limit, backlog) = (self.host.options.write_timeout, &self.host.backlog);
         let room = async {
-            // What tasks write makes room where it comes from: to wait here would be to wait for itself.
+            // Loopback writes drain the queue, so waiting here would deadlock.
             if !matches!(key, Some(Key::Loopback(_))) {
                 self.host.effects.wait_for_room().await;
                 backlog.wait_for_room().await;
@@ -110,7 +108,7 @@ impl Engine {
 }
 
 impl Write<'_> {
-    /// Reads a chunk of the body. Mistakes come out of [`Self::finish`].
+    /// Parses a chunk of the body. Errors are returned by [`Self::finish`].
     pub fn feed(&mut self, chunk: &[u8]) {
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
@@ -141,12 +139,12 @@ impl Write<'_> {
         self.key = Some(Key::Loopback(identity));
     }
 
-    /// The write will be refused whatever follows.
+    /// Whether the write will be rejected regardless of further chunks.
     pub fn is_refused(&self) -> bool {
         self.parser.is_refused()
     }
 
-    /// Takes the write: on return its points are logged and on their way to the tasks.
+    /// Accepts the write: on return its points are logged and queued for the tasks.
     pub async fn finish(mut self) -> Result<Summary, WriteError> {
         let parsed = match self.end() {
             parsed @ (Ok(_) | Err(line::Error::Partial { .. })) => parsed,
@@ -199,7 +197,7 @@ fn destination(db: &str, rp: &str) -> u64 {
 
 /// The number by which shards recognize a named write. A retry may reach any member, so all must compute the same one.
 fn sender(catalog: &Catalog, destination: u64, name: &str) -> u64 {
-    // The version alone would change the numbers of a new cluster, which starts at the base version.
+    // The version isolated would change the numbers of a new cluster, which starts at the base version.
     let has_old_member = catalog.version() < SCOPED_NAMES_VERSION
         && catalog.members().any(|member| member.supported_version() < SCOPED_NAMES_VERSION);
     if has_old_member { xxh3_64(name.as_bytes()) } else { xxh3_64_with_seed(name.as_bytes(), destination) }

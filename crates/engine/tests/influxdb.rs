@@ -279,7 +279,7 @@ async fn subscriptions_are_renewed_when_somebody_asks() {
     member.listeners.renew_subscriptions().await.expect("InfluxDB answers");
     assert_eq!(influxd.rows("SHOW SUBSCRIPTIONS").len(), 1);
     influxd.stop();
-    let error = member.listeners.renew_subscriptions().await.expect_err("InfluxDB is away");
+    let error = member.listeners.renew_subscriptions().await.expect_err("InfluxDB is away").to_string();
     assert!(error.starts_with("cannot subscribe to the InfluxDB here: "), "{error}");
     member.stop().await;
 }

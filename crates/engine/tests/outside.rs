@@ -283,7 +283,7 @@ async fn sources_are_read_at_the_start_and_when_asked_for() {
 
     // A source that is broken leaves everything as it is, and is told of.
     file(source.path(), "host/a.yml", "limit: [\n");
-    let error = member.engine.reload_sources().await.expect_err("it is broken");
+    let error = member.engine.reload_sources().await.expect_err("it is broken").to_string();
     assert!(error.contains("failed to unmarshal yaml values"), "{error}");
     member.checkpoint().await;
     member.crash().await;
@@ -320,7 +320,7 @@ async fn a_source_can_be_an_http_server() {
     member.write("m,host=a v=1 1\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:01Z\",98.5,1]").await;
     member.engine.reload_sources().await.expect("it is read again");
-    let error = member.engine.reload_sources().await.expect_err("no JSON");
+    let error = member.engine.reload_sources().await.expect_err("no JSON").to_string();
     assert!(error.contains("Error fetching sideload data"), "{error}");
     member.write("m,host=a v=1 2\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:02Z\",98.5,1]").await;

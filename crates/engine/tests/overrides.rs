@@ -28,7 +28,7 @@ fn with(options: &mut Options, change: impl FnOnce(&mut Config)) {
         // It reads files for some sections.
         let file = config.slack.first().map_or("", |slack| slack.icon_emoji.as_str());
         if file.starts_with('/') && !Path::new(file).exists() {
-            return Err(format!("cannot read {file}"));
+            return Err(limits::permanent!("cannot read {file}"));
         }
         let endpoints = config.httppost.iter().map(|table| {
             (table.endpoint.clone(), Endpoint { url: table.url.clone(), ..Endpoint::default() })

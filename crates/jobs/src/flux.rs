@@ -74,6 +74,19 @@ fn new_id(now: Time) -> u64 {
     milliseconds << 20 | u64::from(rand::random::<u32>() >> 12) | 1
 }
 
+fn new_run(scheduled_for: Time, now: Time) -> FluxRun {
+    FluxRun {
+        id: new_id(now),
+        status: FluxStatus::Scheduled,
+        member: None,
+        scheduled_for,
+        requested: None,
+        started: None,
+        finished: None,
+        log: Vec::new(),
+    }
+}
+
 fn whole_seconds(time: Time) -> Time {
     time - time.rem_euclid(SECOND)
 }
@@ -173,16 +186,7 @@ impl Jobs {
     pub async fn run_flux_task(&self, id: u64, scheduled_for: Time) -> Result<FluxRun, FluxError> {
         self.flux_task(id).await?;
         let now = wall();
-        let run = FluxRun {
-            id: new_id(now),
-            status: FluxStatus::Scheduled,
-            member: None,
-            scheduled_for: whole_seconds(scheduled_for),
-            requested: Some(now),
-            started: None,
-            finished: None,
-            log: Vec::new(),
-        };
+        let run = FluxRun { requested: Some(now), ..new_run(whole_seconds(scheduled_for), now) };
         self.engine.propose(Command::PutFluxRun { task: id, run: run.clone(), before: None }).await?;
         Ok(run)
     }
@@ -243,7 +247,7 @@ impl Jobs {
                         found.entry(run.id).or_insert(run);
                     }
                 }
-                Err(why) => missing = Some(why),
+                Err(why) => missing = Some(why.into()),
             }
         }
         let mut found: Vec<FluxRun> = found.into_values().collect();

@@ -2,6 +2,7 @@
 
 use crate::points::Points;
 use crate::registry::Registry;
+use limits::{Failure, permanent};
 use model::Name;
 use parking_lot::Mutex;
 use recording::Folder;
@@ -55,15 +56,15 @@ impl Local {
         })
     }
 
-    pub async fn take_points(&self, recording: &str, points: Points) -> Result<(), String> {
+    pub async fn take_points(&self, recording: &str, points: Points) -> Result<(), Failure> {
         let writer = self.writers.lock().get(recording).cloned();
-        let ended = || "the recording has ended".to_owned();
+        let ended = || permanent!("the recording has ended");
         writer.ok_or_else(ended)?.send(ToFile::Points(points)).await.map_err(|_| ended())
     }
 
     /// The directory for the query results that replays fetch from InfluxDB.
-    pub fn live_folder(&self) -> Result<Folder, String> {
-        Folder::open(self.path.join(TEMPORARY_DIR)).map_err(|error| error.to_string())
+    pub fn live_folder(&self) -> Result<Folder, Failure> {
+        Folder::open(self.path.join(TEMPORARY_DIR)).map_err(Failure::transient)
     }
 
     pub fn stop(&self) {

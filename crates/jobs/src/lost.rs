@@ -43,12 +43,11 @@ impl Jobs {
         for lost in self.lost_jobs().intersection(&lost).cloned() {
             let end =
                 JobEnd { status: JobStatus::Failed, error: REASON.to_owned(), date: shard::clock::wall() };
-            self.engine
-                .propose(match lost {
-                    Lost::Recording(id) => Command::EndRecording { id, size: 0, end },
-                    Lost::Replay(id) => Command::EndReplay { id, end, outcome: Arc::default() },
-                })
-                .await?;
+            let command = match lost {
+                Lost::Recording(id) => Command::EndRecording { id, size: 0, end },
+                Lost::Replay(id) => Command::EndReplay { id, end, outcome: Arc::default() },
+            };
+            self.engine.propose(command).await?;
         }
         Ok(())
     }

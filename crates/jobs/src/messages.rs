@@ -3,8 +3,7 @@
 use crate::piece::{Piece, PieceRequest};
 use crate::points::Points;
 use crate::registry::Progress;
-use crate::requests::NewReplay;
-use crate::requests::{Comparison, Trial};
+use crate::requests::{Comparison, NewReplay, Trial};
 use member::calls::{Call, Envelope};
 use member::task_stats::TaskStats;
 use model::Name;

@@ -4,6 +4,7 @@
 use crate::points::in_order;
 use catalog::Selector;
 use cluster::raft::{Content, read_committed};
+use limits::{Failure, transient};
 use member::host::Host;
 use model::codec::Decoder;
 use model::{Entry, Name, Time};
@@ -73,18 +74,18 @@ impl PastPoint {
 }
 
 /// Reads the next points that tasks have received in a shard that this member leads.
-pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, String> {
+pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
     let PieceRequest { received, shard, since, from } = request;
     let received = received.iter().map(|(selector, task)| {
-        let task = host.router.task(task).ok_or_else(|| format!("task {task} is not running"))?;
+        let task = host.router.task(task).ok_or_else(|| transient!("task {task} is not running"))?;
         Ok((selector.clone(), task))
     });
-    let received = received.collect::<Result<_, String>>()?;
+    let received = received.collect::<Result<_, Failure>>()?;
     let led = host.replica(*shard).and_then(|replica| {
         let directory = replica.intake.with(|open| open.sequencer.directory.clone())?;
         Some((directory, replica.feed.committed() + 1))
     });
-    let (directory, end) = led.ok_or("this member does not lead the shard")?;
+    let (directory, end) = led.ok_or_else(|| transient!("this member does not lead the shard"))?;
     let place = (*shard, host.options.shards);
     let mut reading = Reading { received, place, since: *since, directory, points: Vec::new(), bytes: 0 };
     let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
@@ -94,7 +95,7 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, String> {
             Ok(record) => record,
             // The entry was just purged. The next piece starts after it.
             Err(store::Error::Purged { .. }) => return Ok(reading.piece(Some(cursor))),
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(Failure::transient(error)),
         };
         if record.index != cursor.index {
             cursor = Cursor { index: record.index, ordinal: 0, chain: None, ..cursor };

@@ -17,6 +17,7 @@ use crate::registry::Progress;
 use catalog::{Command, FoundRecording, JobEnd, JobStatus, Recording, TaskKind};
 use cluster::MemberId;
 use engine::TaskError;
+use limits::{Failure, transient};
 use model::{Name, Time};
 pub(crate) use past::EMPTY;
 use recording::{Folder, Kind};
@@ -58,7 +59,7 @@ impl Jobs {
 
     /// This member's recordings directory. The first call registers its contents in the catalog.
     pub(crate) async fn recordings_folder(&self) -> Result<&Folder, TaskError> {
-        self.engine.ready().await.map_err(|error| TaskError::Unavailable(error.to_string()))?;
+        self.engine.ready().await.map_err(TaskError::unavailable)?;
         let local = &self.local;
         let opened = local.folder.get_or_try_init(|| async {
             let folder = Folder::open(&local.path).map_err(unavailable)?;
@@ -76,7 +77,7 @@ impl Jobs {
 
     /// Waits until this member sees the tasks and recordings that others have just defined.
     pub(crate) async fn catch_up(&self) -> Result<(), TaskError> {
-        self.engine.linearizable().await.map_err(|error| TaskError::Unavailable(error.to_string()))
+        self.engine.linearizable().await.map_err(TaskError::unavailable)
     }
 
     /// Newest first.
@@ -111,17 +112,13 @@ impl Jobs {
             (member, self.order(member, Order::Progress, PROGRESS_TIMEOUT).await)
         });
         let replies = futures::future::join_all(requests).await.into_iter();
-        let named = |(member, reply): (MemberId, Result<Reply, String>)| {
-            (member, reply.map_err(|_| format!("member {} is not responding", self.member_name(member))))
-        };
-        KnownProgress(replies.map(named).collect())
+        let silent = |member| transient!("member {} is not responding", self.member_name(member));
+        KnownProgress(replies.map(|(member, reply)| (member, reply.map_err(|_| silent(member)))).collect())
     }
 
     pub(crate) fn member_name(&self, member: MemberId) -> String {
-        self.engine
-            .catalog()
-            .member(member)
-            .map_or_else(|| member.to_string(), |member| member.name.to_string())
+        let catalog = self.engine.catalog();
+        catalog.member(member).map_or_else(|| member.to_string(), |member| member.name.to_string())
     }
 
     /// Deletes a recording and its file, stopping it if it is running. A missing recording is not an error.
@@ -130,11 +127,7 @@ impl Jobs {
         let Some(recording) = self.engine.catalog().recording(id).cloned() else { return Ok(()) };
         if recording.status == JobStatus::Failed {
             // There is no file.
-            return self
-                .engine
-                .propose(Command::DeleteRecording { id: recording.id.clone() })
-                .await
-                .map(drop);
+            return self.engine.propose(Command::DeleteRecording { id: id.into() }).await.map(drop);
         }
         let order = Order::DeleteRecording { recording: recording.id.clone() };
         self.execute_on(recording.member, order).await
@@ -153,14 +146,7 @@ impl Jobs {
             Ok(reply) => {
                 let index = reply.map_err(TaskError::Invalid)?.index;
                 // Read-your-writes: the client reads the result from this member.
-                let _ = self
-                    .engine
-                    .host
-                    .replicated
-                    .applied
-                    .subscribe()
-                    .wait_for(|applied| *applied >= index)
-                    .await;
+                self.engine.host.replicated.wait_applied(index).await;
                 Ok(())
             }
         }
@@ -178,23 +164,36 @@ impl Jobs {
         Ok(self.engine.propose(Command::DeleteRecording { id: id.clone() }).await?.index)
     }
 
+    /// The catalog entry of a recording that starts now on this member.
+    fn new_recording(&self, id: &Name, kind: TaskKind) -> Recording {
+        let (member, date, status) =
+            (self.engine.host.replicated.me, shard::clock::wall(), JobStatus::Running);
+        Recording {
+            id: id.clone(),
+            kind,
+            member,
+            date,
+            size: 0,
+            status,
+            error: String::new(),
+            reads: Vec::new(),
+        }
+    }
+
     /// Records the outcome of one of this member's recordings.
-    pub(crate) async fn end_recording(&self, id: &Name, ended: Result<(u64, String), String>) {
+    pub(crate) async fn end_recording(&self, id: &Name, ended: Result<(u64, String), Failure>) {
         let date = shard::clock::wall();
         let (size, status, error) = match ended {
             Ok((size, missing)) => (size, JobStatus::Finished, missing),
             Err(why) => {
-                tracing::warn!(recording = &**id, why, "a recording failed");
-                (0, JobStatus::Failed, why)
+                tracing::warn!(recording = &**id, %why, "a recording failed");
+                (0, JobStatus::Failed, why.into())
             }
         };
         let end = JobEnd { status, error, date };
         // The catalog accepts this command in any state.
-        let _ = self
-            .engine
-            .membership
-            .propose_until_applied(Command::EndRecording { id: id.clone(), size, end })
-            .await;
+        let command = Command::EndRecording { id: id.clone(), size, end };
+        let _ = self.engine.membership.propose_until_applied(command).await;
         if self.engine.catalog().recording(id).is_none()
             && let Ok(folder) = self.recordings_folder().await
         {
@@ -205,7 +204,7 @@ impl Jobs {
 }
 
 /// The replies of members to [`Order::Progress`].
-pub struct KnownProgress(BTreeMap<MemberId, Result<Reply, String>>);
+pub struct KnownProgress(BTreeMap<MemberId, Result<Reply, Failure>>);
 
 impl KnownProgress {
     /// The progress of a member's job, or why it is unknown.
@@ -216,20 +215,28 @@ impl KnownProgress {
     ) -> (Progress, String) {
         match self.0.get(&member) {
             Some(Ok(reply)) => (find(reply).copied().unwrap_or_default(), String::new()),
-            Some(Err(why)) => (Progress::default(), why.clone()),
+            Some(Err(why)) => (Progress::default(), why.to_string()),
             None => (Progress::default(), String::new()),
         }
     }
 }
 
 fn found(file: recording::Recording) -> FoundRecording {
-    let kind = match file.kind {
-        Kind::Stream => TaskKind::Stream,
-        Kind::Batch => TaskKind::Batch,
-    };
+    let kind = task_kind(&file);
     let since = file.modified.duration_since(UNIX_EPOCH).unwrap_or_default();
     let date = Time::try_from(since.as_nanos()).unwrap_or_default();
     FoundRecording { id: file.id.as_str().into(), kind, size: file.bytes, date }
+}
+
+pub fn task_kind(file: &recording::Recording) -> TaskKind {
+    match file.kind {
+        Kind::Stream => TaskKind::Stream,
+        Kind::Batch => TaskKind::Batch,
+    }
+}
+
+pub fn file_failure(error: recording::Error) -> Failure {
+    Failure::new(matches!(error, recording::Error::Io { .. }), error)
 }
 
 pub fn unavailable(error: recording::Error) -> TaskError {

@@ -11,13 +11,14 @@ pub use replay::{Effect, Report};
 use crate::Jobs;
 use crate::messages::{Order, ReplayedTask};
 use crate::recordings::queries::{Queries, check_query};
-use crate::recordings::{PROGRESS_TIMEOUT, new_id, unavailable};
+use crate::recordings::{PROGRESS_TIMEOUT, file_failure, new_id, task_kind, unavailable};
 use crate::registry::{Job, Progress, Running};
 use crate::requests::{NewReplay, ReplayData};
 use alert::Topics;
 use catalog::{Command, Dbrp, JobEnd, JobStatus, Recording, Replay, TaskKind};
 use engine::TaskError;
 use engine::tasks::TaskView;
+use limits::{Failure, permanent};
 use member::task_stats::TaskStats;
 use model::Name;
 use pipeline::Shard;
@@ -233,8 +234,9 @@ impl Jobs {
             TaskKind::Batch => &self.with_queried_dbrps(stored).await,
             TaskKind::Stream => stored,
         };
-        let (task, definition) = self.engine.build_alone(stored, &new.id).await?;
-        let sources = self.engine.host.effects.read_sources(&task).await.map_err(TaskError::Start)?;
+        let (task, definition) = self.engine.build_for_replay(stored, &new.id).await?;
+        let sources =
+            self.engine.host.effects.read_sources(&task).await.map_err(|why| TaskError::Start(why.into()))?;
         Ok(Prepared { topics: self.topics_of_replay(&task), task, definition, sources, data, timeline: None })
     }
 
@@ -286,7 +288,7 @@ impl Jobs {
             Ok((outcome, _)) => {
                 (JobEnd { status: JobStatus::Finished, error: String::new(), date }, outcome.encode())
             }
-            Err(error) => (JobEnd { status: JobStatus::Failed, error, date }, Arc::default()),
+            Err(error) => (JobEnd { status: JobStatus::Failed, error: error.into(), date }, Arc::default()),
         };
         // The catalog accepts this command in any state.
         let _ = self.engine.membership.propose_until_applied(Command::EndReplay { id, end, outcome }).await;
@@ -298,7 +300,7 @@ impl Jobs {
         new: NewReplay,
         prepared: Prepared,
         job: Arc<Job>,
-    ) -> Result<Played, String> {
+    ) -> Result<Played, Failure> {
         let Prepared { task, sources, topics, data, timeline, .. } = prepared;
         let mut shard = self.shard_of_replay(&task);
         for (node, content) in sources {
@@ -312,16 +314,15 @@ impl Jobs {
                 let file = folder.find(&new.id).and_then(|file| File::open(&file));
                 // The file is already open. If removal fails, the next start cleans up.
                 let _ = folder.remove(&new.id);
-                file.map_err(|error| error.to_string())?
+                file.map_err(file_failure)?
             }
         };
         let times = if new.recording_time { Times::Recorded } else { Times::From(shard::clock::wall()) };
         let world = ReplayWorld::new(self.engine.clone(), &new, job, timeline);
         let recorder = Recorder::new(world, topics, new.executes);
         let player = Player::new(shard, task, recorder, times);
-        let played =
-            tokio::task::spawn_blocking(move || play(file, player).map_err(|error| error.to_string()));
-        played.await.unwrap_or_else(|error| Err(format!("a bug in Farad, please report it: {error}")))
+        let played = tokio::task::spawn_blocking(move || play(file, player).map_err(Failure::permanent));
+        played.await.unwrap_or_else(|error| Err(permanent!("a bug in Farad, please report it: {error}")))
     }
 
     /// A shard that runs a task and nothing else.
@@ -336,10 +337,7 @@ impl Jobs {
 }
 
 fn check_kind(file: &recording::Recording, task: &catalog::Task) -> Result<(), TaskError> {
-    let kind = match file.kind {
-        Kind::Stream => TaskKind::Stream,
-        Kind::Batch => TaskKind::Batch,
-    };
+    let kind = task_kind(file);
     if kind == task.kind {
         return Ok(());
     }

@@ -46,7 +46,7 @@ async fn send(tap: Weak<Tap>, mut waiting: mpsc::Receiver<Item>, jobs: Weak<Jobs
             if let Err(why) = jobs.order(tap.recording.member, order, SEND_TIMEOUT).await {
                 missed += count;
                 let recording = &*tap.recording.id;
-                tracing::debug!(recording, why, "points are missing in a recording");
+                tracing::debug!(recording, %why, "points are missing in a recording");
             }
         }
         tap.missed.fetch_add(missed, Relaxed);

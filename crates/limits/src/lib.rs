@@ -1,9 +1,10 @@
 //! Shared mechanisms that keep a server within its resources: the memory plan and its budgets, admission of requests and
-//! connections, retry delays and log throttling.
+//! connections, retryable errors, retry delays and log throttling.
 
 mod backoff;
 pub mod budget;
 mod connections;
+mod failure;
 pub mod fair_queue;
 mod plan;
 pub mod process;
@@ -12,5 +13,6 @@ mod throttle;
 pub use backoff::Backoff;
 pub use budget::MemoryBudget;
 pub use connections::ConnectionLimit;
+pub use failure::Failure;
 pub use plan::{MemoryPlan, Share};
 pub use throttle::LogThrottle;

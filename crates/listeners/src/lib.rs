@@ -12,7 +12,7 @@ pub use udp::PortView;
 use engine::inputs::{Counts, InputView};
 use engine::{Engine, UdpSettings};
 use futures::future::BoxFuture;
-use limits::ConnectionLimit;
+use limits::{ConnectionLimit, Failure};
 use parking_lot::Mutex;
 use std::io;
 use std::net::SocketAddr;
@@ -25,8 +25,8 @@ use udp::Port;
 /// A database and one of its retention policies.
 pub type Place = (String, String);
 
-/// Converts a datagram or a line to line protocol. Returns the response for the sender, if any, or an error message.
-pub type Decode = Arc<dyn Fn(&[u8], &mut Vec<u8>) -> Result<Option<&'static str>, String> + Send + Sync>;
+/// Converts a datagram or a line to line protocol. Returns the response for the sender, if any, or why it cannot be read.
+pub type Decode = Arc<dyn Fn(&[u8], &mut Vec<u8>) -> Result<Option<&'static str>, Failure> + Send + Sync>;
 
 /// A connection, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -74,7 +74,7 @@ impl Listeners {
     }
 
     /// Receives datagrams. `settings.bind` is ignored.
-    pub fn listen_udp(&self, source: &Source, settings: &UdpSettings) -> Result<(), String> {
+    pub fn listen_udp(&self, source: &Source, settings: &UdpSettings) -> Result<(), Failure> {
         let bound = port_of(&source.address).and_then(|(host, number)| {
             let settings = UdpSettings { bind: host.to_owned(), ..settings.clone() };
             udp::bind(&settings, number).map(|socket| (number, socket))
@@ -91,7 +91,7 @@ impl Listeners {
         source: &Source,
         http: Option<mpsc::Sender<HttpConnection>>,
         tls: Option<OpenTls>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Failure> {
         let listener = port_of(&source.address).and_then(|(host, number)| tcp::bind(host, number));
         let listener = listener.map_err(|error| cannot_listen(source, &error))?;
         let counts: Arc<Counts> = Arc::default();
@@ -137,7 +137,8 @@ fn port_of(address: &str) -> io::Result<(&str, u16)> {
     parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "it is not HOST:PORT"))
 }
 
-fn cannot_listen(source: &Source, error: &io::Error) -> String {
+fn cannot_listen(source: &Source, error: &io::Error) -> Failure {
     let Source { kind, address, .. } = source;
-    format!("cannot listen on {address}: {error}; set bind-address of [{kind}], or disable it")
+    let why = format!("cannot listen on {address}: {error}; set bind-address of [{kind}], or disable it");
+    Failure::new(error.kind() == io::ErrorKind::AddrInUse, why)
 }

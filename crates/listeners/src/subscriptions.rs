@@ -4,10 +4,11 @@
 use crate::Listeners;
 use crate::Place;
 use catalog::Duty;
-use effects::clusters::{Clusters, Named, Subscriptions};
+use effects::clusters::{Clusters, Named, Subscriptions, failure};
 use effects::influx::watch;
 use engine::SUBSCRIBER;
 use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, Wanted};
+use limits::Failure;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -44,7 +45,9 @@ pub(crate) fn start(listeners: &Arc<Listeners>) {
     calls.serve(listeners, |own, OpenPorts { influxdb, places }| async move {
         own.open_ports(&influxdb, &places, &[])
     });
-    calls.serve(listeners, |own, Subscribe| async move { own.subscribe_everywhere().await.err() });
+    calls.serve(listeners, |own, Subscribe| async move {
+        own.subscribe_everywhere().await.err().map(String::from)
+    });
     tokio::spawn(follow_configuration(Arc::downgrade(listeners)));
 }
 
@@ -118,22 +121,23 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
 
 impl Listeners {
     /// Updates the subscriptions of all InfluxDBs immediately, whichever member maintains them.
-    pub async fn renew_subscriptions(&self) -> Result<(), String> {
+    pub async fn renew_subscriptions(&self) -> Result<(), Failure> {
         let own = self.subscribe_everywhere().await;
         self.engine.membership.command_all(&Subscribe, own).await
     }
 
     /// Updates the subscriptions that this member maintains. The error names the first InfluxDB that failed.
-    async fn subscribe_everywhere(&self) -> Result<(), String> {
-        self.engine.ready().await.map_err(|error| error.to_string())?;
+    async fn subscribe_everywhere(&self) -> Result<(), Failure> {
+        self.engine.ready().await.map_err(Failure::transient)?;
         let (mut failed, clusters) = (Ok(()), self.engine.host.effects.influx.load_full());
         for (cluster, named) in clusters.iter() {
             let Some(settings) = &named.subscriptions else { continue };
             if settings.with_tokens {
-                self.engine.make_subscription_key().await.map_err(|error| error.to_string())?;
+                self.engine.make_subscription_key().await?;
             }
             if let Err(error) = self.subscribe(cluster, named, settings, true).await {
-                failed = failed.and(Err(format!("cannot subscribe to the InfluxDB {cluster}: {error}")));
+                let why = failure(error).context(format!("cannot subscribe to the InfluxDB {cluster}"));
+                failed = failed.and(Err(why));
             }
         }
         failed

@@ -4,8 +4,7 @@ use crate::{HttpConnection, OpenTls, Source, Stream};
 use engine::Engine;
 use engine::inputs::Counts;
 use futures::FutureExt;
-use limits::ConnectionLimit;
-use limits::MemoryBudget;
+use limits::{ConnectionLimit, MemoryBudget};
 use line::Precision;
 use member::error::WriteError;
 use socket2::{SockRef, TcpKeepalive};
@@ -154,7 +153,7 @@ impl Lines {
             let (mut points, mut is_disconnected) = (Vec::new(), false);
             for line in lines.filter(|line| !line.is_empty()) {
                 let response = (self.source.decode)(line, &mut points).unwrap_or_else(|error| {
-                    self.count_unreadable(&error);
+                    self.count_unreadable(&error.to_string());
                     None
                 });
                 if let Some(response) = response {
@@ -197,7 +196,7 @@ impl Lines {
                     return true;
                 }
                 Err(WriteError::Stopping) => return false,
-                Err(error @ (WriteError::Line(_) | WriteError::Log(store::Error::TooLarge { .. }))) => {
+                Err(error) if !error.is_transient() => {
                     self.counts.unwritten.fetch_add(1, Relaxed);
                     self.warn(&format!("points are lost: {error}"));
                     return true;

@@ -203,7 +203,7 @@ impl Queue {
         if let Err(error) = decode(datagram, &mut lines) {
             self.counts.unreadable.fetch_add(1, Relaxed);
             if self.counts.may_warn() {
-                tracing::warn!(error, "a datagram cannot be read");
+                tracing::warn!(%error, "a datagram cannot be read");
             }
         }
         if !lines.is_empty() {

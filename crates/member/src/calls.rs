@@ -6,6 +6,7 @@ use cluster::Topic;
 use cluster::carrier::kind;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use limits::{Failure, transient};
 use parking_lot::RwLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -63,7 +64,7 @@ pub fn encode_request<C: Call>(call: &C) -> Bytes {
     }
 }
 
-pub fn decode_request<C: Call>(bytes: &[u8]) -> Result<C, String> {
+pub fn decode_request<C: Call>(bytes: &[u8]) -> Result<C, Failure> {
     match C::ENVELOPE {
         Envelope::Own(_) => wire::decode(bytes),
         Envelope::Gather { .. } => wire::decode::<(u8, C)>(bytes).map(|(_, call)| call),
@@ -79,12 +80,12 @@ pub fn encode_response<C: Call>(response: &C::Response) -> Bytes {
     bytes.into()
 }
 
-pub fn decode_response<C: Call>(bytes: &[u8]) -> Result<C::Response, String> {
+pub fn decode_response<C: Call>(bytes: &[u8]) -> Result<C::Response, Failure> {
     let empty_fields = if let Envelope::Gather { field, .. } = C::ENVELOPE { field } else { 0 };
     wire::decode_after(bytes, empty_fields)
 }
 
-type Handler = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<Bytes, String>> + Send + Sync>;
+type Handler = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<Bytes, Failure>> + Send + Sync>;
 
 /// The handlers of the calls that this member serves.
 #[derive(Default)]
@@ -102,8 +103,11 @@ impl Calls {
         let handler = move |request: Bytes| {
             let owner = owner.upgrade();
             async move {
-                let response =
-                    handle(owner.ok_or("the member is stopping")?, decode_request(&request)?).await;
+                let response = handle(
+                    owner.ok_or_else(|| transient!("the member is stopping"))?,
+                    decode_request(&request)?,
+                )
+                .await;
                 Ok(encode_response::<C>(&response))
             }
             .boxed()
@@ -111,11 +115,13 @@ impl Calls {
         self.0.write().insert(C::ENVELOPE.key(), Arc::new(handler));
     }
 
-    pub(crate) async fn dispatch(&self, kind: u32, request: Bytes) -> Result<Bytes, String> {
+    pub(crate) async fn dispatch(&self, kind: u32, request: Bytes) -> Result<Bytes, Failure> {
         let variant = (kind == kind::GATHER).then(|| wire::decode::<u8>(&request)).transpose()?;
         let handler = self.0.read().get(&(kind, variant)).cloned();
         let missing = || {
-            format!("this member does not serve calls of kind {kind}: it is starting, or has another version")
+            transient!(
+                "this member does not serve calls of kind {kind}: it is starting, or has another version"
+            )
         };
         handler.ok_or_else(missing)?(request).await
     }

@@ -41,11 +41,13 @@ use cluster::gossip::{self, Gossip};
 use cluster::network::{Network, Sockets};
 use cluster::raft::{self, Group, Groups};
 use cluster::rpc::{Identity, Link, LinkOptions, Names, Security};
-use cluster::{Carrier, MemberId};
+use cluster::{Carrier, MemberId, Topic};
+use limits::Failure;
 use machine::ControlMachine;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use refusals::Refusals;
 use replica::GroupReplica;
+use serde::Serialize;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -103,8 +105,7 @@ pub fn member_id(uuid: &str) -> Result<MemberId, Error> {
 
 /// The source address for peer connections: that of the peer port, if it is bound to a specific one.
 fn local_ip(bind: &str) -> Option<IpAddr> {
-    let host = bind.rsplit_once(':').map_or(bind, |(host, _)| host);
-    let ip: IpAddr = host.trim_start_matches('[').trim_end_matches(']').parse().ok()?;
+    let ip: IpAddr = shards::host(bind).parse().ok()?;
     (!ip.is_unspecified()).then_some(ip)
 }
 
@@ -127,10 +128,8 @@ impl Member {
     }
 
     async fn connect(host: Arc<Host>, options: ClusterOptions) -> Result<Arc<Member>, Error> {
-        let fail = |error: &dyn std::fmt::Display| Error::Cluster(error.to_string());
         let (me, uuid) = (host.replicated.me, host.options.server.server_id.clone());
-        let cluster = host.replicated.catalog.read_recursive().cluster().map(|cluster| cluster.id.clone());
-        let cluster = cluster.unwrap_or_default();
+        let cluster = host.catalog().cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
         let name = options.rpc_advertise.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
         let identity = Identity::new(me, name, cluster.clone());
         let network = match &options.network {
@@ -150,7 +149,7 @@ impl Member {
         let promise = Promise::open(state.clone())?;
         let machine = ControlMachine::open(host.replicated.clone(), &state)?;
         let control =
-            Group::start(group, log, state, carrier.clone(), machine).await.map_err(|e| fail(&e))?;
+            Group::start(group, log, state, carrier.clone(), machine).await.map_err(Error::cluster)?;
         let groups = Groups::new();
         groups.add(&control);
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
@@ -190,7 +189,7 @@ impl Member {
         let names = Arc::downgrade(self);
         let names = Names::new(move |id| names.upgrade().and_then(|member| member.host_of(id)));
         let receiver = Arc::new(serve::Service(Arc::downgrade(self)));
-        self.network.listen(receiver, names).await.map_err(|error| Error::Cluster(error.to_string()))
+        self.network.listen(receiver, names).await.map_err(Error::cluster)
     }
 
     fn membership(&self) -> &dyn Membership {
@@ -205,25 +204,12 @@ impl Member {
         &self.host.replicated
     }
 
-    fn control(&self) -> &Group {
-        &self.control
-    }
-
-    fn carrier(&self) -> &(impl Carrier + ?Sized) {
-        &*self.carrier
-    }
-
-    fn network(&self) -> &dyn Network {
-        &*self.network
+    fn catalog(&self) -> RwLockReadGuard<'_, catalog::Catalog> {
+        self.host.catalog()
     }
 
     fn age(&self) -> Duration {
         self.started.elapsed()
-    }
-
-    /// Directory for snapshots in transit.
-    fn spool(&self) -> PathBuf {
-        spool(&self.host)
     }
 
     fn replica(&self, shard: u32) -> Option<Arc<GroupReplica>> {
@@ -235,12 +221,34 @@ impl Member {
     }
 
     /// Requests a shutdown because the member has left the cluster. Accepted writes are still forwarded.
-    fn end(&self, why: String) {
+    fn shut_down(&self, why: String) {
         self.ended.send_if_modified(|ended| ended.is_none() && ended.replace(why).is_none());
     }
 
+    /// Resolves with the reason when this member must shut down.
+    pub async fn ended(&self) -> String {
+        let mut ended = self.ended.subscribe();
+        ended.wait_for(Option::is_some).await.ok().and_then(|why| why.clone()).unwrap_or_default()
+    }
+
+    /// Reloads the peer port's certificates.
+    pub fn reload(&self) -> Result<(), Failure> {
+        self.network.reload().map_err(Failure::permanent)
+    }
+
+    /// Sends a message to a peer. The response is still encoded.
+    async fn request(
+        &self,
+        to: MemberId,
+        topic: Topic,
+        message: &impl Serialize,
+        limit: Duration,
+    ) -> Result<bytes::Bytes, Failure> {
+        self.carrier.call(to, topic, crate::wire::encode(message), limit).await.map_err(Failure::transient)
+    }
+
     /// Transfers leadership of all groups, then leaves gossip.
-    async fn transfer_all_leadership(&self, limit: Duration) {
+    pub async fn leave(&self, limit: Duration) {
         self.stopping.store(true, Relaxed);
         let begun = Instant::now();
         // The next owner of its topics must find the deliveries that this member has made in the notification log.
@@ -284,7 +292,7 @@ impl Member {
         }
         let behind = |id: &MemberId| std::cmp::Reverse(status.followers.get(id).copied().flatten());
         let can_lead = |id: &MemberId| {
-            let catalog = self.replicated().catalog.read_recursive();
+            let catalog = self.catalog();
             *id != self.me() && self.is_seen(*id) && catalog.member(*id).is_none_or(|one| !one.is_witness())
         };
         let mut others: Vec<MemberId> = status.voters.iter().copied().filter(can_lead).collect();
@@ -300,6 +308,7 @@ impl Member {
     }
 }
 
+/// Directory for snapshots in transit.
 fn spool(host: &Host) -> PathBuf {
     host.options.data_dir.join("snapshots")
 }
@@ -311,8 +320,7 @@ fn open_sockets(
     uuid: &str,
     cluster: &str,
 ) -> Result<Arc<dyn Network>, Error> {
-    let security = Security::new(Some(&options.secret), options.tls.clone());
-    let security = security.map_err(|error| Error::Cluster(error.to_string()))?;
+    let security = Security::new(Some(&options.secret), options.tls.clone()).map_err(Error::cluster)?;
     let link_options = LinkOptions { local_ip: local_ip(&options.rpc_bind), ..LinkOptions::default() };
     let link = Link::new(identity.clone(), security.clone(), link_options);
     let gossip = start_gossip(options, identity.me, uuid, cluster)?;
@@ -338,5 +346,5 @@ fn start_gossip(options: &ClusterOptions, me: MemberId, uuid: &str, cluster: &st
         cluster: cluster.to_owned(),
         ..gossip::Options::default()
     };
-    Gossip::start(gossip_options, about).map_err(|error| Error::Cluster(error.to_string()))
+    Gossip::start(gossip_options, about).map_err(Error::cluster)
 }

@@ -105,16 +105,11 @@ impl HandlerWarnings {
     pub fn log(&self, decisions: &[Decision], mine: impl Fn(&Name) -> bool) {
         for topic in decisions.iter().flat_map(|decision| &decision.topics) {
             for (handler, verdict) in &topic.offer.handlers {
-                let fine = match verdict {
-                    Verdict::Notify
-                    | Verdict::Suppressed
-                    | Verdict::Superseded
-                    | Verdict::Acknowledged
-                    | Verdict::NoMatch => true,
-                    Verdict::Published { again, .. } => again.is_empty(),
-                    Verdict::MatchFailed(_) | Verdict::Circle => false,
+                let is_problem = match verdict {
+                    Verdict::Published { again, .. } => !again.is_empty(),
+                    other => matches!(other, Verdict::MatchFailed(_) | Verdict::Circle),
                 };
-                if !fine && mine(&topic.topic) {
+                if is_problem && mine(&topic.topic) {
                     self.log_problem(&topic.topic, &handler.id, verdict);
                 }
             }
@@ -124,27 +119,17 @@ impl HandlerWarnings {
     fn log_problem(&self, topic: &Name, handler: &Name, verdict: &Verdict) {
         let mut state = self.0.lock();
         match verdict {
-            Verdict::MatchFailed(error) => {
-                if state.may_log() {
-                    tracing::error!(service = "alert", %handler, %topic, err = error, "failed to evaluate match expression");
-                }
+            Verdict::MatchFailed(error) if state.may_log() => {
+                tracing::error!(service = "alert", %handler, %topic, err = error, "failed to evaluate match expression");
             }
-            Verdict::Published { again, .. } => {
-                if state.is_new_cycle(topic, handler) {
-                    let again: Vec<&str> = again.iter().map(|topic| &**topic).collect();
-                    tracing::warn!(service = "alert", %handler, %topic, again = again.join(","), "a handler publishes events to topics that already have them; each topic accepts an event once. Do the handlers of these topics publish in a cycle?");
-                }
+            Verdict::Published { again, .. } if state.is_new_cycle(topic, handler) => {
+                let again: Vec<&str> = again.iter().map(|topic| &**topic).collect();
+                tracing::warn!(service = "alert", %handler, %topic, again = again.join(","), "a handler publishes events to topics that already have them; each topic accepts an event once. Do the handlers of these topics publish in a cycle?");
             }
-            Verdict::Circle => {
-                if state.is_new_cycle(topic, handler) {
-                    tracing::warn!(service = "alert", %handler, %topic, "an aggregate receives its own events and ignores them. Change its topic, or give it a match expression");
-                }
+            Verdict::Circle if state.is_new_cycle(topic, handler) => {
+                tracing::warn!(service = "alert", %handler, %topic, "an aggregate receives its own events and ignores them. Change its topic, or give it a match expression");
             }
-            Verdict::Notify
-            | Verdict::Suppressed
-            | Verdict::Superseded
-            | Verdict::Acknowledged
-            | Verdict::NoMatch => {}
+            _ => {}
         }
     }
 }

@@ -4,6 +4,7 @@ use crate::options::{Configure, Configured, Options};
 use arc_swap::ArcSwap;
 use catalog::ConfigOverrides;
 use config::{Config, Overrides};
+use limits::Failure;
 use parking_lot::Mutex;
 use pipeline::Server;
 use status::ServiceView;
@@ -34,7 +35,8 @@ pub struct Configuration {
     /// Revision of the last applied overrides.
     revision: Mutex<u64>,
     refused: Mutex<Refused>,
-    pub unusable: LastSearch,
+    /// The last search for unusable services, and when the next one is due.
+    pub(crate) unusable: Mutex<Option<(Vec<ServiceView>, Instant)>>,
 }
 
 impl Configuration {
@@ -48,7 +50,7 @@ impl Configuration {
             current: watch::Sender::new(base.clone()),
             revision: Mutex::new(skipped),
             refused: Mutex::default(),
-            unusable: LastSearch::default(),
+            unusable: Mutex::default(),
             base,
         };
         if let Some((config, configured)) = configuration.follow(overrides) {
@@ -90,7 +92,7 @@ impl Configuration {
         }
         drop(refused);
         self.try_out(&accepted, "")
-            .inspect_err(|why| tracing::error!(why, "the configuration is unchanged"))
+            .inspect_err(|why| tracing::error!(%why, "the configuration is unchanged"))
             .ok()
     }
 
@@ -114,7 +116,7 @@ impl Configuration {
             match self.try_out(&more, section) {
                 Ok(_) => more,
                 Err(why) => {
-                    refused(section, &why);
+                    refused(section, &why.to_string());
                     accepted
                 }
             }
@@ -122,9 +124,9 @@ impl Configuration {
     }
 
     /// Validates a configuration and builds its services. `place` names the changed element in errors.
-    pub fn try_out(&self, overrides: &Overrides, place: &str) -> Result<(Arc<Config>, Configured), String> {
-        let config = self.base.with(overrides)?;
-        let hidden = |text| config.without_secrets(text);
+    pub fn try_out(&self, overrides: &Overrides, place: &str) -> Result<(Arc<Config>, Configured), Failure> {
+        let config = self.base.with(overrides).map_err(Failure::permanent)?;
+        let hidden = |text| Failure::Permanent(config.without_secrets(text));
         config.check(&self.base).map_err(|why| {
             hidden(format!("failed to override configuration {place}: failed validation: {why}"))
         })?;
@@ -132,15 +134,5 @@ impl Configuration {
         let configured =
             configured.map_err(|why| hidden(format!("failed to update configuration {place}: {why}")))?;
         Ok((Arc::new(config), configured))
-    }
-}
-
-/// The last search for unusable services, and when the next one is due.
-#[derive(Default)]
-pub struct LastSearch(pub(crate) Mutex<Option<(Vec<ServiceView>, Instant)>>);
-
-impl LastSearch {
-    pub fn forget(&self) {
-        *self.0.lock() = None;
     }
 }

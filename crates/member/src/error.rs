@@ -1,7 +1,6 @@
-//! Errors of opening a member, of writes and of catalog changes.
+//! Errors of opening a member and of writes.
 
 use shard::entry::POINTS_BYTES_MAX;
-use status::ClusterError;
 use std::time::Duration;
 
 /// The member cannot start or continue.
@@ -63,31 +62,21 @@ pub enum WriteError {
     Stopping,
 }
 
+impl Error {
+    pub(crate) fn cluster(why: impl std::fmt::Display) -> Error {
+        Error::Cluster(why.to_string())
+    }
+}
+
 impl WriteError {
+    /// Whether the same write may succeed later.
+    pub fn is_transient(&self) -> bool {
+        !matches!(self, WriteError::Line(_) | WriteError::Log(store::Error::TooLarge { .. }))
+    }
+
     /// Returns an error if the entry is too large for a shard's log.
     pub fn too_large(entry_bytes: usize) -> Option<WriteError> {
         let (bytes, limit) = (entry_bytes as u64, POINTS_BYTES_MAX as u64);
         (bytes > limit).then_some(WriteError::Log(store::Error::TooLarge { bytes, limit }))
-    }
-}
-
-/// Why a catalog change failed.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{0}")]
-pub enum ChangeError {
-    /// The catalog rejected it.
-    Rejected(String),
-    /// It was not applied, because it cannot be committed now.
-    Unavailable(String),
-    /// It may have been applied.
-    Unknown(String),
-}
-
-impl From<ChangeError> for ClusterError {
-    fn from(error: ChangeError) -> ClusterError {
-        match error {
-            ChangeError::Rejected(text) => ClusterError::Invalid(text),
-            ChangeError::Unavailable(text) | ChangeError::Unknown(text) => ClusterError::Unavailable(text),
-        }
     }
 }

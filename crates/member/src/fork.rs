@@ -1,6 +1,7 @@
 //! Creates the initial data of an isolated member: the catalog with no other members, and the last checkpoint and subsequent
 //! log of each local shard.
 
+use crate::error::Error;
 use crate::host::Host;
 use crate::replica::Replica;
 use crate::replicated::{changes, load_catalog};
@@ -9,6 +10,7 @@ use cluster::raft::{
     Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
     read_committed,
 };
+use limits::{Failure, permanent, transient};
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use shard::clock::wall;
@@ -46,11 +48,6 @@ pub fn exists(dir: &Path) -> bool {
     dir.join(BEGUN).exists()
 }
 
-/// When the isolation began, in Unix seconds.
-pub fn since(dir: &Path) -> Option<i64> {
-    fs::read_to_string(dir.join(BEGUN)).ok()?.trim().parse().ok()
-}
-
 /// Deletes the data from an isolation.
 pub fn forget(dir: &Path) -> std::io::Result<()> {
     match fs::remove_file(dir.join(BEGUN)).and_then(|()| fs::remove_dir_all(dir)) {
@@ -59,20 +56,20 @@ pub fn forget(dir: &Path) -> std::io::Result<()> {
     }
 }
 
-pub fn make(host: &Host, dir: &Path) -> Result<(), String> {
+pub fn make(host: &Host, dir: &Path) -> Result<(), Failure> {
     if let Err(error) = fs::remove_dir_all(dir)
         && error.kind() != NotFound
     {
-        return Err(format!("cannot remove {}: {error}", dir.display()));
+        return Err(transient!("cannot remove {}: {error}", dir.display()));
     }
-    fill(host, dir).map_err(|error| format!("cannot copy the committed state: {error}"))?;
+    fill(host, dir).map_err(|error| transient!("cannot copy the committed state: {error}"))?;
     let now = (wall() / 1_000_000_000).to_string();
     // The marker must survive a power failure, or the next start would discard accepted points.
     let begun = DataDir::open(dir).and_then(|data_dir| data_dir.read_or_create(BEGUN, &now));
-    begun.map(drop).map_err(|error| error.to_string())
+    begun.map(drop).map_err(Failure::transient)
 }
 
-fn fill(host: &Host, dir: &Path) -> Result<(), crate::error::Error> {
+fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
     let data_dir = DataDir::open(dir)?;
     host.recovery.state.copy_to(&data_dir.state_dir())?;
     let state = State::open(data_dir.state_dir())?;
@@ -125,12 +122,10 @@ fn fill(host: &Host, dir: &Path) -> Result<(), crate::error::Error> {
 
 /// Copies a shard's log after its checkpoint, including entries not known to be committed: they may have been acknowledged.
 /// Returns the next index.
-fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<u64, crate::error::Error> {
+fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<u64, Error> {
     let (me, shard) = (host.replicated.me, replica.shard);
     let number = group(shard);
-    let saved = SavedShard::new(state, shard)
-        .position()
-        .map_err(|error| crate::error::Error::Cluster(error.to_string()))?;
+    let saved = SavedShard::new(state, shard).position().map_err(Error::cluster)?;
     let mut next = 0;
     if let Some(position) = saved {
         next = position.id.index + 1;
@@ -154,13 +149,7 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
 }
 
 /// Starts the log of a shard without a local replica. Events at or before `last` would be treated as duplicates.
-fn begin_log(
-    host: &Host,
-    state: &State,
-    log: &Log,
-    shard: u32,
-    last: u64,
-) -> Result<u64, crate::error::Error> {
+fn begin_log(host: &Host, state: &State, log: &Log, shard: u32, last: u64) -> Result<u64, Error> {
     let (id, membership) = (EntryId { term: LOCAL_TERM, index: last }, Membership::default().encode());
     let mut batch = Batch::new();
     batch.delete_prefix(Family::Checkpoints, prefix(shard));
@@ -194,13 +183,14 @@ pub fn levels(catalog: &Catalog) -> Levels {
 }
 
 impl Begin {
-    pub fn load(state: &State) -> Result<Begin, String> {
-        let bytes = state.get(Family::Raft, BEGIN).map_err(|error| error.to_string())?;
-        crate::wire::decode(&bytes.ok_or("it does not say with what it began")?)
+    pub fn load(state: &State) -> Result<Begin, Failure> {
+        let bytes = state.get(Family::Raft, BEGIN).map_err(Failure::transient)?;
+        crate::wire::decode(&bytes.ok_or_else(|| permanent!("it does not say with what it began"))?)
     }
 }
 
 /// An isolation from before a restart that still needs backfilling. Peers check for it before they accept points.
 pub fn left_over(dir: &Path) -> Option<AloneView> {
-    since(dir).map(|since| AloneView { since, ..AloneView::default() })
+    let since = fs::read_to_string(dir.join(BEGUN)).ok()?.trim().parse().ok()?;
+    Some(AloneView { since, ..AloneView::default() })
 }

@@ -3,8 +3,7 @@
 use crate::calls::{self, Call};
 use crate::clustered::gather::{GetCrashes, GetStatus, SaveShards};
 use crate::host::queries::*;
-use crate::wire;
-use crate::wire::{Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
+use crate::wire::{self, Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
 use golden::{Hint, Samples};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -20,7 +20,7 @@ use crate::wanted::Runs;
 use crate::wire::Settled;
 use effects::Effects;
 use effects::outlet::Published;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use pipeline::endpoint::Shown;
 use shard::backlog::Backlog;
 use shard::queue::Job;
@@ -35,10 +35,10 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Timeout for a catalog change to take effect on a member.
-pub const SETTLE: Duration = Duration::from_secs(3);
+pub const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for a member to drain its queue and publish the events. The queue can hold ten seconds of work before writers
-/// block, so [`SETTLE`] is too short for a busy member.
+/// block, so [`SETTLE_TIMEOUT`] is too short for a busy member.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Longest wait for the deliveries that the previous owner of a topic has in flight.
@@ -72,7 +72,7 @@ pub struct Host {
     /// Runs background tasks.
     pub runtime: Handle,
     /// The most recent isolation and its outcome.
-    pub alone: Mutex<Option<AloneView>>,
+    pub isolation: Mutex<Option<AloneView>>,
     /// Set when the server begins to stop.
     pub stopping: watch::Sender<bool>,
     /// Set when background tasks must stop.
@@ -82,7 +82,7 @@ pub struct Host {
 impl Settled {
     pub fn limit(self) -> Duration {
         match self {
-            Settled::InForce => SETTLE,
+            Settled::InForce => SETTLE_TIMEOUT,
             Settled::Published => PUBLISH_TIMEOUT,
             Settled::Released => RELEASE_TIMEOUT,
         }
@@ -90,9 +90,13 @@ impl Settled {
 }
 
 impl Host {
+    pub fn catalog(&self) -> RwLockReadGuard<'_, catalog::Catalog> {
+        self.replicated.catalog.read_recursive()
+    }
+
     /// Whether this member is isolated or still has points to backfill.
     pub fn is_isolated(&self) -> bool {
-        self.alone.lock().as_ref().is_some_and(|alone| alone.until.is_none())
+        self.isolation.lock().as_ref().is_some_and(|alone| alone.until.is_none())
     }
 
     pub fn is_stopping(&self) -> bool {
@@ -114,6 +118,11 @@ impl Host {
         });
     }
 
+    /// Stops the threads that run the shards.
+    pub fn end_workers(&self) {
+        self.workers.iter().for_each(|worker| worker.push(Job::End));
+    }
+
     /// Stops the background tasks.
     pub fn close(&self) {
         self.closed.send_replace(true);
@@ -131,14 +140,6 @@ impl Host {
         self.replicas.read().values().cloned().collect()
     }
 
-    pub fn add_replica(&self, replica: Arc<Replica>) {
-        self.replicas.write().insert(replica.shard, replica);
-    }
-
-    pub fn remove_replica(&self, shard: u32) {
-        self.replicas.write().remove(&shard);
-    }
-
     /// The shards that this member leads.
     pub fn led(&self) -> Vec<u32> {
         let replicas = self.replicas.read();
@@ -150,7 +151,7 @@ impl Host {
     pub async fn settle(&self, index: u64, wanted: Settled) -> bool {
         let settled = async {
             if wanted == Settled::Released {
-                let _ = self.replicated.applied.subscribe().wait_for(|applied| *applied >= index).await;
+                self.replicated.wait_applied(index).await;
                 return self.replicated.released().await;
             }
             let _ = self.runs.routed.subscribe().wait_for(|routed| *routed >= index).await;
@@ -182,15 +183,12 @@ impl Host {
 
     /// Waits until all entries committed so far are processed.
     fn passed(&self) -> impl Future<Output = ()> + Send + use<> {
-        let passed: Vec<oneshot::Receiver<()>> = self
-            .workers
-            .iter()
-            .map(|worker| {
-                let (done, wait) = oneshot::channel();
-                worker.push(Job::Passed { done });
-                wait
-            })
-            .collect();
+        let request = |worker: &Arc<Worker>| {
+            let (done, wait) = oneshot::channel();
+            worker.push(Job::Passed { done });
+            wait
+        };
+        let passed: Vec<_> = self.workers.iter().map(request).collect();
         async move {
             for wait in passed {
                 // A stopped worker has nothing left to wait for.
@@ -257,7 +255,7 @@ impl Host {
 
     /// Local statistics of the named tasks, or of all if none is named. For named tasks they include every earlier write,
     /// unless a worker stays busy: script tests write points and read the statistics immediately.
-    pub async fn figures(&self, tasks: &[String]) -> BTreeMap<String, TaskStats> {
+    pub async fn task_stats(&self, tasks: &[String]) -> BTreeMap<String, TaskStats> {
         if tasks.iter().any(|id| self.router.task(id).is_some()) {
             let _ = tokio::time::timeout(STATS_TIMEOUT, self.passed()).await;
         }

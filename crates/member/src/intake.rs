@@ -19,11 +19,11 @@ use std::sync::Arc;
 const CLOCK_SKEW_MAX: Time = 1_000_000_000;
 
 /// Resolves when a write is committed.
-pub type Pending = Shared<BoxFuture<'static, Result<(), NotTaken>>>;
+pub type Pending = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
 
 /// The write was not accepted and must be retried, possibly on another leader.
 #[derive(Clone, Debug)]
-pub struct NotTaken;
+pub struct NotAccepted;
 
 pub struct Intake {
     clock: Arc<Clock>,
@@ -45,7 +45,7 @@ pub struct Open {
     /// The resets that were last logged for the tasks that run.
     pub resets: Arc<catalog::resets::Resets>,
     /// Set once the starts of all running tasks are logged. The tasks would miss earlier points.
-    pub takes_points: bool,
+    pub accepts_points: bool,
 }
 
 /// Maps a sender's series numbers to the shard's.
@@ -73,26 +73,26 @@ impl Intake {
         let epoch = uuid::Uuid::new_v4().as_u64_pair().0;
         let sequencer = Sequencer::new(epoch, directory, led);
         let (in_flight, runs) = (BTreeMap::new(), led.runs.clone());
-        let (resets, takes_points) = (Arc::default(), false);
+        let (resets, accepts_points) = (Arc::default(), false);
         *self.open.lock() =
-            Some(Open { sequencer, epoch, journal, term, in_flight, runs, resets, takes_points });
+            Some(Open { sequencer, epoch, journal, term, in_flight, runs, resets, accepts_points });
     }
 
     /// Starts accepting points. Call this once the starts of all running tasks are logged.
     pub fn admit_points(&self) {
-        self.with(|open| open.takes_points = true);
+        self.with(|open| open.accepts_points = true);
     }
 
     /// Stops accepting points. Those already accepted stay in the log.
     pub fn refuse_points(&self) {
         self.with(|open| {
-            open.takes_points = false;
+            open.accepts_points = false;
             open.epoch = uuid::Uuid::new_v4().as_u64_pair().0;
         });
     }
 
-    pub fn takes_points(&self) -> bool {
-        self.with(|open| open.takes_points).unwrap_or_default()
+    pub fn accepts_points(&self) -> bool {
+        self.with(|open| open.accepts_points).unwrap_or_default()
     }
 
     /// Stops accepting entries. Those in flight may or may not commit.
@@ -135,14 +135,14 @@ impl Intake {
     /// Opens a session for a sender. `None` unless this member leads and accepts points.
     pub fn session(&self) -> Option<Session> {
         let open = self.open.lock();
-        let open = open.as_ref().filter(|open| open.takes_points)?;
+        let open = open.as_ref().filter(|open| open.accepts_points)?;
         Some(Session { epoch: open.epoch, numbers: Vec::new() })
     }
 
     /// Registers a sender's series.
-    pub fn define(&self, session: &mut Session, series: &[Series]) -> Result<(), NotTaken> {
+    pub fn define(&self, session: &mut Session, series: &[Series]) -> Result<(), NotAccepted> {
         let mut slot = self.open.lock();
-        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotTaken)?;
+        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotAccepted)?;
         open.learn(session, series);
         Ok(())
     }
@@ -155,9 +155,9 @@ impl Intake {
         identity: (u64, u64),
         series: &[Series],
         entry: &mut Entry,
-    ) -> Result<Pending, NotTaken> {
+    ) -> Result<Pending, NotAccepted> {
         let mut slot = self.open.lock();
-        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotTaken)?;
+        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotAccepted)?;
         open.learn(session, series);
         let is_taken = open.sequencer.has_taken(identity);
         if is_taken && !(open.journal.repeats_writes() && open.defines(session, entry)) {
@@ -167,7 +167,7 @@ impl Intake {
         for run in &mut entry.runs {
             let number = |&series: &u32| session.numbers.get(series as usize).copied();
             let mapped: Option<Vec<u32>> = run.series.iter().map(number).collect();
-            own.push(std::mem::replace(&mut run.series, mapped.ok_or(NotTaken)?));
+            own.push(std::mem::replace(&mut run.series, mapped.ok_or(NotAccepted)?));
         }
         let (clock, first_series) = (entry.clock, entry.first_series);
         let mut sequenced =
@@ -183,7 +183,7 @@ impl Intake {
             // For example, the disk is full. The next entry must not build on this one.
             Some(Err(error)) => {
                 tracing::debug!(%error, "a write was not logged; retrying");
-                return Err(NotTaken);
+                return Err(NotAccepted);
             }
             Some(logged) => ready(logged).boxed(),
             None => proposed,
@@ -208,7 +208,7 @@ impl Intake {
             tracing::debug!(why, "a write proposal failed; retrying");
             // Later entries build on this one, so close the intake to restore the shard from the committed log.
             slot.lock().take_if(|open| open.epoch == epoch);
-            Err(NotTaken)
+            Err(NotAccepted)
         };
         pending.boxed().shared()
     }
@@ -255,7 +255,7 @@ mod tests {
     }
 
     impl Journal for TestLog {
-        fn begin(&self) -> BoxFuture<'_, Result<u64, String>> {
+        fn begin(&self) -> BoxFuture<'_, Result<u64, limits::Failure>> {
             ready(Ok(1)).boxed()
         }
 
@@ -272,7 +272,7 @@ mod tests {
             self.repeats_writes
         }
 
-        fn save(&self, _: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>> {
+        fn save(&self, _: &mut Checkpoint) -> BoxFuture<'_, Result<bool, limits::Failure>> {
             ready(Ok(true)).boxed()
         }
     }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use cluster::raft::{EntryId, Proposal, ProposeError};
 use futures::future::BoxFuture;
+use limits::Failure;
 use shard::world::Checkpoint;
 
 /// Resolves with the entry's ID once it is committed. The bytes are empty unless it was skipped.
@@ -10,7 +11,7 @@ pub type Proposed = BoxFuture<'static, Result<(EntryId, Bytes), ProposeError>>;
 
 pub trait Journal: Send + Sync {
     /// Waits until all of the log is committed, and returns the term in which this member leads.
-    fn begin(&self) -> BoxFuture<'_, Result<u64, String>>;
+    fn begin(&self) -> BoxFuture<'_, Result<u64, Failure>>;
 
     /// Proposes an entry that builds on all earlier ones, while this member leads in `term`. Entries keep the call order.
     /// Committed entries come back through the shard's feed.
@@ -23,5 +24,5 @@ pub trait Journal: Send + Sync {
     }
 
     /// Saves a checkpoint and compacts the log up to it. Returns false if it does not follow the previous one.
-    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>>;
+    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, Failure>>;
 }

@@ -2,7 +2,7 @@
 //! the implementation; no other code depends on which.
 
 use crate::calls::{Call, decode_response, encode_request};
-use crate::error::{ChangeError, Error, WriteError};
+use crate::error::{Error, WriteError};
 use crate::host::Host;
 use crate::router::Lanes;
 use crate::wire::{Applied, Settled};
@@ -11,10 +11,9 @@ use catalog::Command;
 use cluster::{MemberId, Topic};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
-use status::MemberVersion;
-use status::{ClusterError, ClusterStatus, MemberView};
-use std::future::{pending, ready};
-use std::ops::RangeInclusive;
+use limits::{Failure, permanent, transient};
+use status::{ClusterError, ClusterStatus, MemberVersion};
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 use store::Position;
@@ -51,11 +50,11 @@ pub trait Membership: Send + Sync + 'static {
     /// Recovers the shards, or starts peer discovery. The publisher must already be running. May block.
     fn begin(self: Arc<Self>) -> Result<(), Error>;
 
-    /// Commits a catalog change and waits until it is applied locally.
-    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>>;
+    /// Commits a catalog change and waits until it is applied locally. A permanent failure is the catalog's rejection.
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>>;
 
     /// Retries an idempotent change until it is applied. The error is the catalog's rejection.
-    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>>;
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>>;
 
     /// Waits until a catalog change has taken effect on all live members. Returns false if any did not confirm in time.
     fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool>;
@@ -69,12 +68,12 @@ pub trait Membership: Send + Sync + 'static {
     ) -> BoxFuture<'_, Result<Option<Position>, WriteError>>;
 
     /// Fails if the shard logs have no space for a task start or stop.
-    fn check_room(&self) -> store::Result<()> {
+    fn check_disk_space(&self) -> store::Result<()> {
         Ok(())
     }
 
     /// Waits until this member's catalog is up to date, at most for `limit`. The error says what is missing.
-    fn ready(&self, _limit: Duration) -> BoxFuture<'_, Result<(), String>> {
+    fn ready(&self, _limit: Duration) -> BoxFuture<'_, Result<(), Failure>> {
         ready(Ok(())).boxed()
     }
 
@@ -108,8 +107,8 @@ pub trait Membership: Send + Sync + 'static {
         _topic: Topic,
         _request: Bytes,
         _limit: Duration,
-    ) -> BoxFuture<'_, Result<Bytes, String>> {
-        ready(Err("this server is not in a cluster".to_owned())).boxed()
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        ready(Err(permanent!("this server is not in a cluster"))).boxed()
     }
 
     /// The cluster as this member sees it.
@@ -118,25 +117,6 @@ pub trait Membership: Send + Sync + 'static {
     /// The cluster status merged from all members.
     fn status(&self) -> BoxFuture<'_, ClusterStatus> {
         ready(self.local_status()).boxed()
-    }
-
-    /// Asks the member whose peer port is at `address` to join the cluster.
-    fn add_member<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, Result<MemberView, ClusterError>> {
-        ready(Err(ClusterError::NotClustered)).boxed()
-    }
-
-    /// Removes a member permanently.
-    fn remove_member<'a>(&'a self, _id_or_name: &'a str) -> BoxFuture<'a, Result<(), ClusterError>> {
-        ready(Err(ClusterError::NotClustered)).boxed()
-    }
-
-    /// Transfers leadership of a shard, or of the control group if no shard is given.
-    fn hand_over<'a>(
-        &'a self,
-        _shard: Option<u32>,
-        _to: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<(), ClusterError>> {
-        ready(Err(ClusterError::NotClustered)).boxed()
     }
 
     /// The cluster versions that the members support, sorted by name.
@@ -165,32 +145,6 @@ pub trait Membership: Send + Sync + 'static {
     /// While set, this member leads no shard, and holds back the events of those that it led.
     fn set_isolated(&self, _isolated: bool) {}
 
-    /// Sends the points that this member logged while isolated to the shard's leader, in order. The leader skips duplicates.
-    /// Returns the number of points.
-    fn backfill<'a>(
-        &'a self,
-        _from: &'a Host,
-        _shard: u32,
-        _entries: RangeInclusive<u64>,
-    ) -> BoxFuture<'a, Result<u64, String>> {
-        ready(Ok(0)).boxed()
-    }
-
-    /// Reloads the peer port's certificates.
-    fn reload(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Transfers leadership of all groups that this member leads.
-    fn leave(&self, _limit: Duration) -> BoxFuture<'_, ()> {
-        ready(()).boxed()
-    }
-
-    /// Resolves with the reason when this member must shut down.
-    fn ended(&self) -> BoxFuture<'_, String> {
-        pending().boxed()
-    }
-
     /// Stops everything that still runs. Nothing touches the store after that.
     fn close(&self) -> BoxFuture<'_, ()>;
 
@@ -205,7 +159,7 @@ impl dyn Membership {
         to: MemberId,
         call: &C,
         limit: Duration,
-    ) -> Result<C::Response, String> {
+    ) -> Result<C::Response, Failure> {
         decode_response::<C>(&self.send(to, C::ENVELOPE.topic(), encode_request(call), limit).await?)
     }
 
@@ -218,7 +172,7 @@ impl dyn Membership {
             match result {
                 Ok(response) => responses.received.push((id, response)),
                 Err(why) => {
-                    tracing::debug!(member = name, why, "a member is not responding");
+                    tracing::debug!(member = name, %why, "a member is not responding");
                     responses.missing.push(name);
                 }
             }
@@ -227,18 +181,19 @@ impl dyn Membership {
     }
 
     /// Runs a call on all other members, whose response is an optional error. `own` is this member's result.
-    pub async fn command_all<C>(&self, call: &C, own: Result<(), String>) -> Result<(), String>
+    pub async fn command_all<C>(&self, call: &C, own: Result<(), Failure>) -> Result<(), Failure>
     where
         C: Call<Response = Option<String>>,
     {
         let Responses { received, missing } = self.call_all(call).await;
         own?;
         if let Some(error) = received.into_iter().find_map(|(_, error)| error) {
-            return Err(error);
+            // The response does not say whether a retry can succeed.
+            return Err(Failure::Transient(error));
         }
         if !missing.is_empty() {
             let missing = missing.join(", ");
-            return Err(format!("these members are not responding, and may not have done it: {missing}"));
+            return Err(transient!("these members are not responding, and may not have done it: {missing}"));
         }
         Ok(())
     }

@@ -5,9 +5,7 @@ use crate::clustered::{Member, member_id};
 use crate::configuration::Configuration;
 use crate::error::Error;
 use crate::fork;
-use crate::host::Host;
-use crate::host::queries;
-use crate::host::runs;
+use crate::host::{Host, queries, runs};
 use crate::membership::Membership;
 use crate::options::{self, ClusterOptions, Options};
 use crate::publisher;
@@ -16,14 +14,12 @@ use crate::router::Router;
 use crate::samples::{Arrivals, Watched};
 use crate::standalone::Standalone;
 use crate::task_stats::Throughput;
-use crate::trends;
-use crate::trends::Trends;
+use crate::trends::{self, Trends};
 use crate::wanted::Runs;
 use crate::{ticker, version};
-use effects::ServerRequest;
 use effects::agents::Agents;
 use effects::outlet::Outlet;
-use effects::{Effects, Home};
+use effects::{Effects, Home, ServerRequest};
 use handler::{Deliverer, Handlers, Report};
 use limits::Share;
 use parking_lot::{Mutex, RwLock};
@@ -56,6 +52,8 @@ const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Opened {
     pub host: Arc<Host>,
     pub membership: Arc<dyn Membership>,
+    /// For the operations that only a cluster has. `None` on a single server.
+    pub cluster: Option<Arc<Member>>,
     pub threads: Vec<JoinHandle<()>>,
     pub requests: mpsc::UnboundedReceiver<ServerRequest>,
     /// Each message is acknowledged once all delivery reports so far are committed.
@@ -86,7 +84,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let options = Arc::new(options);
     let replicated =
         Arc::new(ReplicatedState::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
-    let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::Cluster)).transpose()?;
+    let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::cluster)).transpose()?;
     let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
     let recovery = Arc::new(Recovery {
         settings: settings(&options),
@@ -136,20 +134,21 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         publisher: published,
         replicas: RwLock::default(),
         runtime,
-        alone: Mutex::new(fork::left_over(&data_dir.alone_dir())),
+        isolation: Mutex::new(fork::left_over(&data_dir.alone_dir())),
         stopping,
         closed: watch::Sender::new(false),
     });
     queries::serve(&host);
-    let opened: Result<Arc<dyn Membership>, Error> = match cluster.zip(peers) {
-        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).map(|standalone| standalone as _),
-        Some((options, runtime)) => Member::open(&host, options, runtime).map(|member| member as _),
-    };
     let stopped = |_: &Error| {
         host.close();
-        host.workers.iter().for_each(|worker| worker.push(Job::End));
+        host.end_workers();
     };
-    let membership = opened.inspect_err(stopped)?;
+    let cluster = cluster.zip(peers).map(|(options, runtime)| Member::open(&host, options, runtime));
+    let cluster = cluster.transpose().inspect_err(stopped)?;
+    let membership: Arc<dyn Membership> = match &cluster {
+        Some(member) => member.clone(),
+        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).inspect_err(stopped)?,
+    };
     let (reported, flush_requests) = mpsc::channel(1);
     host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
     host.spawn(publisher::run_timers(host.clone(), membership.clone()));
@@ -162,7 +161,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     host.spawn(async move { effects.agents.ask_all().await });
     membership.clone().begin().inspect_err(|_| membership.abort()).inspect_err(stopped)?;
     start_timers(&host, &membership);
-    Ok(Opened { host, membership, threads, requests, reported })
+    Ok(Opened { host, membership, cluster, threads, requests, reported })
 }
 
 fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
@@ -196,9 +195,10 @@ fn open_log(data_dir: &DataDir, options: &Options) -> Result<Arc<Log>, Error> {
 }
 
 fn settings(options: &Options) -> Settings {
+    let ttl = i64::try_from(options.group_ttl.as_nanos()).unwrap_or(i64::MAX);
     Settings {
         shards: options.shards,
-        lifetimes: options.lifetimes(),
+        lifetimes: pipeline::Lifetimes { ttl, ranked: options.group_memory_max > 0 },
         memory: options.task_memory(),
         budget: options.memory_budget.clone(),
     }

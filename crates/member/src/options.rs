@@ -9,7 +9,7 @@ pub use services::{Configure, Configured};
 use config::Config;
 use effects::clusters::Clusters;
 use effects::scale::Scalers;
-use limits::{MemoryBudget, MemoryPlan, Share};
+use limits::{Failure, MemoryBudget, MemoryPlan, Share};
 use pipeline::Server;
 use pipeline::budget::Budget;
 use shard::clock::Clock;
@@ -92,7 +92,7 @@ pub struct Options {
 }
 
 /// Builds the options of an engine with a different data directory.
-pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, String> + Send + std::marker::Sync>;
+pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, Failure> + Send + std::marker::Sync>;
 
 /// Settings for continuing without quorum.
 #[derive(Clone)]
@@ -140,7 +140,7 @@ pub(crate) fn cores() -> usize {
 }
 
 /// A default [`Configure`] that uses only the handler sections.
-fn only_handlers(config: &Config, server: &Server) -> Result<Configured, String> {
+fn only_handlers(config: &Config, server: &Server) -> Result<Configured, Failure> {
     let services = handler::Services { config: Arc::new(config.clone()), ..handler::Services::default() };
     let (influx, scalers) = (Clusters::default(), Scalers::default());
     Ok(Configured { server: server.clone(), services, influx, scalers })
@@ -176,11 +176,6 @@ impl Options {
     /// Whether the engine only backfills.
     pub fn is_quiet(&self) -> bool {
         self.provisional.is_some_and(|provisional| provisional.quiet)
-    }
-
-    pub fn lifetimes(&self) -> pipeline::Lifetimes {
-        let ttl = i64::try_from(self.group_ttl.as_nanos()).unwrap_or(i64::MAX);
-        pipeline::Lifetimes { ttl, ranked: self.group_memory_max > 0 }
     }
 
     /// Defaults, with the data in `data_dir`.

@@ -8,6 +8,7 @@ use crate::membership::Membership;
 use crate::wire::Applied;
 use catalog::Command;
 use effects::outlet::{EVENTS_MAX, Published, Reservation};
+use limits::Failure;
 use model::{Event, EventState, Purpose};
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,7 +70,7 @@ struct EventBatch {
 async fn publish_events(host: &Host, membership: &dyn Membership, mut batch: EventBatch) {
     {
         // After a restart the log is replayed from the last checkpoint, and most of its events are known.
-        let catalog = host.replicated.catalog.read_recursive();
+        let catalog = host.catalog();
         let is_new = |(event, _): &(Arc<Event>, u64)| {
             catalog.taken_of(event.identity.shard).is_none_or(|taken| taken < event.identity)
         };
@@ -80,7 +81,7 @@ async fn publish_events(host: &Host, membership: &dyn Membership, mut batch: Eve
     for events in command_parts(batch.list, |(event, _)| event) {
         let limits = host.replicated.outbox_limits();
         let now = host.recovery.clock.wall();
-        let command = if host.replicated.catalog.read_recursive().has_reconciler() {
+        let command = if host.catalog().has_reconciler() {
             Command::PublishEventsOfRuns { events: events.clone(), now, limits }
         } else {
             let events = events.iter().map(|(event, _)| event.clone()).collect();
@@ -134,7 +135,7 @@ pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     let max = host.options.memory.max(limits::Share::Alerts);
     loop {
         tokio::time::sleep(ALERTS_CHECK_INTERVAL).await;
-        let bytes = host.replicated.catalog.read_recursive().alert_bytes();
+        let bytes = host.catalog().alert_bytes();
         if bytes > max {
             tracing::warn!(
                 bytes,
@@ -152,13 +153,8 @@ pub async fn retry_until_applied(
     command: Command,
     what: &str,
 ) -> Option<Applied> {
-    let applied = membership.propose_until_applied(command).await;
-    applied
-        .inspect_err(|rejection| {
-            tracing::error!(
-                rejection,
-                "the catalog rejects {what}; this is a bug in Farad, please report it"
-            );
-        })
-        .ok()
+    let log = |rejection: &Failure| {
+        tracing::error!(%rejection, "the catalog rejects {what}; this is a bug in Farad, please report it");
+    };
+    membership.propose_until_applied(command).await.inspect_err(log).ok()
 }

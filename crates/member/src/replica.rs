@@ -3,6 +3,7 @@
 use crate::intake::Intake;
 use crate::journal::Journal;
 use cluster::raft::ProposeError;
+use limits::{Failure, permanent, transient};
 use model::Time;
 use shard::clock::Clock;
 use shard::entry::{Other, TaskEntry};
@@ -44,16 +45,22 @@ impl Replica {
         }
         let why = match self.journal.save(&mut checkpoint).await {
             Ok(true) => return,
-            Ok(false) => "it does not follow the last one".to_owned(),
+            Ok(false) => permanent!("it does not follow the last one"),
             Err(why) => why,
         };
         tracing::info!(
             shard = self.shard,
             index = checkpoint.index,
-            why,
+            %why,
             "a checkpoint was not accepted; the shard is restored from the last one"
         );
         self.intake.close();
+    }
+
+    /// Stops accepting entries and running the pipeline.
+    pub fn step_down(&self) {
+        self.intake.close();
+        self.feed.unlead();
     }
 
     /// Waits for any checkpoint in progress, and blocks new ones while the guard is held.
@@ -68,8 +75,9 @@ impl Replica {
     }
 
     /// Logs an entry with neither points nor a task, while this member leads the shard.
-    pub async fn log_other(&self, other: impl FnOnce(Time) -> Other) -> Result<(), String> {
-        let proposed = self.intake.propose_other(other).ok_or("this member does not lead")?;
-        proposed.await.map(drop).map_err(|error| error.to_string())
+    pub async fn log_other(&self, other: impl FnOnce(Time) -> Other) -> Result<(), Failure> {
+        let proposed =
+            self.intake.propose_other(other).ok_or_else(|| transient!("this member does not lead"))?;
+        proposed.await.map(drop).map_err(Failure::transient)
     }
 }

@@ -2,13 +2,13 @@
 
 use crate::annotations::Annotations;
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
-use crate::timers;
-use crate::timers::Timers;
+use crate::timers::{self, Timers};
 use crate::wire::Applied;
 use alert::{Delivery, DeliveryId, DropReason, Topic};
 use catalog::{Catalog, Command, Dropped, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
 use handler::Deliverer;
+use limits::Failure;
 use model::{Name, Time};
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,7 +121,7 @@ impl ReplicatedState {
         position: Batch,
         durable: bool,
         locked: impl FnOnce(&mut Catalog),
-    ) -> Vec<Result<Applied, String>> {
+    ) -> Vec<Result<Applied, Failure>> {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
         let mut catalog = self.catalog.write();
         for (index, command) in commands {
@@ -174,9 +174,10 @@ impl ReplicatedState {
         timers::outbox_limits(&self.catalog.read_recursive())
     }
 
-    /// Flushes the applied state to disk, so that the log can be compacted.
-    pub fn flush(&self) -> store::Result<()> {
-        self.state.flush()
+    /// Waits until the catalog's log is applied up to `index`.
+    pub async fn wait_applied(&self, index: u64) {
+        // The sender lives as long as `self`.
+        let _ = self.applied.subscribe().wait_for(|applied| *applied >= index).await;
     }
 
     /// Resumes or pauses deliveries.
@@ -217,7 +218,7 @@ impl ReplicatedState {
 
     /// Submits the deliveries of topics that this member owns, and cancels all others.
     fn sync_ownership(&self) {
-        let _one = self.owning.lock();
+        let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
@@ -233,9 +234,8 @@ impl ReplicatedState {
     /// Finds the due timers. A topic's owner closes the windows of its handlers.
     pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
         let catalog = self.catalog.read_recursive();
-        let mut due = timers::check_windows(now, catalog.windows(), |window| {
-            self.owns(&catalog, Duty::Topic(&window.topic))
-        });
+        let mine = |window: &catalog::Window| self.owns(&catalog, Duty::Topic(&window.topic));
+        let mut due = timers::check_windows(now, catalog.windows(), mine);
         due.add_reconciler(&catalog, now, self.owns(&catalog, Duty::Reconciler));
         // While this member is isolated, clients may be renewing their alerts on the others.
         let expires = !is_isolated && self.owns(&catalog, Duty::Topic(catalog::received::RECEIVED));
@@ -246,7 +246,7 @@ impl ReplicatedState {
     pub fn forget_reported(&self, ids: Vec<DeliveryId>) {
         if !ids.is_empty() {
             // A concurrent `sync_ownership` may have read them as pending.
-            let _one = self.owning.lock();
+            let _guard = self.owning.lock();
             self.deliverer.forget(ids);
         }
     }
@@ -287,7 +287,7 @@ impl ReplicatedState {
                     let mine = |topic: &Name| self.owns(&self.catalog.read_recursive(), Duty::Topic(topic));
                     self.handler_warnings.log(&published.decisions, mine);
                     self.submit_owned(published.deliveries);
-                    self.give_up(&published.dropped);
+                    self.report_dropped(&published.dropped);
                     continue;
                 }
                 Outcome::Dropped(dropped) => dropped,
@@ -306,7 +306,7 @@ impl ReplicatedState {
     }
 
     /// Reports deliveries dropped from a full queue. The deliverer does not know those that waited for an aggregate.
-    fn give_up(&self, dropped: &[Dropped]) {
+    fn report_dropped(&self, dropped: &[Dropped]) {
         let mut waited: BTreeMap<(&Name, &Name, DropReason), usize> = BTreeMap::new();
         for Dropped { id, topic, handler, reason, waited: has_waited, .. } in dropped {
             if *has_waited {
@@ -346,7 +346,7 @@ impl FollowUps {
         me: MemberId,
         index: u64,
         command: &Command,
-    ) -> Result<Applied, String> {
+    ) -> Result<Applied, Failure> {
         self.owners |= matches!(
             command,
             Command::Found { .. }
@@ -370,7 +370,7 @@ impl FollowUps {
             _ => {}
         }
         self.changed_handlers.note(command);
-        let outcome = catalog.apply(index, command).map_err(|rejection| rejection.to_string())?;
+        let outcome = catalog.apply(index, command).map_err(Failure::permanent)?;
         let mut applied = Applied { index, ..Applied::default() };
         match &outcome {
             Outcome::Published(published) => {

@@ -101,7 +101,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, resu
     let applied = stream::iter(commands).map(commit).buffer_unordered(CONCURRENT_COMMANDS_MAX);
     let applied: Vec<_> = applied.collect().await;
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
-    let _ = replicated.applied.subscribe().wait_for(|applied| *applied >= last).await;
+    replicated.wait_applied(last).await;
     made.sort_unstable();
     let late = replicated.deliverer.unreported_of(&made).into_iter().filter(|_| has_log);
     let late = late.map(|one| (one.topic, one.handler, one.event)).collect();

@@ -1,7 +1,6 @@
 //! A single server without replication. A dedicated thread applies catalog changes; shard entries commit when appended.
 
 use crate::clustered::is_clustered;
-use crate::error::ChangeError;
 use crate::error::{Error, WriteError};
 use crate::host::Host;
 use crate::journal::{Journal, Proposed};
@@ -20,6 +19,7 @@ use cluster::raft::{
 };
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, ready};
+use limits::{Failure, transient};
 use model::Entry;
 use parking_lot::Mutex;
 use shard::entry::{HEADER, POINTS_BYTES_MAX, group, kind};
@@ -62,7 +62,7 @@ struct Shard {
 
 struct Change {
     command: Command,
-    reply: oneshot::Sender<Result<Applied, String>>,
+    reply: oneshot::Sender<Result<Applied, Failure>>,
 }
 
 /// The log of one shard. Appends are ordered by the lock of the shard's intake.
@@ -102,11 +102,10 @@ impl Standalone {
             let keep_bytes = host.options.provisional.map_or(0, |provisional| provisional.log_bytes_max);
             let next_index = AtomicU64::new(next);
             let is_sync = host.options.sync == store::Sync::Always;
-            let feed_of = feed.clone();
-            let journal = LocalJournal { log, state, feed: feed_of, next_index, keep_bytes, is_sync };
+            let journal = LocalJournal { log, state, feed: feed.clone(), next_index, keep_bytes, is_sync };
             let journal = Arc::new(journal);
             let replica = Arc::new(Replica::new(journal.clone(), feed, recovery.clock.clone()));
-            host.add_replica(replica.clone());
+            host.replicas.write().insert(shard, replica.clone());
             shards.push(Shard { replica, journal });
         }
         let (changes, waiting) = mpsc::channel(CHANGES_MAX);
@@ -134,7 +133,7 @@ impl Standalone {
         let identity = identity.unwrap_or_else(|| (self.sender, self.number.fetch_add(1, Relaxed) + 1));
         let mut entries: Vec<(usize, Sequenced, Entry)> = Vec::with_capacity(lanes.len());
         for (at, (_, runs)) in lanes.into_iter().enumerate() {
-            let open = opened[at].as_ref().filter(|open| open.takes_points);
+            let open = opened[at].as_ref().filter(|open| open.accepts_points);
             let open = open.ok_or_else(|| WriteError::NotReady("a shard is being restored".to_owned()))?;
             if open.sequencer.has_taken(identity) {
                 continue;
@@ -166,7 +165,7 @@ impl Standalone {
         Ok((Some(position), written))
     }
 
-    async fn submit(&self, command: Command) -> Option<Result<Applied, String>> {
+    async fn submit(&self, command: Command) -> Option<Result<Applied, Failure>> {
         let changes = self.changes.lock().clone()?;
         let (reply, response) = oneshot::channel();
         changes.send(Change { command, reply }).await.ok()?;
@@ -264,7 +263,7 @@ impl LocalJournal {
 }
 
 impl Journal for LocalJournal {
-    fn begin(&self) -> BoxFuture<'_, Result<u64, String>> {
+    fn begin(&self) -> BoxFuture<'_, Result<u64, Failure>> {
         ready(Ok(LOCAL_TERM)).boxed()
     }
 
@@ -292,28 +291,20 @@ impl Journal for LocalJournal {
         self.keep_bytes > 0
     }
 
-    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>> {
+    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, Failure>> {
         let changes = std::mem::take(&mut checkpoint.changes).into_batch(checkpoint.shard);
         let index = checkpoint.index;
-        async move {
-            tokio::task::block_in_place(|| self.save_now(changes, index))
-                .map_err(|error| error.to_string())?;
-            Ok(true)
-        }
-        .boxed()
+        let save = move || self.save_now(changes, index).map(|()| true).map_err(Failure::transient);
+        async { tokio::task::block_in_place(save) }.boxed()
     }
 }
 
 impl Membership for Standalone {
     fn begin(self: Arc<Self>) -> Result<(), Error> {
         let host = &self.host;
-        if host.options.provisional.is_none()
-            && host.replicated.catalog.read_recursive().version() < SUPPORTED
-        {
-            let raised = futures::executor::block_on(
-                self.propose_until_applied(Command::RaiseVersion { version: SUPPORTED }),
-            );
-            raised.map_err(Error::Cluster)?;
+        if host.options.provisional.is_none() && host.catalog().version() < SUPPORTED {
+            let raised = self.propose_until_applied(Command::RaiseVersion { version: SUPPORTED });
+            futures::executor::block_on(raised).map_err(Error::cluster)?;
         }
         host.replicated.set_delivering(!host.options.is_quiet());
         host.update_runs();
@@ -321,7 +312,7 @@ impl Membership for Standalone {
         let led =
             shards().map(|(replica, directory)| supervisor::lead(host, replica, Some(directory.clone())));
         for led in futures::executor::block_on(join_all(led)) {
-            led.map_err(Error::Shard)?;
+            led.map_err(|why| Error::Shard(why.into()))?;
         }
         for (replica, directory) in shards() {
             host.spawn(supervisor::supervise(host.clone(), replica.clone(), directory.clone()));
@@ -329,17 +320,12 @@ impl Membership for Standalone {
         Ok(())
     }
 
-    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>> {
-        async {
-            match self.submit(command).await {
-                Some(applied) => applied.map_err(ChangeError::Rejected),
-                None => Err(ChangeError::Unavailable("the server is stopping".into())),
-            }
-        }
-        .boxed()
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
+        async { self.submit(command).await.unwrap_or_else(|| Err(transient!("the server is stopping"))) }
+            .boxed()
     }
 
-    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>> {
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
         async {
             match self.submit(command).await {
                 Some(applied) => applied,
@@ -376,7 +362,7 @@ impl Membership for Standalone {
         self.host.checkpoint().boxed()
     }
 
-    fn check_room(&self) -> store::Result<()> {
+    fn check_disk_space(&self) -> store::Result<()> {
         let Some(Shard { replica, journal }) = self.shards.first() else { return Ok(()) };
         let _order = replica.intake.lock();
         // A no-op entry.

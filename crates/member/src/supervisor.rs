@@ -6,6 +6,7 @@ use crate::wanted::Wanted;
 use catalog::Catalog;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
+use limits::{Failure, transient};
 use model::Level;
 use parking_lot::Mutex;
 use pipeline::task::{Restored, Task};
@@ -31,12 +32,12 @@ pub async fn lead(
     host: &Host,
     replica: &Replica,
     router: Option<Arc<Mutex<Directory>>>,
-) -> Result<u64, String> {
+) -> Result<u64, Failure> {
     let begun = Instant::now();
     let _held = replica.hold_checkpoints().await;
     let term = replica.journal.begin().await?;
     let led = replica.feed.lead().await;
-    let mut led = led.map_err(|_| "the server is stopping".to_owned())??;
+    let mut led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
     let own = std::mem::take(&mut led.directory);
     let directory = router.unwrap_or_default();
     {
@@ -63,7 +64,7 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mu
         if !replica.intake.is_open() {
             runs = None;
             if let Err(why) = lead(&host, &replica, Some(directory.clone())).await {
-                tracing::error!(shard = replica.shard, why, "cannot restore the shard; retrying");
+                tracing::error!(shard = replica.shard, %why, "cannot restore the shard; retrying");
             }
         }
         let wait = match replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
@@ -94,7 +95,7 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<Arc<Wan
 
 /// Gives the catalog's resets to the alert nodes, if they or the tasks have changed. Returns false if that failed.
 async fn log_resets(host: &Host, replica: &Replica, wanted: &Wanted, has_new_tasks: bool) -> bool {
-    let resets = host.replicated.catalog.read_recursive().resets().clone();
+    let resets = host.catalog().resets().clone();
     let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
     if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_tasks {
         return true;
@@ -129,8 +130,7 @@ async fn log_resets(host: &Host, replica: &Replica, wanted: &Wanted, has_new_tas
 /// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
 /// entries at those indexes would count as duplicates. Returns false if leadership was lost.
 async fn pad_log(host: &Host, replica: &Replica) -> bool {
-    let published =
-        host.replicated.catalog.read_recursive().taken_of(replica.shard).map_or(0, |last| last.index);
+    let published = host.catalog().taken_of(replica.shard).map_or(0, |last| last.index);
     let no_op = TaskEntry::Stop { task: String::new() };
     loop {
         let missing = published.saturating_sub(replica.feed.committed());
@@ -190,10 +190,10 @@ async fn start(
     run: &Run,
     task: &Arc<Task>,
 ) -> Option<(String, Option<Run>, TaskEntry)> {
-    let restored = restored(&host.replicated.catalog.read_recursive(), task);
+    let restored = restored(&host.catalog(), task);
     let sources = host.effects.read_sources(task).await.inspect_err(|why| {
         let shard = replica.shard;
-        tracing::error!(shard, task = id, why, "cannot start the task in this shard; retrying");
+        tracing::error!(shard, task = id, %why, "cannot start the task in this shard; retrying");
     });
     let entry = TaskEntry::Start { run: run.encode(), restored, sources: sources.ok()? };
     Some((id.to_owned(), Some(run.clone()), entry))

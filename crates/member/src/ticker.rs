@@ -60,7 +60,7 @@ async fn write_tick(host: &Host, shard: u32) {
 async fn log_tick(host: &Host, shard: u32, idle: Option<i64>) {
     let Some(replica) = host.replica(shard) else { return };
     if let Err(why) = replica.log_other(|clock| Other::Tick(Tick { clock, idle })).await {
-        tracing::debug!(shard, why, "the tick of a shard was not logged; retrying");
+        tracing::debug!(shard, %why, "the tick of a shard was not logged; retrying");
     }
 }
 

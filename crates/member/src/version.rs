@@ -14,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const _: () = assert!(SUPPORTED == store::format::NEWEST && catalog::version::BASE == store::format::INITIAL);
 
 pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
-    let current = host.replicated.catalog.read_recursive().version();
+    let current = host.catalog().version();
     ClusterVersion { current, supported: SUPPORTED, members: membership.member_versions() }
 }
 
@@ -25,7 +25,7 @@ pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
         if version > seen.current && membership.ready(Duration::ZERO).await.is_ok() {
             match membership.change(Command::RaiseVersion { version }).await {
                 Ok(_) => tracing::info!(version, "raised the cluster version"),
-                Err(error) => tracing::debug!(version, ?error, "cannot raise the cluster version; retrying"),
+                Err(error) => tracing::debug!(version, %error, "cannot raise the cluster version; retrying"),
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -2,6 +2,7 @@
 
 use catalog::Task;
 use cluster::MemberId;
+use limits::{Failure, permanent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -117,20 +118,21 @@ pub fn encode<T: Serialize>(value: &T) -> bytes::Bytes {
     postcard::to_extend(value, vec![VERSION]).expect("plain values always encode").into()
 }
 
-pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Failure> {
     decode_after(bytes, 0)
 }
 
 /// Decodes after skipping `skipped` bytes that follow the version.
-pub(crate) fn decode_after<T: DeserializeOwned>(bytes: &[u8], skipped: usize) -> Result<T, String> {
+pub(crate) fn decode_after<T: DeserializeOwned>(bytes: &[u8], skipped: usize) -> Result<T, Failure> {
     let plain = match bytes.split_first() {
         Some((&VERSION, plain)) => plain.get(skipped..).unwrap_or_default(),
         Some((other, _)) => {
-            return Err(format!(
+            return Err(permanent!(
                 "a message of another member has version {other}, this member reads {VERSION}: upgrade all to one version"
             ));
         }
-        None => return Err("a message of another member is empty".to_owned()),
+        None => return Err(permanent!("a message of another member is empty")),
     };
-    postcard::from_bytes(plain).map_err(|error| format!("cannot read a message of another member: {error}"))
+    postcard::from_bytes(plain)
+        .map_err(|error| permanent!("cannot read a message of another member: {error}"))
 }

@@ -5,8 +5,8 @@ use config::Config;
 use config::tables::Collectd;
 use engine::UdpSettings;
 use inputs::collectd::{Reader, Security, Types, Users};
-use listeners::Listeners;
-use listeners::Source;
+use limits::Failure;
+use listeners::{Listeners, Source};
 use std::fs::ReadDir;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
                 dropped = reader.packet(packet, lines)?;
                 Ok(())
             })?;
-            dropped.map_or(Ok(None), Err)
+            dropped.map_or(Ok(None), |why| Err(Failure::permanent(why)))
         }),
     };
     let settings = UdpSettings {
@@ -42,7 +42,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
         read_buffer: size(table.read_buffer),
         ..UdpSettings::default()
     };
-    listeners.listen_udp(&source, &settings)
+    Ok(listeners.listen_udp(&source, &settings)?)
 }
 
 pub fn reader(table: &Collectd) -> Result<Reader, String> {

@@ -34,5 +34,5 @@ pub fn open(
     };
     let tls = options::opentsdb_tls(config)?
         .map(|tls| -> OpenTls { Arc::new(move |stream| Box::pin(api::open_tls(tls.clone(), stream))) });
-    listeners.listen_tcp(&source, Some(http), tls)
+    Ok(listeners.listen_tcp(&source, Some(http), tls)?)
 }

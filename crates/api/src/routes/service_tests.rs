@@ -44,7 +44,7 @@ pub async fn run(mut call: Call) -> Reply {
     };
     let name = call.rest(PREFIX);
     let Some(result) = call.server.engine.test_service(name, &options).await else { return unknown(name) };
-    let message = result.as_ref().err().cloned().unwrap_or_default();
+    let message = result.as_ref().err().map(ToString::to_string).unwrap_or_default();
     Reply::compact(&json!(api_types::TestResult { success: result.is_ok(), message }))
 }
 

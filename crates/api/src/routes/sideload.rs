@@ -7,6 +7,6 @@ use http::StatusCode;
 pub async fn reload(call: Call) -> Reply {
     match call.server.engine.reload_sources().await {
         Ok(()) => Reply::no_content(),
-        Err(why) => Reply::error(StatusCode::INTERNAL_SERVER_ERROR, &why),
+        Err(why) => Reply::error(StatusCode::INTERNAL_SERVER_ERROR, &why.to_string()),
     }
 }

@@ -8,6 +8,6 @@ use http::StatusCode;
 pub async fn renew(call: Call) -> Reply {
     match call.server.listeners.renew_subscriptions().await {
         Ok(()) => Reply::no_content(),
-        Err(error) => Reply::error(StatusCode::INTERNAL_SERVER_ERROR, &error),
+        Err(error) => Reply::error(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
     }
 }

@@ -156,9 +156,8 @@ impl Session {
         let log = Log { effects: &self.effects, start: &self.start };
         let mut round = Round::default();
         loop {
-            match exchange(&mut self.calls, (agent, input), snapshots, next, &log, &mut round).await? {
-                Ok(()) => {}
-                Err(NotLogged) => return Ok(Err(NotLogged)),
+            if exchange(&mut self.calls, (agent, input), snapshots, next, &log, &mut round).await?.is_err() {
+                return Ok(Err(NotLogged));
             }
             let pause = Duration::from_secs_f64(round.snapshot.len() as f64 / SNAPSHOT_BYTES_PER_SECOND);
             let pause = pause.min(PAUSE_MAX);
@@ -307,17 +306,12 @@ async fn task_ended(effects: Weak<Effects>, start: Arc<Call>) {
         sleep(TASK_POLL_INTERVAL).await;
         let Some(effects) = effects.upgrade() else { return };
         let Some(home) = effects.home() else { return };
-        let runs = home
-            .running(&start.task)
+        let runs = (home.find_task)(&start.task)
             .is_some_and(|task| task.failure().is_none() && task.names.contains(&start.node));
         if !runs {
             return;
         }
     }
-}
-
-pub async fn report_gone(effects: &Weak<Effects>, term: u64, start: &Call) {
-    report(effects, term, start, End::Gone).await;
 }
 
 /// Notifies the node that its agent has ended, unless the shard has moved or the server is stopping. In that case the shard's
@@ -365,6 +359,6 @@ impl Effects {
     /// Notifies a node that its agent from an earlier process or leadership term is gone.
     pub(crate) fn lose_agent(&self, start: Arc<Call>) {
         let (effects, term) = (self.weak.clone(), self.term(start.identity.shard));
-        self.runtime.spawn(async move { report_gone(&effects, term, &start).await });
+        self.runtime.spawn(async move { report(&effects, term, &start, End::Gone).await });
     }
 }

@@ -3,6 +3,7 @@
 
 use super::parts::compress;
 use flate2::read::GzDecoder;
+use limits::{Failure, permanent};
 use line::scan::LineScan;
 use pipeline::node::{Call, Influx, Request};
 use pipeline::nodes::influxdb_out::Refused;
@@ -74,7 +75,7 @@ fn portable(precision: &str) -> (&str, i64) {
 }
 
 /// The request for calls from [`take_next`], of which there must be at least one.
-pub async fn request(calls: &[Arc<Call>]) -> Result<Influx, String> {
+pub async fn request(calls: &[Arc<Call>]) -> Result<Influx, Failure> {
     let is_portable = |write: Write<'_>| portable(write.destination[4]).0 == write.destination[4];
     if let [call] = calls
         && let Request::Influx { what, .. } = &call.request
@@ -83,20 +84,21 @@ pub async fn request(calls: &[Arc<Call>]) -> Result<Influx, String> {
         return Ok(what.clone());
     }
     let calls = calls.to_vec();
-    tokio::task::spawn_blocking(move || merge(&calls)).await.map_err(|error| error.to_string())?
+    tokio::task::spawn_blocking(move || merge(&calls)).await.map_err(Failure::permanent)?
 }
 
-fn merge(calls: &[Arc<Call>]) -> Result<Influx, String> {
+fn merge(calls: &[Arc<Call>]) -> Result<Influx, Failure> {
     let writes: Vec<Write<'_>> = calls.iter().filter_map(|call| Write::of(call)).collect();
-    let [_, db, rp, consistency, precision] = writes.first().ok_or("there is no write")?.destination;
+    let [_, db, rp, consistency, precision] =
+        writes.first().ok_or_else(|| permanent!("there is no write"))?.destination;
     let mut text = Vec::new();
     for write in &writes {
         let read = GzDecoder::new(write.lines).read_to_end(&mut text);
-        read.map_err(|error| format!("the points cannot be read: {error}"))?;
+        read.map_err(|error| permanent!("the points cannot be read: {error}"))?;
     }
     let (precision, factor) = portable(precision);
     if factor != 1 {
-        text = scale_times(&text, factor).ok_or("a point has no timestamp")?;
+        text = scale_times(&text, factor).ok_or_else(|| permanent!("a point has no timestamp"))?;
     }
     Ok(Influx::Write {
         db: db.to_owned(),

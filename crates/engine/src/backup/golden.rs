@@ -45,7 +45,7 @@ fn backup(state: &State) -> Vec<u8> {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (sender, mut chunks) = mpsc::channel(1);
     let only = Arc::new(Mutex::new(())).try_lock_owned().unwrap();
-    let mut out = Chunks { sender, runtime: runtime.handle().clone(), chunk: Vec::new(), _only: only };
+    let mut out = Chunks { sender, runtime: runtime.handle().clone(), chunk: Vec::new(), _guard: only };
     write_all(state, 2, &mut out).unwrap();
     chunks.try_recv().unwrap().unwrap().to_vec()
 }

@@ -1,9 +1,10 @@
-//! Brings a backup into an empty data directory, whose server then goes on alone or founds a cluster.
+//! Restores a backup into an empty data directory, whose server then runs standalone or bootstraps a cluster.
 
 use super::{CATALOG, CHECKPOINTS, Checksum, END, HEAD, shard_of};
 use catalog::Catalog;
 use catalog::key::Key;
 use cluster::raft::{Position, local_position};
+use limits::{Failure, permanent};
 use member::clustered::member_id;
 use member::clustered::replica::read_pairs;
 use member::replicated::load_catalog;
@@ -20,15 +21,15 @@ const DAMAGED: &str = "the backup is damaged";
 const TRUNCATED: &str =
     "the backup is not complete: the file is truncated. Copy it again, or restore another backup";
 
-/// Bytes that are written to the store together.
-const TOGETHER_BYTES: usize = 4 << 20;
+/// Size of one write to the store.
+const BATCH_BYTES: usize = 4 << 20;
 
-/// The folder of the data directory in which everything is made before it takes its place.
+/// The subdirectory in which the data is built before it is moved into place.
 const UNFINISHED: &str = "restoring";
 
 /// Checks a backup without writing anything. The error says what to do.
-pub fn verify(mut from: impl Read) -> Result<(), String> {
-    read_head(&mut from)?;
+pub fn verify(mut from: impl Read) -> Result<(), Failure> {
+    read_header(&mut from)?;
     let version_key = [&[CATALOG], &*Key::Version.encode()].concat();
     let mut version = None;
     read_body(from, |key, value| {
@@ -37,69 +38,66 @@ pub fn verify(mut from: impl Read) -> Result<(), String> {
         }
         Ok(())
     })?;
-    Catalog::load(version).map(drop).map_err(text)
+    Catalog::load(version).map(drop).map_err(Failure::permanent)
 }
 
 /// Until it has succeeded, no server starts with the data directory. The error says what to do.
-pub fn restore(data_dir: &DataDir, server_id: &str, mut from: impl Read) -> Result<(), String> {
-    read_head(&mut from)?;
-    if !data_dir.begin_restore().map_err(text)? {
+pub fn restore(data_dir: &DataDir, server_id: &str, mut from: impl Read) -> Result<(), Failure> {
+    read_header(&mut from)?;
+    if !data_dir.begin_restore().map_err(Failure::transient)? {
         let path = data_dir.path().display();
-        return Err(format!("the data directory {path} is in use: restore into an empty one"));
+        return Err(permanent!("the data directory {path} is in use: restore into an empty one"));
     }
     let unfinished = data_dir.path().join(UNFINISHED);
     let made = make(&unfinished, member_id(server_id).unwrap_or_default(), from).and_then(|version| {
-        data_dir.format().raise(version).map_err(text)?;
-        fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(text)?;
-        fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(text)?;
-        data_dir.end_restore().map_err(text)
+        data_dir.format().raise(version).map_err(Failure::transient)?;
+        fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(Failure::transient)?;
+        fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
+        data_dir.end_restore().map_err(Failure::transient)
     });
     // Nothing but this function reads it.
     let _ = fs::remove_dir_all(&unfinished);
     made
 }
 
-fn text(error: impl std::fmt::Display) -> String {
-    error.to_string()
-}
-
-fn read_head(from: &mut impl Read) -> Result<(), String> {
+fn read_header(from: &mut impl Read) -> Result<(), Failure> {
     let mut head = Vec::new();
-    from.take(HEAD.len() as u64).read_to_end(&mut head).map_err(text)?;
+    from.take(HEAD.len() as u64).read_to_end(&mut head).map_err(Failure::transient)?;
     let name = &HEAD[..HEAD.len() - 2];
     let format = |head: &[u8]| String::from_utf8_lossy(head[name.len()..].trim_ascii()).into_owned();
     if head == HEAD {
         Ok(())
     } else if head.starts_with(name) && head.len() < HEAD.len() {
-        Err(TRUNCATED.to_owned())
+        Err(Failure::permanent(TRUNCATED))
     } else if head.starts_with(name) {
-        Err(format!(
+        Err(permanent!(
             "the backup has format {}, but this build reads format {}: install the release that wrote it",
             format(&head),
             format(HEAD)
         ))
     } else {
-        Err("the file is not a Farad backup; kapacitorctl import reads the database of a Kapacitor"
-            .to_owned())
+        Err(permanent!(
+            "the file is not a Farad backup; kapacitorctl import reads the database of a Kapacitor"
+        ))
     }
 }
 
 /// Passes each key and value to `each`, and checks that the checksum of all of them ends the backup.
 fn read_body(
     from: impl Read,
-    mut each: impl FnMut(Vec<u8>, Vec<u8>) -> Result<(), String>,
-) -> Result<(), String> {
+    mut each: impl FnMut(Vec<u8>, Vec<u8>) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     let (mut result, mut complete, mut sum) = (Ok(()), false, Checksum::default());
     let read = read_pairs(from, |key, value| {
         // After an error the rest is only read.
         if result.is_ok() {
             result = match &*key {
-                _ if complete => Err(DAMAGED.to_owned()),
+                _ if complete => Err(Failure::permanent(DAMAGED)),
                 END if value == sum.bytes() => {
                     complete = true;
                     Ok(())
                 }
-                END => Err(DAMAGED.to_owned()),
+                END => Err(Failure::permanent(DAMAGED)),
                 _ => {
                     sum.add(&key, &value);
                     each(key, value)
@@ -109,31 +107,33 @@ fn read_body(
     });
     result?;
     match read {
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(DAMAGED.to_owned()),
-        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(text(error)),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(Failure::permanent(DAMAGED)),
+        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(Failure::transient(error)),
         _ if complete => Ok(()),
-        _ => Err(TRUNCATED.to_owned()),
+        _ => Err(Failure::permanent(TRUNCATED)),
     }
 }
 
 /// Returns the cluster version of the backup.
-fn make(dir: &Path, me: u64, from: impl Read) -> Result<u32, String> {
+fn make(dir: &Path, me: u64, from: impl Read) -> Result<u32, Failure> {
     if dir.exists() {
-        fs::remove_dir_all(dir).map_err(text)?;
+        fs::remove_dir_all(dir).map_err(Failure::transient)?;
     }
-    fs::create_dir(dir).map_err(text)?;
-    let state = State::open(dir.join("state")).map_err(text)?;
+    fs::create_dir(dir).map_err(Failure::transient)?;
+    let state = State::open(dir.join("state")).map_err(Failure::transient)?;
     let mut writer = Writer { state: &state, me, batch: Batch::new(), shards: Vec::new() };
     read_body(from, |key, value| writer.take(key, value))?;
     writer.write()?;
     let shards = writer.shards;
-    state.flush().map_err(text)?;
+    state.flush().map_err(Failure::transient)?;
     // A newer version may have written it.
-    let version = load_catalog(&state).map_err(text)?.version();
-    // The logs go on behind the checkpoints.
-    let (log, _) = Log::open(dir.join("log"), Options::default()).map_err(text)?;
+    let version = load_catalog(&state).map_err(Failure::permanent)?.version();
+    // The logs continue after the checkpoints.
+    let (log, _) = Log::open(dir.join("log"), Options::default()).map_err(Failure::transient)?;
     for (shard, index) in shards {
-        log.purge(group(shard), index).and_then(|written| log.wait_durable(written)).map_err(text)?;
+        log.purge(group(shard), index)
+            .and_then(|written| log.wait_durable(written))
+            .map_err(Failure::transient)?;
     }
     Ok(version)
 }
@@ -147,25 +147,25 @@ struct Writer<'s> {
 }
 
 impl Writer<'_> {
-    fn take(&mut self, key: Vec<u8>, mut value: Vec<u8>) -> Result<(), String> {
+    fn take(&mut self, key: Vec<u8>, mut value: Vec<u8>) -> Result<(), Failure> {
         let (family, key) = match key.split_first() {
             Some((&CHECKPOINTS, key)) => (Family::Checkpoints, key),
             Some((&CATALOG, key)) => (Family::Control, key),
-            _ => return Err(DAMAGED.to_owned()),
+            _ => return Err(Failure::permanent(DAMAGED)),
         };
         if family == Family::Checkpoints
             && let Some(shard) = shard_of(key).filter(|_| key[4..] == *POSITION)
         {
             // The members that had the shard are gone.
-            let index = Position::decode(&value).map_err(text)?.id.index;
+            let index = Position::decode(&value).map_err(Failure::permanent)?.id.index;
             value = local_position(self.me, index).encode();
             self.shards.push((shard, index));
         }
         self.batch.put(family, key.to_vec(), value);
-        if self.batch.bytes() >= TOGETHER_BYTES { self.write() } else { Ok(()) }
+        if self.batch.bytes() >= BATCH_BYTES { self.write() } else { Ok(()) }
     }
 
-    fn write(&mut self) -> Result<(), String> {
-        self.state.write(&std::mem::take(&mut self.batch), false).map_err(text)
+    fn write(&mut self) -> Result<(), Failure> {
+        self.state.write(&std::mem::take(&mut self.batch), false).map_err(Failure::transient)
     }
 }

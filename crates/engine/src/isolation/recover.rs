@@ -3,6 +3,7 @@
 
 use crate::engine::Engine;
 use catalog::Command;
+use limits::Failure;
 use member::membership::WriteTarget;
 use shard::clock::wall;
 use status::ClusterError;
@@ -43,7 +44,7 @@ impl Engine {
         if let Err(why) = self.replace_with(&isolated).await {
             self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
             self.force_standalone.send_replace(false);
-            return Err(ClusterError::Unavailable(why));
+            return Err(ClusterError::Unavailable(why.into()));
         }
         isolated.stop(STOP_TIMEOUT).await;
         tracing::warn!(
@@ -54,14 +55,14 @@ impl Engine {
     }
 
     /// Makes the next start bootstrap a new cluster from the isolated engine's state.
-    async fn replace_with(&self, isolated: &Engine) -> Result<(), String> {
+    async fn replace_with(&self, isolated: &Engine) -> Result<(), Failure> {
         let (member, cluster) = (self.host.replicated.me, uuid::Uuid::new_v4().to_string());
         isolated.membership.propose_until_applied(Command::Recover { member, cluster, now: wall() }).await?;
-        self.data_dir.replace_at_next_open().map_err(|error| error.to_string())
+        self.data_dir.replace_at_next_open().map_err(Failure::transient)
     }
 
     async fn wait_isolated(&self) -> Arc<Engine> {
-        let mut isolated = self.alone.subscribe();
+        let mut isolated = self.isolated.subscribe();
         // The sender lives as long as the engine.
         let found = isolated.wait_for(Option::is_some).await.ok().and_then(|isolated| isolated.clone());
         found.unwrap_or_else(|| unreachable!("the value was there"))

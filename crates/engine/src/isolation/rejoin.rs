@@ -5,6 +5,7 @@ use crate::engine::Engine;
 use catalog::Command;
 use catalog::rejoin::Merged;
 use futures::future::try_join_all;
+use limits::{Failure, transient};
 use member::batches::command_parts;
 use member::fork::Begin;
 use member::host::Host;
@@ -40,7 +41,7 @@ pub struct Rejoined {
 
 impl Engine {
     /// Backfills everything to the cluster. Safe to cancel and retry: data that has already arrived is deduplicated.
-    pub(super) async fn rejoin(&self, isolated: &Engine) -> Result<Rejoined, String> {
+    pub(super) async fn rejoin(&self, isolated: &Engine) -> Result<Rejoined, Failure> {
         tracing::info!("quorum is restored: backfilling the points that this member accepted while isolated");
         let points = self.backfill_all(isolated).await?;
         self.membership.set_write_target(WriteTarget::Cluster);
@@ -48,7 +49,8 @@ impl Engine {
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.
-    async fn backfill_all(&self, isolated: &Engine) -> Result<u64, String> {
+    async fn backfill_all(&self, isolated: &Engine) -> Result<u64, Failure> {
+        let cluster = self.cluster().map_err(Failure::permanent)?;
         let Begin { first: mut next, mut levels, last_delivery } =
             Begin::load(&isolated.host.recovery.state)?;
         let (mut points, mut is_last) = (0, isolated.options().is_quiet());
@@ -65,7 +67,7 @@ impl Engine {
             let upto: Vec<u64> =
                 next.iter().zip(&ends).map(|(next, end)| *end.min(&(next + ROUND_ENTRIES_MAX))).collect();
             if tokio::time::timeout(SETTLE_TIMEOUT, isolated.settle()).await.is_err() {
-                return Err("this member does not process the points that it accepted".to_owned());
+                return Err(transient!("this member does not process the points that it accepted"));
             }
             match fork {
                 Some(fork) => {
@@ -80,8 +82,8 @@ impl Engine {
             }
             self.membership.set_isolated(false);
             let shards = (0..).zip(next.iter().zip(&upto)).filter(|(_, (next, upto))| next <= upto);
-            let backfills = shards
-                .map(|(shard, (next, upto))| self.membership.backfill(&isolated.host, shard, *next..=*upto));
+            let backfills =
+                shards.map(|(shard, (next, upto))| cluster.backfill(&isolated.host, shard, *next..=*upto));
             points += try_join_all(backfills).await?.into_iter().sum::<u64>();
             let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();
             next = upto.iter().map(|upto| upto + 1).collect();
@@ -96,7 +98,7 @@ impl Engine {
     }
 
     /// Merges the isolated engine's journal and notification log after its command index `merged`, and advances `merged`.
-    async fn merge(&self, isolated: &Engine, fork: u64, merged: &mut u64) -> Result<(), String> {
+    async fn merge(&self, isolated: &Engine, fork: u64, merged: &mut u64) -> Result<(), Failure> {
         let alerts: Vec<Merged> = {
             let catalog = isolated.catalog();
             catalog.journal_after(std::mem::replace(merged, catalog.applied())).collect()
@@ -113,7 +115,7 @@ impl Engine {
     }
 
     /// Has the cluster send corrections for alerts that differ from what receivers were notified of. Returns their number.
-    async fn correct(&self) -> Result<u64, String> {
+    async fn correct(&self) -> Result<u64, Failure> {
         let me = self.host.replicated.me;
         for _ in 0..DIFFERENCE_CHECKS {
             if !self.wait_until_published().await {
@@ -122,7 +124,7 @@ impl Engine {
                 );
                 break;
             }
-            if self.host.replicated.catalog.read_recursive().differing(me).next().is_none() {
+            if self.catalog().differing(me).next().is_none() {
                 break;
             }
             // A shard whose leader is changing may not have published its events yet.
@@ -144,9 +146,9 @@ impl Engine {
         true
     }
 
-    async fn notify_differing(&self, me: cluster::MemberId) -> Result<u64, String> {
+    async fn notify_differing(&self, me: cluster::MemberId) -> Result<u64, Failure> {
         let differing: Vec<String> = {
-            let catalog = self.host.replicated.catalog.read_recursive();
+            let catalog = self.catalog();
             catalog.differing(me).map(|(topic, id)| format!("{id} ({topic})")).collect()
         };
         if !differing.is_empty() {
@@ -159,10 +161,8 @@ impl Engine {
         }
         loop {
             let limits = self.host.replicated.outbox_limits();
-            self.membership
-                .change(Command::EndRejoin { member: me, now: self.host.recovery.clock.wall(), limits })
-                .await
-                .map_err(|error| error.to_string())?;
+            let now = self.host.recovery.clock.wall();
+            self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;
             // Cluster version 2 corrects a limited number with each command.
             if self.catalog().heard_from(me).next().is_none() {
                 return Ok(differing.len() as u64);

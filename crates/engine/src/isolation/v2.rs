@@ -5,8 +5,8 @@ use crate::engine::Engine;
 use alert::v2::Heard;
 use catalog::Command;
 use effects::outlet::EVENTS_MAX;
-use member::fork;
-use member::fork::Levels;
+use limits::Failure;
+use member::fork::{self, Levels};
 use member::host::Host;
 use model::{Level, Name, Time};
 use shard::clock::wall;
@@ -22,7 +22,7 @@ impl Engine {
         isolated: &Host,
         levels: &mut Levels,
         last_delivery: u64,
-    ) -> Result<(), String> {
+    ) -> Result<(), Failure> {
         let (me, now) = (self.host.replicated.me, wall());
         let mut notified: Vec<(Name, Name, Heard)> = Vec::new();
         {

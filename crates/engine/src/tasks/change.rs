@@ -16,7 +16,7 @@ use tick::TaskType;
 /// A task as a request defines it.
 #[derive(Clone, Debug, Default)]
 pub struct NewTask {
-    /// Empty if the server is to make one up.
+    /// If empty, the server generates one.
     pub id: String,
     /// `None` if the script decides.
     pub kind: Option<TaskKind>,
@@ -42,7 +42,7 @@ pub struct TaskChange {
 }
 
 impl TaskChange {
-    /// It changes what the task does.
+    /// Whether it changes the task's behaviour.
     fn redefines(&self) -> bool {
         self.template_id.is_some() || self.script.is_some() || self.vars.is_some() || self.dbrps.is_some()
     }
@@ -74,21 +74,19 @@ impl Engine {
             id = uuid::Uuid::new_v4().to_string();
         }
         check_id(&id)?;
-        // Of a task with this id that was deleted. Not behind the lock: other tasks can change meanwhile.
+        // A deleted task may have had this id. Wait outside the lock, so that other tasks can change meanwhile.
         self.last_run_ended(&id).await;
         self.check_new(&id)?;
         if let Some(template) = &new.template_id {
             new.script = self.template_script(template, &new.script).await?;
         }
-        if new.script.is_empty() {
-            return Err(TaskError::Invalid("must provide TICKscript".into()));
-        }
+        require_script(&new.script)?;
         let twice = "both implicitly and explicitly";
-        // Nor this: a long script would hold up the short ones.
+        // Compile outside the lock too: a long script would delay the short ones.
         let functions = self.functions_for(&new.script).await;
         let checked =
             self.try_compile(|| check(&new.script, &new.vars, &new.dbrps, &functions, twice)).await??;
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         self.check_new(&id)?;
         self.check_task_memory(0, task_bytes(&new.script, &new.vars, &checked.dbrps))?;
         let task = task(&id, new, checked);
@@ -96,7 +94,7 @@ impl Engine {
         let outcome = self.propose(Command::CreateTask { task, now }).await?;
         let task = stored(outcome)?;
         if task.status == Status::Enabled {
-            self.start_task(&task).await?;
+            self.start_task(&task, Before::Nothing).await?;
         }
         self.stored_task(&id)
     }
@@ -117,9 +115,7 @@ impl Engine {
                 None => self.template_script(template, "").await?,
             };
         }
-        if new.script.is_empty() {
-            return Err(TaskError::Invalid("must provide TICKscript".into()));
-        }
+        require_script(&new.script)?;
         let functions = self.functions_for(&new.script).await;
         let twice = "both implicitly and explicitly";
         let checked = self.compile(|| check(&new.script, &new.vars, &new.dbrps, &functions, twice)).await?;
@@ -128,9 +124,7 @@ impl Engine {
             return Ok(Vec::new());
         }
         let (built, _) = self.prepare(&task, Before::Nothing).await?;
-        self.refuse_circles([&built])?;
-        self.check_running([&built])?;
-        self.refuse_unknown_services(&built)?;
+        self.check_start(&built)?;
         Ok(self.task_warnings(&built))
     }
 
@@ -141,7 +135,7 @@ impl Engine {
         }
     }
 
-    /// Refuses tasks that take too much memory. They have `now` bytes, and replace others of `before`.
+    /// Rejects tasks that exceed the memory limit. They have `now` bytes, and replace `before` bytes.
     pub(super) fn check_task_memory(&self, before: usize, now: usize) -> Result<(), TaskError> {
         let catalog = self.catalog();
         let templates = catalog.templates().map(|template| (&template.id, template.script.len()));
@@ -149,8 +143,7 @@ impl Engine {
         self.check_memory(limits::Share::Scripts, tasks.chain(templates), before, now)
     }
 
-    /// Changes a task. A running one goes on with its old script until it is enabled anew, as in
-    /// Kapacitor.
+    /// Changes a task. As in Kapacitor, a running task keeps its old script until it is enabled again.
     pub async fn update_task(
         &self,
         id: &str,
@@ -159,18 +152,18 @@ impl Engine {
         if change.status == Some(Status::Enabled) {
             self.last_run_ended(id).await;
         }
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         let before = self.stored_task(id)?;
         let new_id = change.id.clone().filter(|new| !new.is_empty() && *new != *before.id);
         if let Some(new) = &new_id {
             check_id(new)?;
-            // Found out now: further down the task is stopped already.
+            // Check before the task is stopped below.
             self.check_new(new)?;
         }
         self.follow_template(&before, &mut change).await?;
         let functions = match &change.script {
             Some(script) => self.functions_for(script).await,
-            // To disable a task must not take as long as its agent is silent.
+            // Disabling a task must not wait for an unresponsive agent.
             None => self.functions(),
         };
         let patch = match change.redefines() {
@@ -190,7 +183,7 @@ impl Engine {
             self.stop_task(id).await?;
         }
         if renamed {
-            // Its topics take the new name along, with all that is on its way to them.
+            // Its topics are renamed too, so its pending events must be published first.
             self.last_run_ended(id).await;
         }
         let name = before.id.clone();
@@ -202,7 +195,7 @@ impl Engine {
         }
         let starts = task.status == Status::Enabled && (stops || before.status == Status::Disabled || !runs);
         if starts {
-            self.start_task(&task).await?;
+            self.start_task(&task, Before::Nothing).await?;
         } else if task.status == Status::Disabled && !task.error.is_empty() {
             self.propose(Command::SetTaskError { id: task.id.clone(), error: String::new() }).await?;
         }
@@ -221,8 +214,7 @@ impl Engine {
         Ok(changed)
     }
 
-    /// Has a change of what a task does bring the script of its template, so that the catalog can refuse it if the
-    /// template has changed meanwhile.
+    /// Adds the template's script to a redefinition, so that the catalog can reject it if the template has changed meanwhile.
     async fn follow_template(
         &self,
         before: &catalog::Task,
@@ -254,7 +246,7 @@ impl Engine {
 
     /// Deletes a task; one that does not exist is no error.
     pub async fn delete_task(&self, id: &str) -> Result<(), TaskError> {
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         self.stop_task(id).await?;
         let ending = self.end_last_run(id);
         let id = id.into();
@@ -292,16 +284,20 @@ fn stored(applied: Applied) -> Result<catalog::Task, TaskError> {
     })
 }
 
+pub(super) fn require_script(script: &str) -> Result<(), TaskError> {
+    if script.is_empty() { Err(TaskError::invalid("must provide TICKscript")) } else { Ok(()) }
+}
+
 fn check_id(id: &str) -> Result<(), TaskError> {
     let checked = alert::check_new_name(id).and_then(|()| alert::check_task_id(id));
-    checked.map_err(|error| TaskError::Invalid(error.to_string()))
+    checked.map_err(TaskError::invalid)
 }
 
 /// As in Kapacitor, with advice.
-const NO_PLACE: &str = r#"must specify dbrp; set dbrps, or begin the script with dbrp "telegraf"."autogen""#;
+const NO_DBRP: &str = r#"must specify dbrp; set dbrps, or begin the script with dbrp "telegraf"."autogen""#;
 
 /// Advice when both the script and the request name databases.
-const ONE_PLACE: &str = "omit -dbrp, or remove the dbrp line from the script";
+const DUPLICATE_DBRP_ADVICE: &str = "omit -dbrp, or remove the dbrp line from the script";
 
 /// True if two scripts differ in their layout at most: clients send back what they were shown.
 fn is_same_script(one: &str, other: &str) -> bool {
@@ -318,13 +314,15 @@ fn check(
     functions: &Functions,
     twice: &str,
 ) -> Result<Checked, TaskError> {
-    // What the script says is judged first, then what the request says of it.
+    // Errors in the script take precedence over those in the request.
     let Checked { kind, dbrps: in_script } = Checked::of(compile_script(script, vars, functions)?);
     let dbrps = match (in_script.is_empty(), dbrps.is_empty()) {
         (false, false) => {
-            return Err(TaskError::Invalid(format!("cannot specify dbrp in {twice}; {ONE_PLACE}")));
+            return Err(TaskError::Invalid(format!(
+                "cannot specify dbrp in {twice}; {DUPLICATE_DBRP_ADVICE}"
+            )));
         }
-        (true, true) => return Err(TaskError::Invalid(NO_PLACE.into())),
+        (true, true) => return Err(TaskError::Invalid(NO_DBRP.into())),
         (true, false) => dbrps.to_vec(),
         (false, true) => in_script,
     };
@@ -352,7 +350,7 @@ fn patch(before: &catalog::Task, change: TaskChange, functions: &Functions) -> R
         (None, false) => before.dbrps.clone(),
     };
     let checked = check(text, vars, &dbrps, functions, "implicitly and explicitly")?;
-    // What stays the same is left out: somebody else may change it at the same time.
+    // Omit unchanged values: another client may change them concurrently.
     patch.kind = Some(checked.kind).filter(|kind| *kind != before.kind);
     patch.dbrps = Some(checked.dbrps).filter(|dbrps| *dbrps != before.dbrps);
     patch.vars = change.vars;
@@ -374,7 +372,7 @@ mod tests {
             let error = check(script, &BTreeMap::new(), &dbrps, &Functions::new(), twice)
                 .err()
                 .expect("it is refused");
-            assert_eq!(error.to_string(), format!("cannot specify dbrp in {twice}; {ONE_PLACE}"));
+            assert_eq!(error.to_string(), format!("cannot specify dbrp in {twice}; {DUPLICATE_DBRP_ADVICE}"));
         }
     }
 }

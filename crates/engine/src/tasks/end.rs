@@ -1,7 +1,6 @@
-//! The end of a task that was stopped. Points that it was given before are still run, and their events
-//! must find its topics with their handlers; whoever starts it again must find the levels that they
-//! leave. Behind a storm of alerts that takes a while, so it happens in the background: disabling is
-//! answered at once, only starting the same task again waits.
+//! Ends a stopped task. Its queued points are still processed, their events must find its topics and handlers, and its next
+//! run must find the resulting levels. During an alert storm that takes a while, so it happens in the background: disabling
+//! returns immediately, and only a restart of the same task waits.
 
 use crate::engine::Engine;
 use catalog::{Catalog, Command, Status, Task};
@@ -11,19 +10,19 @@ use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::time::Duration;
 
-/// Wait before topics that could not be closed are closed again.
-pub(super) const RETRY: Duration = Duration::from_secs(1);
+/// Delay before closing topics is retried.
+pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Engine {
-    /// Waits until nothing of an earlier run of a task is on its way, whichever member has stopped it.
+    /// Waits until the task's previous run has published all its events, whichever member stopped it.
     pub(super) async fn last_run_ended(&self, id: &str) {
         while self.end_last_run(id) && !self.host.is_stopping() {
             self.ending.ended(id).await;
         }
     }
 
-    /// Sees to the end of a task's last run, also when another member has stopped it, which may be gone. False:
-    /// it has ended.
+    /// Starts ending a task's last run, even if another member, which may be down, stopped it. Returns false if it has
+    /// already ended.
     pub(super) fn end_last_run(&self, id: &str) -> bool {
         let stopped = self.catalog().ending().get(id).copied();
         if let Some(index) = stopped.filter(|_| !self.ending.contains(id)) {
@@ -33,8 +32,8 @@ impl Engine {
         self.ending.contains(id)
     }
 
-    /// Closes the anonymous topics of a task, in the background, once all events that led to them are in.
-    /// `index` is that of the stop in the catalog's log.
+    /// Closes the anonymous topics of a task in the background, once all its events are published. `index` is that of the
+    /// stop in the catalog's log.
     pub(super) fn end_task(&self, id: &Name, topics: Vec<Name>, index: u64) {
         self.ending.add(id);
         let (id, published, engine) = (id.clone(), self.host.published(), self.weak.clone());
@@ -47,8 +46,8 @@ impl Engine {
         });
     }
 
-    /// Ends the tasks that had stopped when a process died, and whose topics are still open or whose alerts
-    /// still hold others back.
+    /// Ends the tasks that were stopping when a process died, and whose topics are still open or whose alerts still inhibit
+    /// others.
     pub(super) fn end_left_over(&self) {
         let mut left: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
         let catalog = self.catalog();
@@ -80,7 +79,7 @@ async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {
     while let Some(engine) = engine.upgrade() {
         if !engine.membership.settle(index, Settled::Published).await {
             drop(engine);
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
         if engine.catalog().ending().get(id).is_some_and(|now| *now != index) {
@@ -95,7 +94,7 @@ async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {
         }
         tracing::warn!(task = &**id, %error, "cannot close the topics of a task that has stopped; retrying");
         drop(engine);
-        tokio::time::sleep(RETRY).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 

@@ -14,13 +14,13 @@ impl Engine {
         self.host.effects.agents.known()
     }
 
-    /// The same. First asks those agents that a script needs and that have not answered yet.
+    /// Like [`Self::functions`], but first queries the agents that the script needs and that have not responded yet.
     pub async fn functions_for(&self, script: &str) -> Functions {
         self.host.effects.agents.known_for(script).await
     }
 
-    /// Refuses a task if an agent does not take the options that the script sets, or if another member lacks a function:
-    /// each member may have to run the task.
+    /// Rejects a task if an agent rejects its options, or if another member lacks a function: any member may have to run the
+    /// task.
     pub(super) async fn check_functions(&self, task: &Task) -> Result<(), TaskError> {
         let mut used = Vec::new();
         for (node, name) in task.graph.nodes.iter().zip(&task.names) {

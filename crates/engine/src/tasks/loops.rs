@@ -1,4 +1,4 @@
-//! Circles: a task that writes what it reads, by way of other tasks, would go round for ever.
+//! Detects loopback cycles: a task that reads what it writes, through other tasks, would run forever.
 
 use model::Origin;
 use pipeline::nodes::kapacitor_loopback::Target;
@@ -15,8 +15,8 @@ fn reaches(target: &Target, task: &Task) -> bool {
     }
 }
 
-/// A circle through a task, among those that run: the ids of its tasks, from the task to itself.
-pub fn circle(task: &Task, running: &[Arc<Task>]) -> Option<Vec<String>> {
+/// A cycle through a task, among those that run: the ids of its tasks, from the task to itself.
+pub fn cycle(task: &Task, running: &[Arc<Task>]) -> Option<Vec<String>> {
     let mut paths: Vec<(&Task, Vec<String>)> = vec![(task, vec![task.id.to_string()])];
     let mut seen: Vec<&str> = Vec::new();
     while let Some((at, path)) = paths.pop() {
@@ -34,10 +34,10 @@ pub fn circle(task: &Task, running: &[Arc<Task>]) -> Option<Vec<String>> {
     None
 }
 
-/// The error for a task that would close a circle.
-pub fn refusal(circle: &[String]) -> String {
+/// The error for a task that would close a cycle.
+pub fn refusal(cycle: &[String]) -> String {
     format!(
         "loop detected: with kapacitorLoopback points would cycle between tasks forever: {}; write to another database, retention policy or measurement, or disable one of these tasks first",
-        circle.join(" -> ")
+        cycle.join(" -> ")
     )
 }

@@ -1,12 +1,12 @@
-//! Has a running task go on as it is now defined. Nodes that the new definition does not change keep their state.
+//! Reloads a running task with its current definition. Unchanged nodes keep their state.
 
 use super::before::Before;
 use super::change::TaskChange;
-use super::end::RETRY;
+use super::end::RETRY_DELAY;
 use crate::engine::Engine;
 use crate::error::TaskError;
-use catalog::{Command, Status, TaskStart};
-use member::host::SETTLE;
+use catalog::{Command, Status};
+use member::host::SETTLE_TIMEOUT;
 use member::wire::Settled;
 use model::Name;
 use pipeline::reload::kept_nodes;
@@ -17,19 +17,20 @@ use std::sync::Arc;
 /// The nodes with a state of a task that was reloaded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reloaded {
-    /// Go on from the state that they had.
+    /// Nodes that keep their state.
     pub kept: Vec<Name>,
+    /// Nodes that start from scratch.
     pub anew: Vec<Name>,
 }
 
 impl Engine {
-    /// Has a task run as it is now defined, also one that is disabled. With `reset` all of its nodes begin anew. A
-    /// running task whose new definition cannot start goes on with the old one, and its error says so.
+    /// Runs a task with its current definition, even if it is disabled. With `reset` all nodes start from scratch. If the new
+    /// definition cannot start, a running task continues with the old one, and its error says so.
     pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, TaskError> {
-        // A member that has just started does not know yet what runs, and would begin everything anew.
-        self.ready().await.map_err(|error| TaskError::Unavailable(error.to_string()))?;
+        // A member that has just started does not know yet which tasks run, and would reset their state.
+        self.ready().await.map_err(TaskError::unavailable)?;
         let one = self.changing.lock().await;
-        self.know_runs().await?;
+        self.wait_for_runs().await?;
         let task = self.stored_task(id)?;
         let Some(before) = self.running(id).filter(|_| !reset) else {
             drop(one);
@@ -51,8 +52,8 @@ impl Engine {
         Ok(Reloaded::of(&now, &kept_nodes(&before, &now)))
     }
 
-    /// Has running tasks with one of these nodes take up what has changed in the configuration. They keep their definition
-    /// and their state.
+    /// Restarts the running tasks that have one of these nodes with the current configuration. They keep their definition and
+    /// state.
     pub(crate) async fn restart_tasks_with(&self, nodes: &[&str]) {
         let has_one = |task: &&Arc<Task>| task.graph.nodes.iter().any(|node| nodes.contains(&node.kind.name));
         for task in self.host.router.tasks().iter().filter(has_one) {
@@ -64,25 +65,24 @@ impl Engine {
     }
 
     async fn restart_unchanged(&self, before: &Task) -> Result<(), TaskError> {
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         let Some(run) = self.catalog().run(&before.id).cloned() else { return Ok(()) };
         let definition = Definition::decode(&run.definition).map_err(TaskError::Start)?;
         let (now, start) = self.prepare_as(definition, Before::Defined(before)).await?;
         for (node, why) in self.missing_endpoints(&now) {
             tracing::error!(task = &*now.id, node = &*node, why, "a node cannot post any more");
         }
-        let (id, TaskStart { continues, definition, topics }) = (before.id.clone(), start);
-        let index = self.propose(Command::StartTask { id, continues, definition, topics }).await?.index;
-        self.membership.settle(index, Settled::InForce).await;
+        self.commit_start(&before.id, start).await?;
         self.leave_topics(before, &now);
         Ok(())
     }
 
     /// Waits until this member knows all tasks that run.
-    pub(super) async fn know_runs(&self) -> Result<(), TaskError> {
+    pub(super) async fn wait_for_runs(&self) -> Result<(), TaskError> {
         let known = self.catalog().applied();
         let mut routed = self.host.runs.routed.subscribe();
-        let routed = tokio::time::timeout(SETTLE, routed.wait_for(|routed| *routed >= known)).await.is_ok();
+        let routed =
+            tokio::time::timeout(SETTLE_TIMEOUT, routed.wait_for(|routed| *routed >= known)).await.is_ok();
         if !routed {
             let text = "this member is still starting its tasks: try again, or ask another member";
             return Err(TaskError::Unavailable(text.to_owned()));
@@ -120,14 +120,14 @@ impl Engine {
                     return;
                 }
                 drop(engine);
-                tokio::time::sleep(RETRY).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         });
     }
 
-    /// Carries out what closes the topics that a task has left, but for those that it has again by now.
+    /// Closes the topics that a task has left, except those that it uses again by now.
     async fn close_left(&self, id: &str, commands: Vec<(Name, Command)>) {
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         let now = self.host.router.task(id);
         let is_left = |topic: &str| !now.iter().flat_map(|now| anonymous(now)).any(|now| now == topic);
         for (_, command) in commands.into_iter().filter(|(topic, _)| is_left(topic)) {
@@ -179,9 +179,9 @@ impl Reloaded {
     pub(super) fn of(task: &Task, kept: &[Option<usize>]) -> Reloaded {
         let nodes = task.graph.nodes.iter().zip(&task.names).zip(kept);
         let stateful = nodes.filter(|((node, _), _)| node.definition.is_stateful());
-        let (kept, anew): (Vec<_>, Vec<_>) =
+        let (kept, reset): (Vec<_>, Vec<_>) =
             stateful.map(|((_, name), from)| (name.clone(), from)).partition(|(_, from)| from.is_some());
         let names = |nodes: Vec<(Name, _)>| nodes.into_iter().map(|(name, _)| name).collect();
-        Reloaded { kept: names(kept), anew: names(anew) }
+        Reloaded { kept: names(kept), anew: names(reset) }
     }
 }

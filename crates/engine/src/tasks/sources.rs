@@ -1,8 +1,9 @@
-//! Reads the sources of sideload nodes again, and refuses tasks that would send points round in a circle.
+//! Reloads the sources of sideload nodes, and rejects tasks that would send points in a cycle.
 
 use super::loops;
 use crate::engine::Engine;
 use crate::error::TaskError;
+use limits::Failure;
 use member::host::queries::ReloadSources;
 use model::Name;
 use pipeline::task::Task;
@@ -10,15 +11,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Engine {
-    /// Has all sideload nodes read their sources again, on all members. A node whose source cannot be
-    /// read keeps what it has; the error is that of the first such one.
-    pub async fn reload_sources(&self) -> Result<(), String> {
+    /// Reloads the sources of all sideload nodes on all members. A node whose source cannot be read keeps its content.
+    /// Returns the first error.
+    pub async fn reload_sources(&self) -> Result<(), Failure> {
         let own = self.host.reload_sources().await;
         self.membership.command_all(&ReloadSources, own).await
     }
 
-    /// Refuses tasks through which points would go round, if all of them ran.
-    pub(crate) fn refuse_circles<'t>(
+    /// Rejects tasks that would form a cycle if all of them ran.
+    pub(crate) fn reject_cycles<'t>(
         &self,
         tasks: impl IntoIterator<Item = &'t Arc<Task>>,
     ) -> Result<(), TaskError> {
@@ -26,25 +27,25 @@ impl Engine {
         let running = self.host.router.tasks();
         let others = running.iter().filter(|task| !tasks.contains_key(&task.id));
         let all: Vec<Arc<Task>> = others.chain(tasks.values().copied()).cloned().collect();
-        match tasks.values().find_map(|task| loops::circle(task, &all)) {
-            Some(circle) => Err(TaskError::Start(loops::refusal(&circle))),
+        match tasks.values().find_map(|task| loops::cycle(task, &all)) {
+            Some(cycle) => Err(TaskError::Start(loops::refusal(&cycle))),
             None => Ok(()),
         }
     }
 
-    /// In a cluster another member may have started a task at the same time, so that there is a circle
-    /// now: of its tasks the last one that was started is stopped again.
-    pub(crate) async fn break_circle(&self, task: &Task) -> Result<(), TaskError> {
-        let Some(circle) = loops::circle(task, &self.host.router.tasks()) else { return Ok(()) };
+    /// Another member may have started a task concurrently and closed a cycle. Stops this task if it was the last of the
+    /// cycle to start.
+    pub(crate) async fn break_cycle(&self, task: &Task) -> Result<(), TaskError> {
+        let Some(cycle) = loops::cycle(task, &self.host.router.tasks()) else { return Ok(()) };
         let last = {
             let catalog = self.catalog();
             let revision = |id: &str| catalog.run(id).map_or(0, |run| run.revision);
-            circle.iter().all(|id| revision(id) <= revision(&task.id))
+            cycle.iter().all(|id| revision(id) <= revision(&task.id))
         };
         if !last {
             return Ok(());
         }
         self.stop_task(&task.id).await?;
-        Err(TaskError::Start(loops::refusal(&circle)))
+        Err(TaskError::Start(loops::refusal(&cycle)))
     }
 }

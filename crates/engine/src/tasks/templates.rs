@@ -2,7 +2,7 @@
 
 use super::Reloaded;
 use super::before::{Before, not_started};
-use super::change::Checked;
+use super::change::{Checked, require_script};
 use crate::definitions::task_bytes;
 use crate::engine::Engine;
 use crate::error::TaskError;
@@ -27,7 +27,7 @@ struct Restart {
 }
 
 impl Engine {
-    /// Defines a template. An empty id stands for one of the server's making.
+    /// Defines a template. If the id is empty, the server generates one.
     pub async fn create_template(&self, id: String, script: String) -> Result<Arc<Template>, TaskError> {
         let id = if id.is_empty() { uuid::Uuid::new_v4().to_string() } else { id };
         check_id(&id)?;
@@ -36,7 +36,7 @@ impl Engine {
         }
         let functions = self.functions_for(&script).await;
         let Checked { kind, .. } = self.try_compile(|| check(&script, &functions)).await??;
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         self.check_task_memory(0, script.len())?;
         let template = template(&id, kind, script);
         let command = Command::CreateTemplate { template, now: shard::clock::wall() };
@@ -58,8 +58,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Changes the id or the script of a template. Its tasks get the new script, and those that run go on with it. If
-    /// one of them cannot, nothing changes. Returns the tasks that were reloaded, too.
+    /// Changes the id or the script of a template. Its tasks get the new script, and running ones are reloaded. If one of
+    /// them cannot be, nothing changes. Also returns the reloaded tasks.
     pub async fn update_template(
         &self,
         id: &str,
@@ -78,9 +78,9 @@ impl Engine {
         script: Option<String>,
         vars: &BTreeMap<String, BTreeMap<String, Var>>,
     ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), TaskError> {
-        self.ready().await.map_err(|error| TaskError::Unavailable(error.to_string()))?;
-        let _one = self.changing.lock().await;
-        self.know_runs().await?;
+        self.ready().await.map_err(TaskError::unavailable)?;
+        let _guard = self.changing.lock().await;
+        self.wait_for_runs().await?;
         let before = self.stored_template(id)?;
         let new_id = new_id.unwrap_or_else(|| id.to_owned());
         check_id(&new_id)?;
@@ -109,9 +109,9 @@ impl Engine {
             }
             tasks.push(TemplateTask { id: task.id.clone(), modified: task.modified, start });
         }
-        self.refuse_circles(restarts.iter().map(|restart| &restart.now))?;
+        self.reject_cycles(restarts.iter().map(|restart| &restart.now))?;
         self.check_running(restarts.iter().map(|restart| &restart.now))?;
-        self.check_room()?;
+        self.check_disk_space()?;
         let template = template(&new_id, kind, script);
         let update = TemplateUpdate { id: id.into(), modified: before.modified, template, dbrps, tasks };
         let command = Command::UpdateTemplate { update, now: shard::clock::wall() };
@@ -132,7 +132,7 @@ impl Engine {
             if let Some(before) = before {
                 self.leave_topics(&before, &now);
             }
-            if let Err(error) = self.break_circle(&now).await {
+            if let Err(error) = self.break_cycle(&now).await {
                 let (id, error) = (now.id.clone(), error.to_string());
                 self.propose(Command::SetTaskError { id, error }).await?;
             }
@@ -164,7 +164,7 @@ impl Engine {
 
     /// Deletes a template; one that does not exist is no error. Its tasks keep its script.
     pub async fn delete_template(&self, id: &str) -> Result<(), TaskError> {
-        let _one = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         self.propose(Command::DeleteTemplate { id: id.into() }).await.map(drop)
     }
 
@@ -178,14 +178,12 @@ fn template(id: &str, kind: TaskKind, script: String) -> Template {
 }
 
 fn check(script: &str, functions: &Functions) -> Result<Checked, TaskError> {
-    if script.is_empty() {
-        return Err(TaskError::Invalid("must provide TICKscript".into()));
-    }
+    require_script(script)?;
     Ok(Checked::of(compile_template(script, functions)?))
 }
 
 fn check_id(id: &str) -> Result<(), TaskError> {
-    alert::check_new_name(id).map_err(|error| TaskError::Invalid(error.to_string()))
+    alert::check_new_name(id).map_err(TaskError::invalid)
 }
 
 fn cannot_follow(task: &str, error: &TaskError) -> TaskError {
@@ -217,7 +215,7 @@ mod tests {
         // Another member has read this, and starts it after the change.
         let before = engine.create_task(new).await.unwrap();
         engine.update_template("t", None, Some(script("httpOut('n')"))).await.unwrap();
-        engine.start_task(&before).await.unwrap();
+        engine.start_task(&before, Before::Nothing).await.unwrap();
         assert!(engine.endpoint("a", "n").await.is_some());
         engine.stop(Duration::from_secs(20)).await;
     }

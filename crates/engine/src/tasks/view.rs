@@ -1,4 +1,4 @@
-//! A task as the API shows it: its definition, status, graph and figures.
+//! A task as the API shows it: its definition, status, graph and statistics.
 
 use crate::engine::Engine;
 use alert::{Change, Lost};
@@ -30,30 +30,44 @@ pub struct TaskView {
     pub running: Option<Arc<Task>>,
     /// Points a second over the last seconds.
     pub throughput: f64,
-    /// Members that did not tell their part of the figures in time.
+    /// Members that did not report their statistics in time.
     pub missing: Vec<String>,
     /// The user-defined functions that scripts can use here.
     pub functions: Functions,
-    /// Its latest alerts that did not arrive, only of a task that was asked for alone.
+    /// Its latest undelivered alerts. Empty in lists of tasks.
     pub lost: Vec<(Change, Lost)>,
-    /// The figures of its nodes over all members. `None` for those of `running` alone.
+    /// The statistics of its nodes over all members. With `None`, the local ones of `running` apply.
     gathered: Option<Vec<NodeStats>>,
     /// The first shard in which it failed, and why.
     failed: Option<(u32, Failure)>,
     /// The first node that fails on every point.
     failing_node: Option<usize>,
-    /// Made when it is asked for, of a task that does not run.
+    /// Built on demand, for a task that does not run.
     built: OnceLock<Option<Arc<Task>>>,
 }
 
-/// The figures of one node, by Kapacitor's names, all of them integers.
-pub type NodeFigures = BTreeMap<&'static str, u64>;
+/// The statistics of one node, by Kapacitor's names, all of them integers.
+pub type NodeCounters = BTreeMap<&'static str, u64>;
 
-/// The figures of tasks by their ids, and the members that did not tell theirs.
-type AllFigures = (BTreeMap<String, TaskStats>, Vec<String>);
+/// The statistics of tasks by id, and the members that did not respond.
+type AllStats = (BTreeMap<String, TaskStats>, Vec<String>);
+
+/// The definition of a task, without this server's settings.
+pub(super) fn definition(task: &catalog::Task, functions: Functions) -> Definition {
+    Definition {
+        id: task.id.clone(),
+        dbrps: task.dbrps.iter().map(|dbrp| (dbrp.db.clone(), dbrp.rp.clone())).collect(),
+        script: task.script.clone(),
+        vars: task.vars.clone(),
+        deadman: Default::default(),
+        time_zone: String::new(),
+        memory_max: None,
+        functions,
+    }
+}
 
 impl TaskView {
-    /// A task in a replay, with its figures there.
+    /// A task in a replay, with its statistics there.
     pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, figures: TaskStats) -> TaskView {
         let (missing, functions, failed) = (Vec::new(), Functions::new(), figures.failed.clone());
         let failing_node = figures.failing_node(&running);
@@ -75,22 +89,9 @@ impl TaskView {
 
     /// The task that runs, or the one that would. `None` if it cannot be built.
     pub fn built(&self) -> Option<&Arc<Task>> {
-        self.running.as_ref().or_else(|| self.built.get_or_init(|| self.build()).as_ref())
-    }
-
-    fn build(&self) -> Option<Arc<Task>> {
-        let task = &self.task;
-        let definition = Definition {
-            id: task.id.clone(),
-            dbrps: task.dbrps.iter().map(|dbrp| (dbrp.db.clone(), dbrp.rp.clone())).collect(),
-            script: task.script.clone(),
-            vars: task.vars.clone(),
-            deadman: Default::default(),
-            time_zone: String::new(),
-            memory_max: None,
-            functions: self.functions.clone(),
-        };
-        definition.build(&pipeline::Server::default(), 1).ok()
+        let build =
+            || definition(&self.task, self.functions.clone()).build(&pipeline::Server::default(), 1).ok();
+        self.running.as_ref().or_else(|| self.built.get_or_init(build).as_ref())
     }
 
     /// It runs.
@@ -125,7 +126,7 @@ impl TaskView {
         )
     }
 
-    /// The graph in DOT: with figures when it runs.
+    /// The graph in DOT: with statistics when it runs.
     pub fn dot(&self, view: DotView) -> String {
         if let Some(running) = &self.running {
             let figures = OfRunning { view: self, task: running };
@@ -137,16 +138,16 @@ impl TaskView {
         }
     }
 
-    /// The figures of a node, when it runs.
+    /// The statistics of a node, when it runs.
     pub fn stats<'a>(&'a self, running: &'a Task, node: usize) -> &'a NodeStats {
         let gathered = self.gathered.as_ref().and_then(|gathered| gathered.get(node));
         gathered.unwrap_or_else(|| running.stats(node))
     }
 
-    /// The figures of every node by its name, when it runs.
-    pub fn node_stats(&self) -> Option<BTreeMap<String, NodeFigures>> {
+    /// The statistics of every node by its name, when it runs.
+    pub fn node_stats(&self) -> Option<BTreeMap<String, NodeCounters>> {
         let task = self.running.as_ref()?;
-        Some(node_figures_of(task, |node| self.stats(task, node)))
+        Some(node_counters_of(task, |node| self.stats(task, node)))
     }
 
     /// Why nodes could not use points, of those that could not, when it runs.
@@ -159,14 +160,14 @@ impl TaskView {
     }
 }
 
-/// The figures of every node by its name.
-pub fn node_figures_of<'s>(
+/// The statistics of every node by its name.
+pub fn node_counters_of<'s>(
     task: &Task,
     stats: impl Fn(usize) -> &'s NodeStats,
-) -> BTreeMap<String, NodeFigures> {
+) -> BTreeMap<String, NodeCounters> {
     let of_node = |node: usize| {
         let own = stats(node);
-        let mut figures = node_figures(task, node, own);
+        let mut figures = node_counters(task, node, own);
         // Kapacitor hands each `from` all points of the task, also those that it does not want.
         let below_source = task.operators[node].as_ref().is_some_and(|one| one.parents == [0]);
         let stats_in = if below_source { stats(0) } else { own };
@@ -178,9 +179,9 @@ pub fn node_figures_of<'s>(
     (0..task.names.len()).map(of_node).collect()
 }
 
-/// The figures that both the DOT graph and the statistics show.
-fn node_figures(task: &Task, node: usize, stats: &NodeStats) -> NodeFigures {
-    let mut figures = NodeFigures::from([
+/// The statistics that both the DOT graph and the statistics show.
+fn node_counters(task: &Task, node: usize, stats: &NodeStats) -> NodeCounters {
+    let mut figures = NodeCounters::from([
         ("avg_exec_time_ns", stats.avg_exec_ns()),
         ("errors", stats.errors.load(Relaxed)),
         ("working_cardinality", stats.working_cardinality()),
@@ -209,7 +210,7 @@ impl Figures for OfRunning<'_> {
             "avg_exec_time_ns" => (name, gofmt::duration(value as i64)),
             _ => (name, value.to_string()),
         };
-        node_figures(self.task, node, self.view.stats(self.task, node)).into_iter().map(text).collect()
+        node_counters(self.task, node, self.view.stats(self.task, node)).into_iter().map(text).collect()
     }
 
     fn edge(&self, parent: usize, _child: usize) -> u64 {
@@ -221,7 +222,7 @@ impl Engine {
     /// One task.
     pub async fn task(&self, id: &str) -> Option<TaskView> {
         let task = self.catalog().task(id).cloned()?;
-        let mut figures = self.figures(&[id.to_owned()]).await;
+        let mut figures = self.task_stats(&[id.to_owned()]).await;
         Some(TaskView { lost: self.lost_alerts(id), ..self.view(task, Some(&mut figures)) })
     }
 
@@ -234,28 +235,28 @@ impl Engine {
         lost.take(LOST_MAX).collect()
     }
 
-    /// The task that runs here under an id, without its figures on other members.
+    /// The task that runs here under an id, without its statistics on other members.
     pub fn running_task(&self, id: &str) -> Option<Arc<Task>> {
         self.host.router.task(id)
     }
 
     /// All tasks, in order of their ids.
     pub async fn task_views(&self) -> Vec<TaskView> {
-        self.views(Some(self.figures(&[]).await))
+        self.views(Some(self.task_stats(&[]).await))
     }
 
-    /// All tasks, in order of their ids, with the figures of this member alone.
+    /// All tasks, in order of their ids, with only this member's statistics.
     pub fn local_task_views(&self) -> Vec<TaskView> {
         self.views(None)
     }
 
-    fn views(&self, mut figures: Option<AllFigures>) -> Vec<TaskView> {
+    fn views(&self, mut figures: Option<AllStats>) -> Vec<TaskView> {
         let tasks: Vec<Arc<catalog::Task>> = self.catalog().tasks().cloned().collect();
         tasks.into_iter().map(|task| self.view(task, figures.as_mut())).collect()
     }
 
-    /// Takes the figures of the task out of `figures`.
-    fn view(&self, task: Arc<catalog::Task>, figures: Option<&mut AllFigures>) -> TaskView {
+    /// Removes the task's statistics from `figures`.
+    fn view(&self, task: Arc<catalog::Task>, figures: Option<&mut AllStats>) -> TaskView {
         let running = self.host.router.task(&task.id);
         let throughput = running.as_ref().map_or(0.0, |running| self.host.throughput.of(running));
         let failed = running.as_ref().and_then(|running| running.failure());
@@ -286,9 +287,9 @@ impl Engine {
         view
     }
 
-    /// The figures of tasks over all members, of all tasks when none is named.
-    async fn figures(&self, tasks: &[String]) -> AllFigures {
-        let mut all = self.host.figures(tasks).await;
+    /// The statistics of tasks over all members, of all tasks when none is named.
+    async fn task_stats(&self, tasks: &[String]) -> AllStats {
+        let mut all = self.host.task_stats(tasks).await;
         let Responses { received, missing } = self.membership.call_all(&GetTaskStats(tasks.to_vec())).await;
         for (_, (of_member, _)) in received {
             for (id, figures) in of_member {
@@ -322,14 +323,8 @@ impl Engine {
     pub async fn endpoint_bytes(&self, task: &str, endpoint: &str) -> Option<usize> {
         let node = self.endpoint_node(task, endpoint)?;
         let own = self.host.shown_bytes(task, node).await;
-        Some(
-            own + self
-                .membership
-                .call_all(&GetEndpointBytes(task.to_owned(), node))
-                .await
-                .values()
-                .sum::<usize>(),
-        )
+        let others = self.membership.call_all(&GetEndpointBytes(task.to_owned(), node)).await;
+        Some(own + others.values().sum::<usize>())
     }
 
     fn endpoint_node(&self, task: &str, endpoint: &str) -> Option<usize> {

@@ -7,22 +7,13 @@ use config::tables::Fluxtask;
 use effects::clusters::{Clusters, room};
 use flux::Sent;
 use influx::{Cluster, Credentials, Flux, Settings};
+use limits::{Failure, permanent};
 use member::host::Host;
 use model::Time;
 use std::sync::Arc;
 
 /// Memory that a run's response may use before it counts against the shared budget.
 const UNCOUNTED_RESPONSE_BYTES: usize = 1 << 20;
-
-pub struct Failure {
-    pub why: String,
-    /// A retry may succeed.
-    pub is_temporary: bool,
-}
-
-fn permanent_failure(why: String) -> Failure {
-    Failure { why, is_temporary: false }
-}
 
 /// Runs the script once and waits for it to finish. A script usually writes its own results.
 pub async fn attempt(
@@ -33,9 +24,9 @@ pub async fn attempt(
 ) -> Result<(), Failure> {
     let config = host.configuration.current.borrow().clone();
     let settings = &config.fluxtask;
-    let sent = flux::sent(&task.flux, &settings.secrets, succeeded).map_err(permanent_failure)?;
+    let sent = flux::sent(&task.flux, &settings.secrets, succeeded).map_err(Failure::Permanent)?;
     let clusters = host.effects.influx.load_full();
-    let cluster = cluster(&clusters, &config, &sent).map_err(permanent_failure)?;
+    let cluster = cluster(&clusters, &config, &sent)?;
     let (org, org_id) = match (&*sent.org, &*sent.org_id) {
         ("", "") => (&*settings.task_run_org, &*settings.task_run_orgid),
         given => given,
@@ -58,7 +49,7 @@ pub async fn attempt(
     executed.await.map_err(|error: influx::Error| {
         let secrets = settings.secrets.values().filter(|secret| !secret.is_empty());
         let why = secrets.fold(error.to_string(), |text, secret| text.replace(secret, "(hidden)"));
-        Failure { why, is_temporary: error.is_temporary() }
+        Failure::new(error.is_temporary(), why)
     })
 }
 
@@ -76,7 +67,7 @@ pub fn influxdb(settings: &Fluxtask, script: &str) -> Arc<str> {
 }
 
 /// The InfluxDB that the script names, or the configured default.
-fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster, String> {
+fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster, Failure> {
     let target = target(&config.fluxtask, sent);
     let credentials = match &*sent.token {
         "" => None,
@@ -90,14 +81,14 @@ fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster,
     } else if sent.host.is_empty() {
         Some(clusters.find(target)?)
     } else {
-        return Err(format!("the host {target:?} in the script must begin with http:// or https://"));
+        return Err(permanent!("the host {target:?} in the script must begin with http:// or https://"));
     };
     match known {
         Some(named) => Ok(named.cluster.with_credentials(credentials)),
         None => {
             let credentials = credentials.unwrap_or_default();
             let settings = Settings { urls: vec![target.to_owned()], credentials, ..Settings::default() };
-            Cluster::new(settings).map_err(|error| error.to_string())
+            Cluster::new(settings).map_err(Failure::permanent)
         }
     }
 }

@@ -2,14 +2,13 @@
 
 use catalog::{FluxLog, FluxRun, FluxStatus};
 use config::Config;
-use effects::clusters::Named;
-use flate2::Compression;
-use flate2::write::GzEncoder;
+use effects::clusters::{Named, failure};
+use effects::influx::parts::compress;
 use influx::{Bucket, Cluster, Error, Flux, Series, Write, quote_name, quote_text};
+use limits::{Failure, transient};
 use member::host::Host;
 use model::{Name, TagSet, Time, Value};
 use serde_json::json;
-use std::io::Write as _;
 use std::time::Duration;
 use template::number::format_time_rfc3339nano;
 use tokio::sync::Semaphore;
@@ -79,9 +78,7 @@ impl Location {
     }
 
     async fn try_write(&self, cluster: &Cluster, lines: &[u8]) -> Result<(), Error> {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        let compressed = encoder.write_all(lines).and_then(|()| encoder.finish());
-        let compressed = compressed.map_err(|error| Error::Settings(error.to_string()))?.into();
+        let compressed = compress(lines).into();
         match self.in_org() {
             Some(bucket) => cluster.write_bucket(bucket, compressed).await,
             None => {
@@ -144,7 +141,7 @@ fn format_time(time: Option<Time>) -> String {
     text
 }
 
-fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, String> {
+fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, Failure> {
     let id = format!("{:016x}", run.id);
     let log = run
         .log
@@ -163,7 +160,7 @@ fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, String> 
     let mut line = Vec::new();
     let time = run.started.or(run.finished).unwrap_or(run.scheduled_for);
     let fields = fields.iter().map(|(name, value)| (name, value.clone()));
-    pipeline::lines::put(&mut line, measurement, &tags, fields, time)?;
+    pipeline::lines::put(&mut line, measurement, &tags, fields, time).map_err(Failure::permanent)?;
     Ok(line)
 }
 
@@ -210,11 +207,11 @@ pub async fn record(host: &Host, task: u64, run: &FluxRun) {
         let written = async {
             let named = clusters.find(&config.fluxtask.task_run_influxdb)?;
             let line = line(&location.measurement, task, run)?;
-            location.write(&named.cluster, &line).await.map_err(|error| error.to_string())
+            location.write(&named.cluster, &line).await.map_err(failure)
         };
         let Err(why) = written.await else { return };
         let bucket = &location.bucket;
-        tracing::warn!(bucket, why, "cannot write the run of a Flux task to its history");
+        tracing::warn!(bucket, %why, "cannot write the run of a Flux task to its history");
         match wait {
             Some(wait) => tokio::time::sleep(Duration::from_secs(wait)).await,
             None => return,
@@ -223,7 +220,7 @@ pub async fn record(host: &Host, task: u64, run: &FluxRun) {
 }
 
 /// The finished runs of a task in the last [`LOOKBACK_DAYS`], latest first.
-pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Result<Vec<FluxRun>, String> {
+pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Result<Vec<FluxRun>, Failure> {
     let config = host.configuration.current.borrow().clone();
     let Some(location) = Location::of(&config) else { return Ok(Vec::new()) };
     let clusters = host.effects.influx.load_full();
@@ -238,7 +235,7 @@ pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Res
         // Nothing was written yet.
         Ok(Err(Error::Refused { status: 404, .. })) => Ok(Vec::new()),
         Ok(Err(Error::Query(why))) if why.contains("database not found") => Ok(Vec::new()),
-        Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("InfluxDB took longer than {READ_TIMEOUT:?}")),
+        Ok(Err(error)) => Err(failure(error)),
+        Err(_) => Err(transient!("InfluxDB took longer than {READ_TIMEOUT:?}")),
     }
 }

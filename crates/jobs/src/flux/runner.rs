@@ -3,11 +3,10 @@
 
 use super::attempt::{attempt, influxdb};
 use super::history::record;
-use super::{new_id, wall};
+use super::{new_run, wall};
 use catalog::{Catalog, Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask, MemberId, MemberStatus};
 use jiff::tz::TimeZone;
-use limits::Backoff;
-use member::error::ChangeError;
+use limits::{Backoff, Failure};
 use member::host::Host;
 use member::membership::Membership;
 use model::Time;
@@ -153,7 +152,7 @@ impl Runner {
         (starts, wait)
     }
 
-    async fn start(&mut self, start: Start) -> Result<(), ChangeError> {
+    async fn start(&mut self, start: Start) -> Result<(), Failure> {
         let Start { task, run, before, succeeded, influxdb } = start;
         let run = FluxRun {
             status: FluxStatus::Started,
@@ -219,17 +218,7 @@ fn next(
         tracing::warn!(task, missed, "too many runs of a Flux task were missed: the oldest are skipped");
     }
     let Some(&scheduled_for) = due.runs.first() else { return Next::Nothing };
-    let run = FluxRun {
-        id: new_id(now),
-        status: FluxStatus::Scheduled,
-        member: None,
-        scheduled_for,
-        requested: None,
-        started: None,
-        finished: None,
-        log: Vec::new(),
-    };
-    Next::Start(run, None)
+    Next::Start(new_run(scheduled_for, now), None)
 }
 
 /// Runs the script, and records the outcome in the catalog and the history.
@@ -244,8 +233,8 @@ async fn execute(
     let (mut attempts, mut backoff) = (1, ATTEMPT_BACKOFF);
     let ended = loop {
         match attempt(&host, task, &run, succeeded).await {
-            Err(failure) if failure.is_temporary && attempts < task.retry => {
-                log.push(entry(format!("Attempt {attempts} of {} failed: {}", task.retry, failure.why)));
+            Err(failure) if failure.is_transient() && attempts < task.retry => {
+                log.push(entry(format!("Attempt {attempts} of {} failed: {failure}", task.retry)));
                 tokio::time::sleep(backoff.fail()).await;
                 attempts += 1;
             }
@@ -255,9 +244,8 @@ async fn execute(
     run.status = if ended.is_ok() { FluxStatus::Success } else { FluxStatus::Failed };
     log.push(entry(format!("Completed({})", run.status.name())));
     if let Err(failure) = ended {
-        let (task, why) = (&task.name, &failure.why);
-        tracing::warn!(task, why, "a run of a Flux task failed");
-        log.push(entry(failure.why));
+        tracing::warn!(task = &task.name, why = %failure, "a run of a Flux task failed");
+        log.push(entry(failure.into()));
     }
     (run.finished, run.log) = (Some(wall()), log);
     let before = Some((FluxStatus::Started, run.member));

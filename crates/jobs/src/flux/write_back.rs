@@ -1,10 +1,9 @@
 //! Writes the result of a script as `to()` does, for an InfluxDB before 1.9, which has none.
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
+use effects::influx::parts::compress;
 use influx::{Cluster, Series, Write};
+use limits::{Failure, permanent};
 use model::{Name, TagSet, Value};
-use std::io::Write as _;
 
 const FIELD: &str = "_field";
 const VALUE: &str = "_value";
@@ -25,25 +24,21 @@ pub async fn is_needed(cluster: &Cluster) -> Result<bool, influx::Error> {
 /// Writes to `DATABASE/POLICY`.
 pub async fn write(cluster: &Cluster, bucket: &str, series: &Series) -> Result<(), influx::Error> {
     let (database, retention_policy) = bucket.split_once('/').unwrap_or((bucket, ""));
-    let failed =
-        |why: String| influx::Error::Query(format!("the result cannot be written to {bucket}: {why}"));
+    let failed = |why| influx::Error::Query(format!("the result cannot be written to {bucket}: {why}"));
     let to = Write { database, retention_policy, precision: "ns", ..Write::default() };
     let mut row = 0;
     while row < series.times.len() {
         let lines = lines(series, &mut row).map_err(failed)?;
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        let compressed = encoder.write_all(&lines).and_then(|()| encoder.finish());
-        let compressed = compressed.map_err(|error| failed(error.to_string()))?;
-        cluster.write(to, compressed.into()).await?;
+        cluster.write(to, compress(&lines).into()).await?;
     }
     Ok(())
 }
 
 /// Encodes the rows from `begin` on, and advances `begin` past them. All string columns become tags, except the measurement,
 /// the field and its value.
-fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, String> {
+fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, Failure> {
     let column = |name: &str| series.fields.iter().find(|(field, _)| field == name).map(|(_, column)| column);
-    let values = column(VALUE).ok_or("it has no column _value")?;
+    let values = column(VALUE).ok_or_else(|| permanent!("it has no column _value"))?;
     let mut lines = Vec::new();
     for (row, time) in series.times.iter().enumerate().skip(*begin) {
         if lines.len() >= WRITE_BYTES {
@@ -58,10 +53,11 @@ fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, String> {
         });
         let of_series = series.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
         let (field, tags): (Vec<_>, Vec<_>) = of_series.chain(strings).partition(|(name, _)| name == FIELD);
-        let (_, field) = field.first().ok_or("it has no column _field")?;
+        let (_, field) = field.first().ok_or_else(|| permanent!("it has no column _field"))?;
         let field = Name::from(field.as_str());
         let fields = [(&field, value)].into_iter();
-        pipeline::lines::put(&mut lines, &series.name, &TagSet::new(tags), fields, *time)?;
+        pipeline::lines::put(&mut lines, &series.name, &TagSet::new(tags), fields, *time)
+            .map_err(Failure::permanent)?;
     }
     Ok(lines)
 }

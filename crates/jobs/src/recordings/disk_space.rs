@@ -1,5 +1,6 @@
 //! The disk space that recordings may take.
 
+use limits::{Failure, transient};
 use recording::Folder;
 use std::path::{Path, PathBuf};
 
@@ -20,8 +21,8 @@ pub struct DiskQuota {
 
 impl DiskQuota {
     /// Fails if there is no space for a new recording.
-    pub fn new(folder: &Folder, path: &Path, bytes_max: u64) -> Result<DiskQuota, String> {
-        let files = folder.list().map_err(|error| error.to_string())?;
+    pub fn new(folder: &Folder, path: &Path, bytes_max: u64) -> Result<DiskQuota, Failure> {
+        let files = folder.list().map_err(Failure::transient)?;
         let used: u64 = files.iter().map(|file| file.bytes).sum();
         let left = if bytes_max == 0 { u64::MAX } else { bytes_max.saturating_sub(used) };
         let mut quota = DiskQuota { path: path.to_owned(), left, bytes_max, next_check: 0 };
@@ -30,9 +31,9 @@ impl DiskQuota {
     }
 
     /// Fails if a recording of this size is too large.
-    pub fn check(&mut self, bytes: u64) -> Result<(), String> {
+    pub fn check(&mut self, bytes: u64) -> Result<(), Failure> {
         if bytes >= self.left {
-            return Err(format!(
+            return Err(transient!(
                 "the recordings in {} have reached their limit of {} bytes: delete some, or raise [replay] size-max",
                 self.path.display(),
                 self.bytes_max
@@ -40,9 +41,9 @@ impl DiskQuota {
         }
         if bytes >= self.next_check {
             self.next_check = bytes + CHECK_INTERVAL_BYTES;
-            let free = store::free_bytes(&self.path).map_err(|error| error.to_string())?;
+            let free = store::free_bytes(&self.path).map_err(Failure::transient)?;
             if free < FREE_MIN {
-                return Err(format!(
+                return Err(transient!(
                     "the disk of {} has only {free} free bytes: free some space, or set [replay] dir to another disk",
                     self.path.display()
                 ));

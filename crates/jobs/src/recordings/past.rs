@@ -3,17 +3,17 @@
 //! The member that writes the file fetches each shard's log from its leader, one piece at a time ([`crate::piece`]), and
 //! merges the points in arrival order.
 
-use super::RecordingView;
 use super::disk_space::DiskQuota;
-use super::stream::selectors;
+use super::stream::{selectors, write_point};
+use super::{RecordingView, file_failure};
 use crate::Jobs;
 use crate::messages::Order;
 use crate::piece::{PastPoint, Piece, PieceRequest, Received};
-use crate::registry;
-use crate::registry::Job;
+use crate::registry::{self, Job};
 use catalog::{Selector, TaskKind};
 use cluster::MemberId;
 use engine::TaskError;
+use limits::{Failure, transient};
 use model::{Name, Time};
 use recording::{Folder, StreamWriter};
 use std::collections::VecDeque;
@@ -116,11 +116,11 @@ impl Jobs {
         received: &[Received],
         past: Duration,
         job: &Job,
-    ) -> Result<(u64, String), String> {
+    ) -> Result<(u64, String), Failure> {
         let local = &self.local;
-        let all = self.recordings_folder().await.map_err(|error| error.to_string())?;
+        let all = self.recordings_folder().await?;
         let mut quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
-        let mut writer = folder.record_stream(id).map_err(|error| error.to_string())?;
+        let mut writer = folder.record_stream(id).map_err(file_failure)?;
         let past = Time::try_from(past.as_nanos()).unwrap_or(Time::MAX);
         let now = shard::clock::wall();
         let since = now.saturating_sub(past);
@@ -143,12 +143,12 @@ impl Jobs {
             job.set_bytes(writer.bytes());
             quota.check(writer.bytes())?;
         }
-        let bytes = writer.finish().map_err(|error| error.to_string())?.bytes;
+        let bytes = writer.finish().map_err(file_failure)?.bytes;
         Ok((bytes, coverage_remark(first, since, now)))
     }
 
     /// Fetches a shard's next points if its buffer is empty and more exist.
-    async fn refill(&self, source: &mut Source) -> Result<(), String> {
+    async fn refill(&self, source: &mut Source) -> Result<(), Failure> {
         while source.points.is_empty()
             && let Some(request) = &mut source.next
         {
@@ -163,7 +163,7 @@ impl Jobs {
     }
 
     /// Requests a piece of a shard's log from its current leader.
-    async fn fetch_piece(&self, request: &PieceRequest) -> Result<Piece, String> {
+    async fn fetch_piece(&self, request: &PieceRequest) -> Result<Piece, Failure> {
         let started = Instant::now();
         loop {
             let mut why = String::new();
@@ -174,7 +174,7 @@ impl Jobs {
                 }
             }
             if started.elapsed() > LEADER_TIMEOUT {
-                return Err(format!(
+                return Err(transient!(
                     "no member can provide the points of shard {}: {why}; try again",
                     request.shard
                 ));
@@ -193,17 +193,14 @@ impl Jobs {
 }
 
 /// Writes points in order until a shard's buffer needs a refill.
-fn write_merged(sources: &mut [Source], writer: &mut StreamWriter) -> Result<(), String> {
+fn write_merged(sources: &mut [Source], writer: &mut StreamWriter) -> Result<(), Failure> {
     loop {
         let next = sources.iter_mut().filter(|source| !source.points.is_empty());
         let Some(source) = next.min_by_key(|source| source.points.front().map(PastPoint::place)) else {
             return Ok(());
         };
         let Some(point) = source.points.pop_front() else { return Ok(()) };
-        match writer.write(&point.db, &point.rp, &point.line) {
-            Ok(()) | Err(recording::Error::BadPoint { .. }) => {}
-            Err(error) => return Err(error.to_string()),
-        }
+        write_point(writer, &point.db, &point.rp, &point.line)?;
         if source.points.is_empty() && source.next.is_some() {
             return Ok(());
         }

@@ -1,13 +1,14 @@
 //! Recordings of InfluxDB query results: of a batch task's queries over a past time range, or of a single query.
 
 use super::disk_space::DiskQuota;
-use super::{RecordingView, new_id, typed};
+use super::{RecordingView, file_failure, new_id, typed};
 use crate::Jobs;
 use crate::points::Points;
 use crate::registry::{Job, Running};
-use catalog::{Command, JobStatus, Recording, TaskKind};
+use catalog::{Command, TaskKind};
 use effects::clusters::Clusters;
 use engine::TaskError;
+use limits::{Failure, permanent};
 use model::{Name, Time};
 use pipeline::node::Influx;
 use pipeline::nodes::query::answer::Series;
@@ -67,7 +68,7 @@ impl Jobs {
         if start >= stop {
             return Err(TaskError::Invalid("the recording must stop after it starts".to_owned()));
         }
-        let (task, _) = self.engine.build_alone(task, "main").await?;
+        let (task, _) = self.engine.build_for_replay(task, "main").await?;
         Ok(Queries::Task { task, start, stop })
     }
 
@@ -97,16 +98,7 @@ impl Jobs {
             return Err(TaskError::Invalid(format!("recording {id} already exists: choose another ID")));
         }
         let id: Name = id.as_str().into();
-        let recording = Recording {
-            id: id.clone(),
-            kind,
-            member: self.engine.host.replicated.me,
-            date: shard::clock::wall(),
-            size: 0,
-            status: JobStatus::Running,
-            error: String::new(),
-            reads: Vec::new(),
-        };
+        let recording = self.new_recording(&id, kind);
         self.engine.propose(Command::BeginRecording { recording }).await?;
         Ok((folder, id, running))
     }
@@ -126,38 +118,37 @@ impl Jobs {
         id: &str,
         queries: &Queries,
         job: &Job,
-    ) -> Result<u64, String> {
+    ) -> Result<u64, Failure> {
         let (influx, local) = (&*self.engine.host.effects.influx.load_full(), &self.local);
-        let all = self.recordings_folder().await.map_err(text)?;
+        let all = self.recordings_folder().await?;
         let quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
         match queries {
             Queries::Task { task, start, stop } => {
-                let writer = folder.record_batches(id, task.queries.len()).map_err(text)?;
+                let writer = folder.record_batches(id, task.queries.len()).map_err(file_failure)?;
                 record_task(influx, task, (*start, *stop), Batches { writer, quota, job }).await
             }
             Queries::Query { text: query, cluster, kind: TaskKind::Batch } => {
-                let writer = folder.record_batches(id, 1).map_err(text)?;
+                let writer = folder.record_batches(id, 1).map_err(file_failure)?;
                 let mut batches = Batches { writer, quota, job };
                 let what = Influx::Select { query: query.clone() };
                 batches.ask(influx, (0, false), cluster, &what, |last| last).await?;
-                batches.writer.finish().map(|summary| summary.bytes).map_err(text)
+                batches.writer.finish().map(|summary| summary.bytes).map_err(file_failure)
             }
             Queries::Query { text: query, cluster, kind: TaskKind::Stream } => {
-                let writer = folder.record_stream(id).map_err(text)?;
+                let writer = folder.record_stream(id).map_err(file_failure)?;
                 record_points(influx, query, cluster, writer, quota).await
             }
         }
     }
 }
 
-fn text(error: impl ToString) -> String {
-    error.to_string()
+fn invalid_query(error: impl std::fmt::Display) -> Failure {
+    permanent!("failed to parse InfluxQL query: {error}")
 }
 
 /// The database and the retention policy that a query reads.
-fn dbrp_of(query: &str) -> Result<(Name, Name), String> {
-    let select =
-        influxql::parse(query).map_err(|error| format!("failed to parse InfluxQL query: {error}"))?;
+fn dbrp_of(query: &str) -> Result<(Name, Name), Failure> {
+    let select = influxql::parse(query).map_err(invalid_query)?;
     let dbrp = |source: &&influxql::Measurement| {
         (source.database.clone().unwrap_or_default(), source.retention_policy.clone().unwrap_or_default())
     };
@@ -165,20 +156,19 @@ fn dbrp_of(query: &str) -> Result<(Name, Name), String> {
     let mut dbrps = measurements.iter().map(dbrp);
     match dbrps.next().filter(|first| dbrps.all(|other| other == *first)) {
         Some((db, rp)) if !db.is_empty() && !rp.is_empty() => Ok((db.as_str().into(), rp.as_str().into())),
-        _ => Err("the points need a database and a retention policy: name one of each in the query, as in \
+        _ => Err(permanent!(
+            "the points need a database and a retention policy: name one of each in the query, as in \
                   SELECT usage_idle FROM \"telegraf\".\"autogen\".\"cpu\""
-            .to_owned()),
+        )),
     }
 }
 
 pub(crate) fn check_query(query: &str, kind: TaskKind) -> Result<(), TaskError> {
-    let checked = match kind {
-        TaskKind::Stream => dbrp_of(query).map(drop),
-        TaskKind::Batch => influxql::parse(query)
-            .map(drop)
-            .map_err(|error| format!("failed to parse InfluxQL query: {error}")),
-    };
-    checked.map_err(TaskError::Invalid)
+    match kind {
+        TaskKind::Stream => drop(dbrp_of(query)?),
+        TaskKind::Batch => drop(influxql::parse(query).map_err(invalid_query)?),
+    }
+    Ok(())
 }
 
 /// A batch recording in progress.
@@ -193,8 +183,8 @@ async fn record_task(
     task: &Task,
     (start, stop): (Time, Time),
     mut batches: Batches<'_>,
-) -> Result<u64, String> {
-    let runs = past::runs(task, start, stop)?;
+) -> Result<u64, Failure> {
+    let runs = past::runs(task, start, stop).map_err(Failure::permanent)?;
     let by_name: Vec<bool> = task.queries.iter().map(|(node, _)| task.groups_by_name(node)).collect();
     let count = runs.len();
     for (done, (run, query)) in runs.into_iter().enumerate() {
@@ -204,7 +194,7 @@ async fn record_task(
         batches.ask(influx, of, past.cluster(), &past.question(run), time).await?;
         batches.job.set_done((done + 1) as f64 / count as f64);
     }
-    batches.writer.finish().map(|summary| summary.bytes).map_err(text)
+    batches.writer.finish().map(|summary| summary.bytes).map_err(file_failure)
 }
 
 impl Batches<'_> {
@@ -217,7 +207,7 @@ impl Batches<'_> {
         cluster: &str,
         what: &Influx,
         time: impl Fn(Option<Time>) -> Option<Time>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Failure> {
         for series in answer(influx, cluster, what).await? {
             let last = series.times.iter().max().copied();
             let head =
@@ -230,12 +220,12 @@ impl Batches<'_> {
     }
 }
 
-fn write(writer: &mut QueryWriter, head: &BatchHead, series: &Series) -> Result<(), String> {
+fn write(writer: &mut QueryWriter, head: &BatchHead, series: &Series) -> Result<(), Failure> {
     let point = |row: usize| {
         let fields = series.fields.iter().filter_map(|(name, column)| Some((name.clone(), column.get(row)?)));
         BatchPoint { time: series.times[row], tags: series.tags.clone(), fields: fields.collect() }
     };
-    writer.write(head, (0..series.times.len()).map(point)).map_err(text)
+    writer.write(head, (0..series.times.len()).map(point)).map_err(file_failure)
 }
 
 /// Writes the result of a query as points, in time order.
@@ -245,7 +235,7 @@ async fn record_points(
     cluster: &str,
     mut writer: StreamWriter,
     mut quota: DiskQuota,
-) -> Result<u64, String> {
+) -> Result<u64, Failure> {
     let (db, rp) = dbrp_of(query)?;
     let series = typed::query(influx.find(cluster)?, query, (&db, &rp)).await?;
     tokio::task::block_in_place(|| {
@@ -260,16 +250,21 @@ async fn record_points(
             let mut point = Points::default();
             // Infinite numbers, for example, cannot be recorded.
             if point.push(&of.name, &of.tags, fields, time) {
-                point.lines().try_for_each(|line| writer.write(&db, &rp, line)).map_err(text)?;
+                point.lines().try_for_each(|line| writer.write(&db, &rp, line)).map_err(file_failure)?;
                 quota.check(writer.bytes())?;
             }
         }
-        writer.finish().map(|summary| summary.bytes).map_err(text)
+        writer.finish().map(|summary| summary.bytes).map_err(file_failure)
     })
 }
 
 /// Rows without a value are omitted, as in a task's own queries.
-async fn answer(influx: &Clusters, cluster: &str, what: &Influx) -> Result<Vec<Series>, String> {
-    influx.find(cluster)?;
-    past::answer(|| async { influx.ask(cluster, what).await.map_err(influx::Error::Settings)? }).await
+async fn answer(influx: &Clusters, cluster: &str, what: &Influx) -> Result<Vec<Series>, Failure> {
+    let named = influx.find(cluster)?;
+    let query = || async {
+        // The semaphore is never closed.
+        let _permit = named.queries.acquire().await;
+        named.ask(what).await
+    };
+    past::answer(query).await.map_err(Failure::Transient)
 }

@@ -1,13 +1,14 @@
 //! Stream recordings: the points that clients write to any member until a stop time.
 
 use super::disk_space::DiskQuota;
-use super::{RecordingView, new_id, unavailable};
+use super::{RecordingView, file_failure, new_id, unavailable};
 use crate::Jobs;
 use crate::local::ToFile;
 use crate::messages::Order;
 use crate::registry::{Job, Running};
-use catalog::{Command, JobStatus, Recording, Selector, TaskKind};
+use catalog::{Command, Recording, Selector, TaskKind};
 use engine::TaskError;
+use limits::{Failure, permanent};
 use member::tap::TAPS_MAX;
 use member::wire::Settled;
 use model::{Name, Time};
@@ -24,7 +25,7 @@ const QUEUE_CAPACITY: usize = 16;
 /// Timeout for the other members to flush their last points.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 
-type Written = JoinHandle<Result<u64, String>>;
+type Written = JoinHandle<Result<u64, Failure>>;
 
 impl Jobs {
     /// Records the points that a task reads, whether it runs or not, until `stop`.
@@ -41,21 +42,12 @@ impl Jobs {
         self.check_taps()?;
         let running = self.local.recordings.begin(&id, "recordings")?;
         let local = &self.local;
-        let quota = DiskQuota::new(folder, &local.path, local.bytes_max).map_err(TaskError::Unavailable)?;
+        let quota = DiskQuota::new(folder, &local.path, local.bytes_max)?;
         let writer = folder.record_stream(&id).map_err(unavailable)?;
         let (sender, points) = mpsc::channel(QUEUE_CAPACITY);
         let id: Name = id.as_str().into();
-        let begun = shard::clock::wall();
-        let recording = Recording {
-            id: id.clone(),
-            kind: TaskKind::Stream,
-            member: self.engine.host.replicated.me,
-            date: begun,
-            size: 0,
-            status: JobStatus::Running,
-            error: String::new(),
-            reads,
-        };
+        let recording = Recording { reads, ..self.new_recording(&id, TaskKind::Stream) };
+        let begun = recording.date;
         local.writers.lock().insert(id.clone(), sender);
         let applied = self.engine.propose(Command::BeginRecording { recording }).await;
         let applied = applied.inspect_err(|_| drop(local.writers.lock().remove(&id)))?;
@@ -85,7 +77,7 @@ impl Jobs {
 
     /// The points that a task reads, whether it is stored or not.
     pub(crate) async fn selectors(&self, task: &catalog::Task) -> Result<Vec<Selector>, TaskError> {
-        let (built, _) = self.engine.build_alone(task, "main").await?;
+        let (built, _) = self.engine.build_for_replay(task, "main").await?;
         let reads: Vec<Selector> = selectors(&built).collect();
         if reads.is_empty() {
             return Err(TaskError::Invalid(format!(
@@ -172,7 +164,7 @@ async fn end(
         Some(failed) => failed,
         None => written.await,
     };
-    let ended = ended.unwrap_or_else(|error| Err(format!("a bug in Farad, please report it: {error}")));
+    let ended = ended.unwrap_or_else(|error| Err(permanent!("a bug in Farad, please report it: {error}")));
     jobs.end_recording(&id, ended.map(|size| (size, missing))).await;
 }
 
@@ -189,27 +181,30 @@ async fn wait(job: &Job, begun: Time, stop: Time) {
     }
 }
 
+/// Skips a point that cannot be recorded.
+pub(super) fn write_point(writer: &mut StreamWriter, db: &str, rp: &str, line: &[u8]) -> Result<(), Failure> {
+    match writer.write(db, rp, line) {
+        Err(recording::Error::BadPoint { .. }) => Ok(()),
+        written => written.map_err(file_failure),
+    }
+}
+
 /// Writes points until the end of the recording. Returns the size of the file.
 fn write(
     mut writer: StreamWriter,
     mut received: mpsc::Receiver<ToFile>,
     mut quota: DiskQuota,
     job: &Job,
-) -> Result<u64, String> {
+) -> Result<u64, Failure> {
     loop {
         let points = match received.blocking_recv() {
             Some(ToFile::Points(points)) => points,
             Some(ToFile::End) => break,
-            None => return Err("it was stopped".to_owned()),
+            None => return Err(permanent!("it was stopped")),
         };
-        for line in points.lines() {
-            match writer.write(&points.db, &points.rp, line) {
-                Ok(()) | Err(recording::Error::BadPoint { .. }) => {}
-                Err(error) => return Err(error.to_string()),
-            }
-        }
+        points.lines().try_for_each(|line| write_point(&mut writer, &points.db, &points.rp, line))?;
         job.set_bytes(writer.bytes());
         quota.check(writer.bytes())?;
     }
-    writer.finish().map(|summary| summary.bytes).map_err(|error| error.to_string())
+    writer.finish().map(|summary| summary.bytes).map_err(file_failure)
 }

@@ -1,16 +1,17 @@
 //! Queries whose results have the types that the fields were written with, so that they can stand in for a stream.
 
 use effects::clusters::Named;
+use limits::Failure;
 use model::{Column, Name, Value};
 use pipeline::nodes::query::answer::Series;
 use replay::past;
 use std::collections::BTreeMap;
 
 /// Runs a query that reads one database and retention policy. Rows without a value are left out.
-pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Result<Vec<Series>, String> {
-    let select = influxql::parse(text).map_err(|error| error.to_string())?;
+pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Result<Vec<Series>, Failure> {
+    let select = influxql::parse(text).map_err(Failure::permanent)?;
     let ask = || async { influx.cluster.query_exact(text, "").await.map(|answer| influx.limited(answer)) };
-    let mut all = past::answer(ask).await?;
+    let mut all = past::answer(ask).await.map_err(Failure::Transient)?;
     let mut integer_fields = BTreeMap::new();
     for series in &mut all {
         if !integer_fields.contains_key(&series.name) {

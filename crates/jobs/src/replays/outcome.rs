@@ -1,6 +1,6 @@
 //! The result of a replay, as the catalog keeps it.
 
-use engine::tasks::node_figures_of;
+use engine::tasks::node_counters_of;
 use pipeline::task::Task;
 use replay::Report;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub struct Outcome {
 
 impl Outcome {
     pub fn of(task: &Task, report: Report) -> Outcome {
-        let stats = node_figures_of(task, |node| task.stats(node)).into_iter();
+        let stats = node_counters_of(task, |node| task.stats(node)).into_iter();
         let named = |(node, stats): (String, BTreeMap<&'static str, u64>)| {
             (node, stats.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
         };

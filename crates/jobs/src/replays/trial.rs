@@ -113,7 +113,7 @@ impl Jobs {
         let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone() });
         let limit = QUEUE_TIMEOUT + TRIAL_TIMEOUT + RESPONSE_MARGIN;
         let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| match member == me {
-            true => TaskError::Invalid(why),
+            true => TaskError::invalid(why),
             false => TaskError::Invalid(format!("member {}: {why}", self.member_name(member))),
         });
         Ok(reply?.compared)
@@ -123,8 +123,9 @@ impl Jobs {
     pub(crate) async fn try_here(&self, trial: Trial) -> Result<Comparison, TaskError> {
         let local = &self.local;
         if local.trials.get(&trial.who).is_some() {
-            let text = "you already have a trial running: wait until it has finished";
-            return Err(TaskError::Unavailable(text.to_owned()));
+            return Err(TaskError::unavailable(
+                "you already have a trial running: wait until it has finished",
+            ));
         }
         let running = local.trials.begin(&trial.who, "trials").map_err(|_| busy())?;
         let _permit = timeout(QUEUE_TIMEOUT, local.trial_permits.acquire()).await.map_err(|_| busy())?;
@@ -195,12 +196,12 @@ impl Jobs {
         // The first call clears the temporary files of the previous process.
         self.recordings_folder().await?;
         let local = &self.local;
-        let folder = local.live_folder().map_err(TaskError::Unavailable)?;
+        let folder = local.live_folder()?;
         let _permit = timeout(QUEUE_TIMEOUT, local.merges.acquire()).await.map_err(|_| busy())?;
         let mut recorded = TemporaryRecording { folder, id: new_id(String::new()), remark: String::new() };
         let merged = self.merge_past(&recorded.folder, &recorded.id, &received, past, job);
         let merged = job.unless_stopped(merged).await.ok_or_else(stopped)?;
-        recorded.remark = merged.map_err(TaskError::Unavailable)?.1;
+        recorded.remark = merged.map_err(TaskError::unavailable)?.1;
         if !missing.is_empty() {
             let separator = if recorded.remark.is_empty() { "" } else { "; " };
             recorded.remark += &format!("{separator}no running task reads {missing}, so that is missing");
@@ -218,7 +219,7 @@ impl Jobs {
         let prepared =
             Prepared { topics: Topics::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
-        let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::Invalid)?;
+        let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
         Ok(alerts.unwrap_or_default())
     }
 }

@@ -93,14 +93,15 @@ impl World for ReplayWorld {
                 (http_post::answer_bytes(status, &[]), failure)
             }
             Request::Influx { cluster, what } => {
-                let written = self.influx().find(cluster).map_err(Refused::all).and_then(|named| {
-                    let mut parts = Parts::new(what, 1);
-                    while let Some(part) = parts.current() {
-                        let outcome = self.engine.runtime.block_on(named.write(part));
-                        parts.settle(named, &outcome);
-                    }
-                    parts.outcome()
-                });
+                let written =
+                    self.influx().find(cluster).map_err(|why| Refused::all(why.into())).and_then(|named| {
+                        let mut parts = Parts::new(what, 1);
+                        while let Some(part) = parts.current() {
+                            let outcome = self.engine.runtime.block_on(named.write(part));
+                            parts.settle(named, &outcome);
+                        }
+                        parts.outcome()
+                    });
                 (influxdb_out::answer_bytes(&written), written.map_err(|refused| refused.why))
             }
             // Agent calls go through `call_agent`, and a replay never scales anything.

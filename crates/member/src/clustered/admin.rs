@@ -4,12 +4,12 @@ use super::Member;
 use super::gather::GetStatus;
 use super::replica::GroupReplica;
 use crate::membership::Responses;
-use crate::wire;
-use crate::wire::{Join, Joined, Order};
+use crate::wire::{self, Join, Joined, Order};
 use catalog::{Command, version};
 use cluster::gossip::Seen;
 use cluster::raft::{self, Group};
-use cluster::{Carrier, MemberId, Topic, carrier::kind};
+use cluster::{MemberId, Topic, carrier::kind};
+use limits::Failure;
 use shard::clock::wall;
 use shard::entry::group;
 use status::MemberVersion;
@@ -33,8 +33,8 @@ const NANOS: i64 = 1_000_000_000;
 impl Member {
     /// The cluster status from this member's point of view.
     pub fn local_status(&self) -> ClusterStatus {
-        let catalog = self.replicated().catalog.read_recursive();
-        let control = self.group_view(self.control());
+        let catalog = self.catalog();
+        let control = self.group_view(&self.control);
         let cluster = catalog.cluster();
         let places: Vec<(u32, catalog::ShardPlace)> =
             catalog.places().map(|(shard, place)| (shard, place.clone())).collect();
@@ -73,11 +73,8 @@ impl Member {
     /// The cluster status merged from all members.
     pub async fn status(&self) -> ClusterStatus {
         let Responses { received, missing } = self.membership().call_all(&GetStatus).await;
-        let missing = missing.into_iter().filter_map(|name| {
-            let catalog = self.replicated().catalog.read_recursive();
-            Some((catalog.member_named(&name)?.uuid.clone(), None))
-        });
-        let missing: Vec<_> = missing.collect();
+        let uuid = |name: &String| Some((self.catalog().member_named(name)?.uuid.clone(), None));
+        let missing: Vec<_> = missing.iter().filter_map(uuid).collect();
         let responses = received.into_iter().map(|(id, status)| (self.uuid_of(id), status));
         gathered(self.local_status(), responses.chain(missing))
     }
@@ -85,7 +82,7 @@ impl Member {
     /// The cluster versions that the members support, including those that are still joining. Gossip takes precedence
     /// over the catalog, because it learns first that a member has restarted with another build.
     pub(super) fn versions(&self) -> Vec<MemberVersion> {
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         let mut members = BTreeMap::new();
         let mut add = |name: &str, supported, reachable| {
             members.insert(name.to_owned(), MemberVersion { name: name.to_owned(), supported, reachable });
@@ -93,7 +90,7 @@ impl Member {
         for member in catalog.members() {
             add(&member.name, member.supported_version(), false);
         }
-        for seen in self.network().seen() {
+        for seen in self.network.seen() {
             if seen.alive && catalog.removed(seen.about.id).is_none() {
                 add(&seen.about.name, version::split(&seen.about.version).1, true);
             }
@@ -104,10 +101,10 @@ impl Member {
 
     fn member_views(&self) -> Vec<MemberView> {
         let unusable_services = self.host.unusable_services();
-        let catalog = self.replicated().catalog.read_recursive();
-        let seen = self.network().seen();
+        let catalog = self.catalog();
+        let seen = self.network.seen();
         let exposed_handlers = &self.host.options.exposed_handlers;
-        let quorum = self.control().status().confirmed_leader().is_some();
+        let quorum = self.control.status().confirmed_leader().is_some();
         let own_start = wall() / NANOS - self.age().as_secs().cast_signed();
         let mut views: Vec<MemberView> = catalog
             .members()
@@ -120,26 +117,14 @@ impl Member {
                     catalog::MemberStatus::Down if member.id == self.me() => (MemberStatus::Alive, own_start),
                     _ => effective_status(member, gossiped, quorum),
                 };
-                MemberView {
-                    id: member.uuid.clone(),
-                    name: member.name.to_string(),
-                    gossip_address: member.gossip.clone(),
-                    rpc_address: member.rpc.clone(),
-                    api_address: member.api.clone(),
-                    roles: member.roles.clone(),
-                    status,
-                    since,
-                    version: version::split(&member.version).0.to_owned(),
-                    this: member.id == self.me(),
-                    ..MemberView::default()
-                }
+                MemberView { status, since, ..self.member_view(member) }
             })
             .collect();
         if let Some(itself) = views.iter_mut().find(|view| view.this) {
             itself.exposed_handlers.clone_from(exposed_handlers);
             itself.influxdb = self.host.effects.influx_views();
             itself.unusable_services = unusable_services;
-            itself.alone.clone_from(&self.host.alone.lock());
+            itself.alone.clone_from(&self.host.isolation.lock());
         }
         let newcomers = seen.iter().filter(|seen| seen.alive && catalog.member(seen.about.id).is_none());
         views.extend(newcomers.map(|seen| MemberView {
@@ -155,22 +140,27 @@ impl Member {
             ..MemberView::default()
         }));
         if catalog.member(self.me()).is_none() {
-            let options = &self.options;
             views.push(MemberView {
-                id: self.uuid.clone(),
-                name: options.name.clone(),
-                gossip_address: options.gossip_advertise.clone(),
-                rpc_address: options.rpc_advertise.clone(),
-                api_address: options.api_advertise.clone(),
-                roles: options.roles.clone(),
                 status: MemberStatus::Joining,
-                version: options.version.clone(),
                 exposed_handlers: exposed_handlers.clone(),
-                this: true,
-                ..MemberView::default()
+                ..self.member_view(&self.catalog_entry())
             });
         }
         views
+    }
+
+    fn member_view(&self, member: &catalog::Member) -> MemberView {
+        MemberView {
+            id: member.uuid.clone(),
+            name: member.name.to_string(),
+            gossip_address: member.gossip.clone(),
+            rpc_address: member.rpc.clone(),
+            api_address: member.api.clone(),
+            roles: member.roles.clone(),
+            version: version::split(&member.version).0.to_owned(),
+            this: member.id == self.me(),
+            ..MemberView::default()
+        }
     }
 
     fn group_view(&self, group: &Group) -> GroupView {
@@ -223,16 +213,15 @@ impl Member {
     }
 
     fn gossip_view(&self) -> GossipView {
-        let stats = self.network().gossip_stats();
-        let rejected = [
+        let stats = self.network.gossip_stats();
+        let rejected = named([
             ("wrong_key", stats.rejected_wrong_key),
             ("wrong_cluster", stats.rejected_wrong_cluster),
             ("malformed", stats.rejected_malformed),
             ("other_version", stats.rejected_other_version),
             ("too_old", stats.rejected_too_old),
             ("twin", stats.rejected_twin),
-        ];
-        let rejected = named(rejected);
+        ]);
         GossipView {
             packets_in: stats.packets_in,
             packets_out: stats.packets_out,
@@ -246,15 +235,14 @@ impl Member {
     }
 
     fn rpc_view(&self) -> RpcView {
-        let stats = self.network().server_stats();
-        let rejected = [
+        let stats = self.network.server_stats();
+        let rejected = named([
             ("secret", stats.rejected_secret),
             ("certificate", stats.rejected_certificate),
             ("cluster", stats.rejected_cluster),
             ("version", stats.rejected_version),
             ("other", stats.rejected_other),
-        ];
-        let rejected = named(rejected);
+        ]);
         RpcView { rejected_lately: self.rpc_refusals.recent(&rejected), rejected }
     }
 
@@ -263,13 +251,12 @@ impl Member {
         if id == self.me() {
             return self.uuid.clone();
         }
-        let catalog = self.replicated().catalog.read_recursive();
-        catalog.member(id).map_or_else(|| format!("{id:x}"), |member| member.uuid.clone())
+        self.catalog().member(id).map_or_else(|| format!("{id:x}"), |member| member.uuid.clone())
     }
 
     /// Finds a member by ID, name or ID prefix.
     fn find_member(&self, text: &str) -> Result<MemberId, ClusterError> {
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         let by = |test: &dyn Fn(&catalog::Member) -> bool| {
             let mut found = catalog.members().filter(|member| test(member)).map(|member| member.id);
             found.next().filter(|_| found.next().is_none())
@@ -286,13 +273,13 @@ impl Member {
         }
         let topic = Topic { kind: kind::JOIN, group: 0 };
         let ask = Join::Ask { address: self.options.rpc_advertise.clone() };
-        let response = self.network().call_address(address, topic, wire::encode(&ask), COMMAND_TIMEOUT).await;
+        let response = self.network.call_address(address, topic, wire::encode(&ask), COMMAND_TIMEOUT).await;
         let response = response.map_err(|error| {
             ClusterError::Unavailable(format!(
                 "{error}; is a server with [cluster] enabled and the same shared-secret running there?"
             ))
         })?;
-        match wire::decode(&response).map_err(ClusterError::Unavailable)? {
+        match wire::decode(&response).map_err(|why| ClusterError::Unavailable(why.into()))? {
             Joined::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
                 Err(ClusterError::Invalid(format!(
                     "the member at {address} belongs to another cluster, {cluster}"
@@ -316,14 +303,16 @@ impl Member {
     /// Removes a member permanently. A reachable member gives up its shards first.
     pub async fn remove_member(&self, text: &str) -> Result<(), ClusterError> {
         let id = self.find_member(text)?;
-        if self.replicated().catalog.read_recursive().members().count() == 1 {
+        if self.catalog().members().count() == 1 {
             return Err(ClusterError::Invalid(
                 "the last member of a cluster cannot be removed; stop it instead".into(),
             ));
         }
         if self.is_seen(id) {
             let status = catalog::MemberStatus::Leaving;
-            self.change(&Command::SetMemberStatus { id, status, now: wall() }).await?;
+            self.change(&Command::SetMemberStatus { id, status, now: wall() })
+                .await
+                .map_err(cluster_error)?;
             let begun = Instant::now();
             while self.is_assigned_shards(id) || self.is_seen(id) && self.has_replicas(id).await {
                 if begun.elapsed() >= LEAVE_TIMEOUT {
@@ -335,14 +324,13 @@ impl Member {
                 tokio::time::sleep(LEAVE_POLL_INTERVAL).await;
             }
         }
-        self.change(&Command::RemoveMember { id, now: wall() }).await?;
-        self.network().forget(id);
+        self.change(&Command::RemoveMember { id, now: wall() }).await.map_err(cluster_error)?;
+        self.network.forget(id);
         Ok(())
     }
 
     fn is_assigned_shards(&self, id: MemberId) -> bool {
-        let catalog = self.replicated().catalog.read_recursive();
-        catalog.places().any(|(_, place)| place.voters.contains(&id) || place.replicas.contains(&id))
+        self.catalog().places().any(|(_, place)| place.voters.contains(&id) || place.replicas.contains(&id))
     }
 
     /// Whether the member holds any replica. Its group may rely on it even if the catalog does not show that yet.
@@ -374,14 +362,9 @@ impl Member {
             self.transfer_group(number, to).await
         } else {
             let topic = Topic { kind: kind::ORDER, group: number };
-            let order = wire::encode(&Order::HandOver { to });
-            self.carrier()
-                .call(leader, topic, order, COMMAND_TIMEOUT)
-                .await
-                .map(|_| ())
-                .map_err(|error| error.to_string())
+            self.request(leader, topic, &Order::HandOver { to }, COMMAND_TIMEOUT).await.map(drop)
         };
-        response.map_err(ClusterError::Unavailable)
+        response.map_err(|why| ClusterError::Unavailable(why.into()))
     }
 
     /// The leader of a shard, according to its replicas.
@@ -408,6 +391,13 @@ fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, quorum: b
         (Alive, Some(seen)) => (gone, seen.since / 1000),
         (Down, Some(seen)) if seen.alive && !quorum => (MemberStatus::Alive, seen.about.started / 1000),
         (Down, _) => (gone, committed),
+    }
+}
+
+fn cluster_error(failure: Failure) -> ClusterError {
+    match failure {
+        Failure::Transient(why) => ClusterError::Unavailable(why),
+        Failure::Permanent(why) => ClusterError::Invalid(why),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::error::WriteError;
 use crate::host::Host;
 use crate::membership::WriteTarget;
 use cluster::raft::{Content, read_committed};
+use limits::{Failure, transient};
 use model::Entry;
 use model::codec::Decoder;
 use shard::entry::{HEADER, Header, group, kind};
@@ -28,35 +29,36 @@ struct LoggedWrite {
 }
 
 impl Member {
-    /// See [`crate::membership::Membership::backfill`].
-    pub(super) async fn backfill(
+    /// Sends the points that this member logged while isolated to the shard's leader, in order. The leader skips duplicates.
+    /// Returns the number of points.
+    pub async fn backfill(
         &self,
         from: &Host,
         shard: u32,
         entries: RangeInclusive<u64>,
-    ) -> Result<u64, String> {
+    ) -> Result<u64, Failure> {
         let directory = from
             .replica(shard)
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
-        let directory = directory.ok_or("the shard is being restored")?;
+        let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
         // Each write keeps its original identity.
         let sender = Sender::new(shard, 0, directory);
         let (_always, write_target) = watch::channel(WriteTarget::Cluster);
         tokio::select! {
-            () = sender.run(self, write_target) => Err("the server is stopping".to_owned()),
+            () = sender.run(self, write_target) => Err(transient!("the server is stopping")),
             sent = send_all(&sender, from, entries) => sent,
         }
     }
 }
 
-async fn send_all(sender: &Sender, from: &Host, entries: RangeInclusive<u64>) -> Result<u64, String> {
+async fn send_all(sender: &Sender, from: &Host, entries: RangeInclusive<u64>) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
     let known = sender.directory.lock().len();
     let (mut decoder, mut sent, mut bytes, mut points) = (Decoder::new(), VecDeque::new(), 0, 0);
     loop {
         let read = tokio::task::block_in_place(|| {
             let records = log.by_ref().take(READ_BATCH_MAX);
-            records.map(|record| read(record, &mut decoder, known)).collect::<Result<Vec<_>, String>>()
+            records.map(|record| read(record, &mut decoder, known)).collect::<Result<Vec<_>, _>>()
         })?;
         if read.is_empty() {
             while let Some(first) = sent.pop_front() {
@@ -78,10 +80,10 @@ async fn send_all(sender: &Sender, from: &Host, entries: RangeInclusive<u64>) ->
     }
 }
 
-async fn wait_for_ack((ack, _): (oneshot::Receiver<Result<(), WriteError>>, usize)) -> Result<(), String> {
+async fn wait_for_ack((ack, _): (oneshot::Receiver<Result<(), WriteError>>, usize)) -> Result<(), Failure> {
     match ack.await {
-        Ok(ack) => ack.map_err(|error| error.to_string()),
-        Err(_) => Err("the server is stopping".to_owned()),
+        Ok(ack) => ack.map_err(|error| Failure::new(error.is_transient(), error)),
+        Err(_) => Err(transient!("the server is stopping")),
     }
 }
 
@@ -90,9 +92,9 @@ fn read(
     record: store::Result<store::Entry>,
     decoder: &mut Decoder,
     known: u32,
-) -> Result<Option<LoggedWrite>, String> {
-    let entry = read_committed(record.map_err(|error| error.to_string())?);
-    let Content::Proposal(proposal) = entry.map_err(|error| error.to_string())?.content else {
+) -> Result<Option<LoggedWrite>, Failure> {
+    let entry = read_committed(record.map_err(Failure::transient)?);
+    let Content::Proposal(proposal) = entry.map_err(Failure::permanent)?.content else {
         return Ok(None);
     };
     let header = Some(proposal.kind).filter(|kind| *kind == kind::POINTS);
@@ -100,6 +102,6 @@ fn read(
     if is_loopback(header.sender) {
         return Ok(None);
     }
-    let entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).map_err(|error| error.to_string())?;
+    let entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).map_err(Failure::permanent)?;
     Ok(Some(LoggedWrite { identity: (header.sender, header.number), bytes: proposal.bytes.len(), entry }))
 }

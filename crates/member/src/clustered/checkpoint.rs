@@ -2,6 +2,7 @@
 //! checkpoint when it applies the end entry (`docs/internals/storage.md`).
 
 use cluster::raft::{Content, Group, Proposal, read_committed};
+use limits::{Failure, permanent, transient};
 use serde::{Deserialize, Serialize};
 use shard::changes::{Change, Changes};
 use shard::entry::{group, kind};
@@ -36,9 +37,9 @@ pub struct End {
 }
 
 /// Replicates the changes from `base` to `index`. Returns whether the group accepted the checkpoint.
-pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) -> Result<bool, String> {
+pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) -> Result<bool, Failure> {
     let propose =
-        async |kind, bytes| group.propose(Proposal { kind, bytes }).await.map_err(|error| error.to_string());
+        async |kind, bytes| group.propose(Proposal { kind, bytes }).await.map_err(Failure::transient);
     let nonce = uuid::Uuid::new_v4().as_u64_pair().0;
     let (mut first, mut parts, mut bytes) = (None, 0, 0);
     let mut batch = Changes::default();
@@ -60,11 +61,10 @@ pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) ->
 }
 
 /// Reads the changes of the checkpoint whose end entry has index `at`.
-pub fn read(log: &Log, shard: u32, end: &End, at: u64) -> Result<Batch, String> {
+pub fn read(log: &Log, shard: u32, end: &End, at: u64) -> Result<Batch, Failure> {
     let (mut changes, mut parts) = (Changes::default(), 0);
     for record in log.read(group(shard), end.first..at) {
-        let entry =
-            read_committed(record.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?;
+        let entry = read_committed(record.map_err(Failure::transient)?).map_err(Failure::permanent)?;
         let Content::Proposal(proposal) = entry.content else { continue };
         if proposal.kind != kind::CHECKPOINT_PART {
             continue;
@@ -76,20 +76,20 @@ pub fn read(log: &Log, shard: u32, end: &End, at: u64) -> Result<Batch, String> 
         }
     }
     if parts != end.parts {
-        return Err(format!("it has {parts} parts of {}", end.parts));
+        return Err(permanent!("it has {parts} parts of {}", end.parts));
     }
     Ok(changes.into_batch(shard))
 }
 
 /// Returns the last index and the full contents of a shard's checkpoint.
-pub fn read_full(state: &State, shard: u32) -> Result<(u64, Changes), String> {
+pub fn read_full(state: &State, shard: u32) -> Result<(u64, Changes), Failure> {
     let prefix = prefix(shard);
-    let position = SavedShard::new(state, shard).position().map_err(|error| error.to_string())?;
-    let position = position.ok_or("the shard has no checkpoint yet")?;
+    let position = SavedShard::new(state, shard).position().map_err(Failure::transient)?;
+    let position = position.ok_or_else(|| transient!("the shard has no checkpoint yet"))?;
     let mut changes = Changes(vec![Change::DeletePrefix(Vec::new())]);
     let scanned = state.scan(Family::Checkpoints, &prefix, |key, value| {
         changes.0.push(Change::Put(key[prefix.len()..].to_vec(), value.to_vec()));
     });
-    scanned.map_err(|error| error.to_string())?;
+    scanned.map_err(Failure::transient)?;
     Ok((position.id.index, changes))
 }

@@ -3,10 +3,10 @@
 use super::Member;
 use super::gather::GetStatus;
 use crate::membership::{CALL_TIMEOUT, Responses};
-use crate::wire;
-use crate::wire::{Join, Joined, ReadIndex, Settled};
+use crate::wire::{self, Join, Joined, ReadIndex, Settled};
 use catalog::{Command, MemberStatus};
 use cluster::{MemberId, Topic, carrier::kind};
+use limits::{Failure, transient};
 use serde::de::DeserializeOwned;
 use shard::clock::wall;
 use status::ClusterStatus;
@@ -47,7 +47,7 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
         }
         member.sample_refusals();
         if let Some(why) = member.removal_reason().or_else(|| member.replicated().unreadable.get().cloned()) {
-            member.end(why);
+            member.shut_down(why);
             return;
         }
         let pause = match member.cluster_id() {
@@ -133,7 +133,7 @@ impl Member {
     /// Whether the control group's leader has a quorum. A leader that lost it may still send heartbeats, so it is asked.
     /// `last` caches the time and result of that check.
     async fn leader_has_quorum(&self, last: &mut (Instant, bool)) -> bool {
-        let status = self.control().status();
+        let status = self.control.status();
         if status.fatal.is_some() || status.confirmed_leader().is_none() {
             return false;
         }
@@ -151,7 +151,7 @@ impl Member {
     async fn awaits_merge(&self) -> bool {
         let (mut isolated, is_any_silent) = self.isolated_peers().await;
         isolated.extend(self.host.is_isolated().then(|| self.me()));
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         isolated.iter().any(|id| !catalog.is_rejoining(*id))
             || is_any_silent && catalog.deliveries().next().is_some()
     }
@@ -163,7 +163,7 @@ impl Member {
             tokio::time::sleep(STATUS_POLL_INTERVAL).await;
         }
         let index = {
-            let catalog = self.replicated().catalog.read_recursive();
+            let catalog = self.catalog();
             let mut pending = catalog.lanes().filter(|(.., lane)| !lane.pending.is_empty());
             let has_pending =
                 pending.any(|(topic, ..)| catalog.owner(catalog::Duty::Topic(topic)) == Some(self.me()));
@@ -177,10 +177,8 @@ impl Member {
 
     /// True if another member responds, and has no data from an isolation.
     pub(super) async fn has_rejoined(&self, id: MemberId) -> bool {
-        self.membership()
-            .call(id, &GetStatus, CALL_TIMEOUT)
-            .await
-            .is_ok_and(|response| !is_isolated(response))
+        let response = self.membership().call(id, &GetStatus, CALL_TIMEOUT).await;
+        response.is_ok_and(|response| !is_isolated(response))
     }
 
     /// The other members that have data from an isolation, and whether any did not respond.
@@ -201,18 +199,12 @@ impl Member {
         tokio::time::timeout(RESPONSE_TIMEOUT, routed.wait_for(|routed| *routed >= applied)).await.is_ok()
     }
 
-    /// Waits up to `limit` for the catalog to be up to date. Returns false on timeout.
-    pub async fn wait_current(&self, limit: Duration) -> bool {
-        let mut current = self.current.subscribe();
-        matches!(tokio::time::timeout(limit, current.wait_for(|current| *current)).await, Ok(Ok(_)))
-    }
-
     pub fn cluster_id(&self) -> Option<String> {
-        self.replicated().catalog.read_recursive().cluster().map(|cluster| cluster.id.clone())
+        self.catalog().cluster().map(|cluster| cluster.id.clone())
     }
 
     fn removal_reason(&self) -> Option<String> {
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         catalog.removed(self.me()).map(|removed| {
             format!(
                 "this member, {}, was removed from the cluster: its data directory cannot be used in it any more; empty the directory to join as a new member",
@@ -225,7 +217,7 @@ impl Member {
     pub(super) fn set_cluster_id(&self, id: &str) {
         if **self.identity.cluster.load() != id {
             self.identity.cluster.store(Arc::new(id.to_owned()));
-            if let Err(error) = self.network().set_cluster(id) {
+            if let Err(error) = self.network.set_cluster(id) {
                 tracing::error!(%error, "cannot announce the cluster id");
             }
             tracing::info!(cluster = id, "belongs to the cluster");
@@ -251,44 +243,37 @@ impl Member {
 
     /// Updates this member's catalog entry if it is out of date.
     async fn announce(&self) {
-        let catalog_entry = self.catalog_entry();
-        let known = self.replicated().catalog.read_recursive().member(self.me()).cloned();
-        let known = known.is_some_and(|known| {
-            (&known.gossip, &known.rpc, &known.api, &known.version, &known.roles, &known.name)
-                == (
-                    &catalog_entry.gossip,
-                    &catalog_entry.rpc,
-                    &catalog_entry.api,
-                    &catalog_entry.version,
-                    &catalog_entry.roles,
-                    &catalog_entry.name,
-                )
+        let member = self.catalog_entry();
+        let is_current = self.catalog().member(self.me()).is_some_and(|known| {
+            (&known.gossip, &known.rpc, &known.api) == (&member.gossip, &member.rpc, &member.api)
+                && (&known.version, &known.roles, &known.name)
+                    == (&member.version, &member.roles, &member.name)
         });
-        if known {
+        if is_current {
             self.check_removed().await;
             return;
         }
-        if let Err(error) = self.change(&Command::PutMember { member: catalog_entry, now: wall() }).await {
-            tracing::warn!(?error, "cannot announce this member's address to the cluster");
+        if let Err(error) = self.change(&Command::PutMember { member, now: wall() }).await {
+            tracing::warn!(%error, "cannot announce this member's address to the cluster");
         }
     }
 
     /// A member that was removed while down gets no more messages from the control group, so it asks its peers.
     async fn check_removed(&self) {
-        if self.control().status().confirmed_leader().is_some() || self.age() < ANNOUNCE_INTERVAL * 3 {
+        if self.control.status().confirmed_leader().is_some() || self.age() < ANNOUNCE_INTERVAL * 3 {
             return;
         }
         let others: Vec<MemberId> =
-            self.network().seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
+            self.network.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
         for id in others {
             if let Ok(Joined::Refused(why)) = self.request_join(id).await {
-                self.end(why);
+                self.shut_down(why);
                 return;
             }
         }
     }
 
-    async fn request_join(&self, id: MemberId) -> Result<Joined, String> {
+    async fn request_join(&self, id: MemberId) -> Result<Joined, Failure> {
         self.call_join(id, &Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards })
             .await
     }
@@ -297,16 +282,14 @@ impl Member {
         &self,
         id: MemberId,
         join: &Join,
-    ) -> Result<T, String> {
-        use cluster::Carrier;
+    ) -> Result<T, Failure> {
         let topic = Topic { kind: kind::JOIN, group: 0 };
-        let response = self.carrier().call(id, topic, wire::encode(join), RESPONSE_TIMEOUT).await;
-        wire::decode(&response.map_err(|error| error.to_string())?)
+        wire::decode(&self.request(id, topic, join, RESPONSE_TIMEOUT).await?)
     }
 
     /// Joins a discovered cluster, or bootstraps one if this member is chosen to.
-    async fn join_or_bootstrap(&self, own: &str) -> Result<(), String> {
-        let seen = self.network().seen();
+    async fn join_or_bootstrap(&self, own: &str) -> Result<(), Failure> {
+        let seen = self.network.seen();
         let members: Vec<_> = seen.iter().filter(|seen| seen.alive).collect();
         let cluster = members.iter().find(|seen| !seen.cluster.is_empty());
         if let Some(of_cluster) = cluster
@@ -316,8 +299,8 @@ impl Member {
                 "this member has data of its own and cannot join the cluster of {}: empty its data directory, or bootstrap the cluster from it and let the others join",
                 of_cluster.about.name
             );
-            self.end(why.clone());
-            return Err(why);
+            self.shut_down(why.clone());
+            return Err(Failure::Permanent(why));
         }
         if let Some(of_cluster) = cluster {
             return match self.request_join(of_cluster.about.id).await? {
@@ -326,32 +309,29 @@ impl Member {
                     self.set_cluster_id(&cluster);
                     Ok(())
                 }
-                Joined::NotNow(why) => Err(why),
+                Joined::NotNow(why) => Err(Failure::Transient(why)),
                 Joined::Refused(why) => {
-                    self.end(why.clone());
-                    Err(why)
+                    self.shut_down(why.clone());
+                    Err(Failure::Permanent(why))
                 }
             };
         }
         // A member that knows a cluster ID, or votes in a group, never bootstraps another cluster.
         if !self.identity.cluster.load().is_empty()
-            || !self.control().status().voters.is_empty() && !self.is_only_voter()
+            || !self.control.status().voters.is_empty() && !self.is_only_voter()
         {
             return Ok(());
         }
-        self.check_founder().await?;
+        self.check_promise().await?;
         let expected = self.options.bootstrap_expect;
-        if members.len() + 1 < expected {
-            return Err(self.waiting_for());
-        }
-        if expected == 0 {
-            return Err(self.waiting_for());
+        if expected == 0 || members.len() + 1 < expected {
+            return Err(Failure::Transient(self.waiting_for()));
         }
         // Peers that are only slow to start may have a cluster already.
-        let alone = members.is_empty()
+        let sees_no_peer = members.is_empty()
             && self.options.peers.iter().any(|peer| *peer != self.options.gossip_advertise);
-        if expected == 1 && alone && self.age() < DISCOVERY_TIMEOUT {
-            return Err("looking for a cluster among the peers before bootstrapping one".to_owned());
+        if expected == 1 && sees_no_peer && self.age() < DISCOVERY_TIMEOUT {
+            return Err(transient!("looking for a cluster among the peers before bootstrapping one"));
         }
         let smallest = members.iter().all(|seen| self.options.name < seen.about.name);
         let others: Vec<MemberId> = members.iter().map(|seen| seen.about.id).collect();
@@ -361,7 +341,7 @@ impl Member {
     /// Handles a join request. Any member can.
     pub(super) async fn admit_member(&self, newcomer: catalog::Member, shards: u32) -> Joined {
         let (cluster, removed, namesake) = {
-            let catalog = self.replicated().catalog.read_recursive();
+            let catalog = self.catalog();
             let Some(cluster) = catalog.cluster().cloned() else {
                 return Joined::NotNow("there is no cluster here yet".to_owned());
             };
@@ -395,20 +375,20 @@ impl Member {
         }
         match self.change(&Command::PutMember { member: newcomer, now: wall() }).await {
             Ok(_) => Joined::Welcome { cluster: cluster.id, uuid },
-            Err(crate::error::ChangeError::Rejected(why)) => Joined::Refused(why),
-            Err(error) => Joined::NotNow(format!("{error:?}")),
+            Err(Failure::Permanent(why)) => Joined::Refused(why),
+            Err(Failure::Transient(why)) => Joined::NotNow(why),
         }
     }
 
     /// Flushes the catalog and compacts the control group's log up to it.
     async fn compact_log(&self) {
-        let replicated = self.host.replicated.clone();
-        let flushed = tokio::task::spawn_blocking(move || replicated.flush()).await;
+        let state = self.host.recovery.state.clone();
+        let flushed = tokio::task::spawn_blocking(move || state.flush()).await;
         if !matches!(flushed, Ok(Ok(()))) {
             tracing::warn!("cannot flush the control state; its log is kept");
             return;
         }
-        if let Err(error) = self.control().snapshot_saved().await {
+        if let Err(error) = self.control.snapshot_saved().await {
             tracing::warn!(%error, "cannot shorten the control group's log");
         }
     }

@@ -5,11 +5,11 @@ use super::Member;
 use super::replica::GroupReplica;
 use crate::supervisor;
 use crate::wanted::Wanted;
-use crate::wire;
 use crate::wire::Order;
 use catalog::{Command, MemberStatus, ShardPlace};
 use cluster::raft::{Error as RaftError, Role, Status};
-use cluster::{Carrier, MemberId, Topic, carrier};
+use cluster::{MemberId, Topic, carrier};
+use limits::Failure;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -70,8 +70,7 @@ pub async fn supervise(member: Arc<Member>, replica: Arc<GroupReplica>) {
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }
-    replica.intake.close();
-    replica.feed.unlead();
+    replica.step_down();
 }
 
 /// Compacts the group's log up to the checkpoint.
@@ -83,19 +82,15 @@ async fn compact_log(replica: &GroupReplica) {
 
 async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mut Supervision) {
     let status = replica.group.status();
-    if *member.isolated.borrow() {
-        // The isolated engine runs the shard meanwhile.
-        replica.intake.close();
-        replica.feed.unlead();
+    // While the member is isolated, the isolated engine runs the shard.
+    let is_isolated = *member.isolated.borrow();
+    if is_isolated || status.role != Role::Leader {
+        replica.step_down();
         state.led = None;
-        return;
-    }
-    if status.role != Role::Leader {
-        replica.intake.close();
-        replica.feed.unlead();
-        state.led = None;
-        bootstrap_group(member, replica, &status).await;
-        request_checkpoint(member, replica, &status, state).await;
+        if !is_isolated {
+            bootstrap_group(member, replica, &status).await;
+            request_checkpoint(member, replica, &status, state).await;
+        }
         return;
     }
     if member.options.is_witness() {
@@ -124,7 +119,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     let is_current = *member.current.borrow();
     if state.runs.is_none() && !(is_current && member.catch_up().await) {
         let is_late = state.led.is_some_and(|(_, since)| since.elapsed() >= CATALOG_TIMEOUT);
-        if is_late && !replica.intake.takes_points() {
+        if is_late && !replica.intake.accepts_points() {
             let shard = replica.shard;
             tracing::warn!(
                 shard,
@@ -139,19 +134,19 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     transfer_to_preferred(member, replica, &status, state).await;
 }
 
-/// Bootstraps the group of a new shard. Only the first member in `founders` does so.
+/// Bootstraps the group of a new shard. Only the first of its initial voters does so.
 async fn bootstrap_group(member: &Member, replica: &GroupReplica, status: &Status) {
     if !status.voters.is_empty() || status.term > 0 {
         return;
     }
-    let place = member.replicated().catalog.read_recursive().place(replica.shard).cloned();
+    let place = member.catalog().place(replica.shard).cloned();
     let Some(place) = place.filter(|place| place.voters.is_empty()) else { return };
     if place.founders.first() != Some(&member.me()) {
         return;
     }
-    let founders: BTreeSet<MemberId> = place.founders.iter().copied().collect();
+    let voters: BTreeSet<MemberId> = place.founders.iter().copied().collect();
     // `status` may not reflect an earlier bootstrap yet.
-    if let Err(error) = replica.group.found(founders).await
+    if let Err(error) = replica.group.found(voters).await
         && !matches!(error, RaftError::Founded(_))
     {
         tracing::warn!(shard = replica.shard, %error, "cannot bootstrap the shard's group");
@@ -171,21 +166,20 @@ async fn request_checkpoint(
     }
     state.requested_at = Some(Instant::now());
     let topic = Topic { kind: carrier::kind::ORDER, group: replica.group.number() };
-    let order = wire::encode(&Order::SaveWhole);
-    if let Err(error) = member.carrier().call(leader, topic, order, RESPONSE_TIMEOUT).await {
+    if let Err(error) = member.request(leader, topic, &Order::SaveWhole, RESPONSE_TIMEOUT).await {
         tracing::info!(shard = replica.shard, %error, "the leader has no full checkpoint yet; retrying");
     }
 }
 
 /// Handles a failed attempt to lead. The caller retries if this member is still the leader.
-async fn cannot_lead(member: &Member, replica: &GroupReplica, state: &mut Supervision, why: &str) {
+async fn cannot_lead(member: &Member, replica: &GroupReplica, state: &mut Supervision, why: &Failure) {
     let shard = replica.shard;
-    tracing::info!(shard, why, "cannot lead the shard yet");
+    tracing::info!(shard, %why, "cannot lead the shard yet");
     state.failures += 1;
     if state.failures.is_multiple_of(FAILURES_MAX) {
         // Another member may succeed.
         if member.no_quorum().is_none() {
-            tracing::warn!(shard, why, "this member cannot lead the shard, and transfers leadership");
+            tracing::warn!(shard, %why, "this member cannot lead the shard, and transfers leadership");
         }
         member.transfer_leadership(&replica.group).await;
     }
@@ -202,7 +196,7 @@ fn move_replicas(
     if state.moving.as_ref().is_some_and(|moving| !moving.is_finished()) {
         return;
     }
-    let Some(place) = member.replicated().catalog.read_recursive().place(replica.shard).cloned() else {
+    let Some(place) = member.catalog().place(replica.shard).cloned() else {
         return;
     };
     let wanted: BTreeSet<MemberId> = place.replicas.iter().copied().collect();
@@ -212,7 +206,7 @@ fn move_replicas(
     let (member, replica, status) = (member.clone(), replica.clone(), status.clone());
     state.moving = Some(tokio::spawn(async move {
         if let Err(why) = change_voters(&member, &replica, &wanted, &status).await {
-            tracing::info!(shard = replica.shard, why, "the shard's members cannot be changed yet; retrying");
+            tracing::info!(shard = replica.shard, %why, "the shard's members cannot be changed yet; retrying");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }));
@@ -228,13 +222,13 @@ async fn change_voters(
     replica: &GroupReplica,
     wanted: &BTreeSet<MemberId>,
     status: &Status,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let voters = &status.voters;
     for &id in wanted.difference(voters) {
         match replica.group.add_learner(id, CATCH_UP_TIMEOUT).await {
             // The next round checks the placement again.
             Err(RaftError::Timeout { .. }) => return Ok(()),
-            added => added.map_err(|error| error.to_string())?,
+            added => added.map_err(Failure::transient)?,
         }
         tracing::info!(shard = replica.shard, member = member.name_of(id), "a new replica has caught up");
     }
@@ -246,19 +240,19 @@ async fn change_voters(
         let Some(&next) = next else { return Ok(()) };
         if !voters.contains(&next) {
             let both = wanted.union(voters).copied().collect();
-            replica.group.set_voters(both).await.map_err(|error| error.to_string())?;
+            replica.group.set_voters(both).await.map_err(Failure::transient)?;
         }
-        return replica.group.hand_over(next, TRANSFER_TIMEOUT).await.map_err(|error| error.to_string());
+        return replica.group.hand_over(next, TRANSFER_TIMEOUT).await.map_err(Failure::transient);
     }
     if !status.has_voters(wanted) {
-        replica.group.set_voters(wanted.clone()).await.map_err(|error| error.to_string())?;
+        replica.group.set_voters(wanted.clone()).await.map_err(Failure::transient)?;
     }
     // Remove learners that never caught up and are no longer wanted.
     for &id in replica.group.status().learners.difference(wanted) {
-        replica.group.remove_learner(id).await.map_err(|error| error.to_string())?;
+        replica.group.remove_learner(id).await.map_err(Failure::transient)?;
     }
     let command = Command::ShardVoters { shard: replica.shard, voters: wanted.iter().copied().collect() };
-    member.change(&command).await.map(|_| ()).map_err(|error| format!("{error:?}"))
+    member.change(&command).await.map(drop)
 }
 
 /// Transfers leadership to the preferred leader once it is reachable and has caught up.
@@ -272,8 +266,7 @@ async fn transfer_to_preferred(
     if !settled(state.led.map(|(_, since)| since)) || !settled(state.transferred_at) {
         return;
     }
-    let place: Option<ShardPlace> =
-        member.replicated().catalog.read_recursive().place(replica.shard).cloned();
+    let place: Option<ShardPlace> = member.catalog().place(replica.shard).cloned();
     let Some(next) = place.map(|place| place.leader).filter(|next| *next != member.me()) else { return };
     let ready = status.voters.contains(&next) && member.status_of(next) == Some(MemberStatus::Alive);
     if !ready || !member.is_seen(next) {

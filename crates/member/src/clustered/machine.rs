@@ -1,7 +1,7 @@
 //! The control group's state machine: the catalog and its log position.
 
 use super::replica::{read_pairs, write_pair};
-use crate::error::needs_newer_build;
+use crate::error::{Error, needs_newer_build};
 use crate::host::Host;
 use crate::replicated::ReplicatedState;
 use crate::wire;
@@ -44,21 +44,21 @@ fn saved(position: &Position) -> Batch {
 }
 
 /// Converts standalone data into the Raft state of a cluster's first member.
-pub fn adopt(host: &Host) -> Result<(), crate::error::Error> {
+pub fn adopt(host: &Host) -> Result<(), Error> {
     let (log, state, me) = (&host.recovery.log, &host.recovery.state, host.replicated.me);
-    let index = host.replicated.catalog.read_recursive().applied();
+    let index = host.catalog().applied();
     if is_clustered(log, state)? || index == 0 && log.groups().is_empty() {
         return Ok(());
     }
     tracing::info!("this member was standalone until now; its data becomes the initial state of a cluster");
-    let failed = |error: raft::Error| crate::error::Error::Cluster(error.to_string());
+
     for shard in 0..host.options.shards {
         // A backup omits unused shards. Without a first entry, the group would have no voter.
         raft::begin_local(log, group(shard), me)?;
-        raft::adopt(state, me, group(shard), 0).map_err(failed)?;
+        raft::adopt(state, me, group(shard), 0).map_err(Error::cluster)?;
     }
     log.append(&[]).and_then(|end| log.wait_durable(end))?;
-    let position = raft::adopt(state, me, 0, index).map_err(failed)?;
+    let position = raft::adopt(state, me, 0, index).map_err(Error::cluster)?;
     Ok(state.write(&saved(&position), true)?)
 }
 
@@ -69,13 +69,9 @@ pub struct ControlMachine {
 }
 
 impl ControlMachine {
-    pub fn open(
-        replicated: Arc<ReplicatedState>,
-        state: &State,
-    ) -> Result<ControlMachine, crate::error::Error> {
+    pub fn open(replicated: Arc<ReplicatedState>, state: &State) -> Result<ControlMachine, Error> {
         let position = state.get(Family::Raft, POSITION)?.map(|bytes| Position::decode(&bytes));
-        let position =
-            position.transpose().map_err(|error| crate::error::Error::Cluster(error.to_string()))?;
+        let position = position.transpose().map_err(Error::cluster)?;
         Ok(ControlMachine { replicated, position: Arc::new(Mutex::new(position)) })
     }
 
@@ -114,7 +110,7 @@ impl ControlMachine {
             });
         let mut responses = vec![Bytes::new(); entries.len()];
         for (offset, applied) in offsets.into_iter().zip(applied) {
-            responses[offset] = wire::encode(&applied);
+            responses[offset] = wire::encode(&applied.map_err(String::from));
         }
         Ok(responses)
     }

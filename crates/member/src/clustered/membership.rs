@@ -1,25 +1,23 @@
 //! Implements [`Membership`] for a member of a cluster.
 
 use super::{Member, join, placement, shards};
-use crate::error::ChangeError;
 use crate::error::{Error, WriteError};
-use crate::host::Host;
 use crate::membership::{Membership, WriteTarget};
 use crate::router::Lanes;
 use crate::wire::{Applied, Settled};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::Group;
-use cluster::{Carrier, MemberId, Topic};
+use cluster::{MemberId, Topic};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use status::MemberVersion;
-use status::{ClusterError, ClusterStatus, MemberView};
-use std::ops::RangeInclusive;
+use limits::{Failure, transient};
+use status::{ClusterError, ClusterStatus, MemberVersion};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use store::Position;
+use tokio::time::timeout_at;
 
 /// Time without quorum after startup before users are admitted based on the local catalog.
 const STARTUP_QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,11 +41,11 @@ impl Membership for Member {
         Ok(())
     }
 
-    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, ChangeError>> {
+    fn change(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
         async move { Member::change(self, &command).await }.boxed()
     }
 
-    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, String>> {
+    fn propose_until_applied(&self, command: Command) -> BoxFuture<'_, Result<Applied, Failure>> {
         async move { Member::propose_until_applied(self, &command).await }.boxed()
     }
 
@@ -69,7 +67,7 @@ impl Membership for Member {
                 .collect();
             let deadline = tokio::time::Instant::now() + limit;
             for (shard, ack) in sent {
-                match tokio::time::timeout_at(deadline, ack).await {
+                match timeout_at(deadline, ack).await {
                     Ok(Ok(ack)) => ack?,
                     Ok(Err(_)) => {
                         return Err(WriteError::Unconfirmed(limit, "the server is stopping".into()));
@@ -82,21 +80,20 @@ impl Membership for Member {
         .boxed()
     }
 
-    fn ready(&self, limit: Duration) -> BoxFuture<'_, Result<(), String>> {
+    fn ready(&self, limit: Duration) -> BoxFuture<'_, Result<(), Failure>> {
         async move {
-            let begun = tokio::time::Instant::now();
-            if self.wait_current(limit).await {
-                let mut backfill_done = self.backfill_done.subscribe();
-                let waited = tokio::time::timeout_at(
-                    begun + limit,
-                    backfill_done.wait_for(|backfill_done| *backfill_done),
-                );
-                return waited.await.map(drop).map_err(|_| {
-                    "another member is backfilling the points that it accepted while isolated".into()
-                });
+            let deadline = tokio::time::Instant::now() + limit;
+            let (mut current, mut backfill_done) = (self.current.subscribe(), self.backfill_done.subscribe());
+            if timeout_at(deadline, current.wait_for(|current| *current)).await.is_err() {
+                let why = Member::no_quorum(self);
+                return Err(Failure::transient(
+                    why.as_deref().unwrap_or("this member is catching up with the others"),
+                ));
             }
-            Err(Member::no_quorum(self)
-                .unwrap_or_else(|| "this member is catching up with the others".into()))
+            let waited = timeout_at(deadline, backfill_done.wait_for(|done| *done)).await.map(drop);
+            waited.map_err(|_| {
+                transient!("another member is backfilling the points that it accepted while isolated")
+            })
         }
         .boxed()
     }
@@ -116,7 +113,7 @@ impl Membership for Member {
     }
 
     fn peers(&self) -> Vec<(MemberId, String)> {
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         let live =
             catalog.members().filter(|one| one.id != self.me() && one.status == catalog::MemberStatus::Alive);
         live.map(|member| (member.id, member.name.to_string())).collect()
@@ -132,9 +129,9 @@ impl Membership for Member {
         topic: Topic,
         request: Bytes,
         limit: Duration,
-    ) -> BoxFuture<'_, Result<Bytes, String>> {
-        let response = self.carrier().call(to, topic, request, limit);
-        async { response.await.map_err(|error| error.to_string()) }.boxed()
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        let response = self.carrier.call(to, topic, request, limit);
+        async { response.await.map_err(Failure::transient) }.boxed()
     }
 
     fn local_status(&self) -> ClusterStatus {
@@ -145,24 +142,8 @@ impl Membership for Member {
         Member::status(self).boxed()
     }
 
-    fn add_member<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<MemberView, ClusterError>> {
-        Member::add_member(self, address).boxed()
-    }
-
-    fn remove_member<'a>(&'a self, id_or_name: &'a str) -> BoxFuture<'a, Result<(), ClusterError>> {
-        Member::remove_member(self, id_or_name).boxed()
-    }
-
-    fn hand_over<'a>(
-        &'a self,
-        shard: Option<u32>,
-        to: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<(), ClusterError>> {
-        Member::hand_over(self, shard, to).boxed()
-    }
-
     fn reachable(&self) -> Vec<String> {
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         let others = catalog.members().filter(|member| member.id != self.me() && self.is_seen(member.id));
         others.map(|member| member.name.to_string()).collect()
     }
@@ -192,35 +173,9 @@ impl Membership for Member {
         self.isolated.send_replace(isolated);
     }
 
-    fn backfill<'a>(
-        &'a self,
-        from: &'a Host,
-        shard: u32,
-        entries: RangeInclusive<u64>,
-    ) -> BoxFuture<'a, Result<u64, String>> {
-        Member::backfill(self, from, shard, entries).boxed()
-    }
-
-    fn reload(&self) -> Result<(), String> {
-        self.network.reload().map_err(|error| error.to_string())
-    }
-
-    fn leave(&self, limit: Duration) -> BoxFuture<'_, ()> {
-        self.transfer_all_leadership(limit).boxed()
-    }
-
-    fn ended(&self) -> BoxFuture<'_, String> {
-        async {
-            let mut ended = self.ended.subscribe();
-            let why = ended.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
-            why.unwrap_or_default()
-        }
-        .boxed()
-    }
-
     fn close(&self) -> BoxFuture<'_, ()> {
         async {
-            self.end("the server is stopping".to_owned());
+            self.shut_down("the server is stopping".to_owned());
             self.host.close();
             self.network.close().await;
             futures::future::join_all(self.groups.all().iter().map(Group::stop)).await;

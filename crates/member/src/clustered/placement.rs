@@ -6,6 +6,7 @@ use catalog::{Command, MemberStatus};
 use cluster::MemberId;
 use cluster::placement::{self, Candidate, Place};
 use cluster::raft::Status;
+use limits::{Failure, transient};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,18 +27,18 @@ const GOSSIP_GRACE_PERIOD: Duration = Duration::from_secs(5);
 pub async fn place(member: Arc<Member>) {
     let mut since: Option<(u64, Instant)> = None;
     let mut applied = member.replicated().applied.subscribe();
-    let mut seen = member.network().changes();
+    let mut seen = member.network.changes();
     loop {
-        let status = member.control().status();
+        let status = member.control.status();
         if status.leads() {
             let begun = match since {
                 Some((term, begun)) if term == status.term => begun,
                 _ => Instant::now(),
             };
             since = Some((status.term, begun));
-            member.yield_if_witness(member.control()).await;
+            member.yield_if_witness(&member.control).await;
             if let Err(why) = member.reconcile(&status, begun).await {
-                tracing::debug!(why, "cannot reconcile the cluster; retrying");
+                tracing::debug!(%why, "cannot reconcile the cluster; retrying");
             }
         }
         tokio::select! {
@@ -51,16 +52,16 @@ pub async fn place(member: Arc<Member>) {
 }
 
 impl Member {
-    async fn reconcile(&self, status: &Status, since: Instant) -> Result<(), String> {
+    async fn reconcile(&self, status: &Status, since: Instant) -> Result<(), Failure> {
         self.update_statuses(since).await?;
         self.choose_voters(status).await?;
         self.place_shards().await
     }
 
-    async fn update_statuses(&self, since: Instant) -> Result<(), String> {
-        let seen = self.network().seen();
+    async fn update_statuses(&self, since: Instant) -> Result<(), Failure> {
+        let seen = self.network.seen();
         let mut changes = Vec::new();
-        for member in self.replicated().catalog.read_recursive().members() {
+        for member in self.catalog().members() {
             let gossiped = seen.iter().find(|seen| seen.about.id == member.id);
             let alive = member.id == self.me() || gossiped.is_some_and(|seen| seen.alive);
             // Gossip may not have discovered the member yet.
@@ -72,12 +73,8 @@ impl Member {
             }
         }
         for (id, status) in changes {
-            self.propose_as_leader(&Command::SetMemberStatus {
-                id,
-                status,
-                now: self.host.recovery.clock.wall(),
-            })
-            .await?;
+            let now = self.host.recovery.clock.wall();
+            self.propose_as_leader(&Command::SetMemberStatus { id, status, now }).await?;
             tracing::info!(
                 member = self.name_of(id),
                 status = status.name(),
@@ -90,7 +87,7 @@ impl Member {
     /// Placement candidates. A member that is down keeps its replicas for a while, because it usually returns.
     fn candidates(&self) -> Vec<Candidate> {
         let grace_period = i64::try_from(self.options.replace_after.as_nanos()).unwrap_or(i64::MAX);
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         let candidate = |member: &catalog::Member| {
             let alive = match member.status {
                 MemberStatus::Alive => true,
@@ -104,14 +101,13 @@ impl Member {
         catalog.members().map(candidate).collect()
     }
 
-    async fn choose_voters(&self, status: &Status) -> Result<(), String> {
+    async fn choose_voters(&self, status: &Status) -> Result<(), Failure> {
         let wanted = placement::control_voters(&self.candidates(), &status.voters, VOTERS_MAX);
-        let members: BTreeSet<MemberId> =
-            self.replicated().catalog.read_recursive().members().map(|member| member.id).collect();
+        let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
         let present = |id: &&MemberId| self.is_seen(**id);
         let known: BTreeSet<MemberId> = status.voters.union(&status.learners).copied().collect();
         for &id in members.difference(&known).filter(present) {
-            self.control().add_learner(id, CATCH_UP_TIMEOUT).await.map_err(|error| error.to_string())?;
+            self.control.add_learner(id, CATCH_UP_TIMEOUT).await.map_err(Failure::transient)?;
             tracing::info!(member = self.name_of(id), "a member has caught up with the control group");
         }
         if !wanted.is_empty()
@@ -121,31 +117,27 @@ impl Member {
             if !wanted.contains(&self.me()) {
                 // The next leader removes this member.
                 let next = wanted.iter().find(|id| status.voters.contains(id));
-                let next = *next.ok_or("no other voter is available to lead")?;
-                return self
-                    .control()
-                    .hand_over(next, CATCH_UP_TIMEOUT)
-                    .await
-                    .map_err(|error| error.to_string());
+                let next = *next.ok_or_else(|| transient!("no other voter is available to lead"))?;
+                return self.control.hand_over(next, CATCH_UP_TIMEOUT).await.map_err(Failure::transient);
             }
-            self.control().set_voters(wanted.clone()).await.map_err(|error| error.to_string())?;
+            self.control.set_voters(wanted.clone()).await.map_err(Failure::transient)?;
             let names: Vec<String> = wanted.iter().map(|id| self.name_of(*id)).collect();
             tracing::info!(voters = names.join(", "), "the voters of the control group have changed");
             // Demoted voters that remain members become learners.
             for &id in members.difference(&wanted).filter(present) {
-                self.control().add_learner(id, CATCH_UP_TIMEOUT).await.map_err(|error| error.to_string())?;
+                self.control.add_learner(id, CATCH_UP_TIMEOUT).await.map_err(Failure::transient)?;
             }
         }
         for &id in status.learners.difference(&members) {
-            self.control().remove_learner(id).await.map_err(|error| error.to_string())?;
+            self.control.remove_learner(id).await.map_err(Failure::transient)?;
         }
         Ok(())
     }
 
-    async fn place_shards(&self) -> Result<(), String> {
+    async fn place_shards(&self) -> Result<(), Failure> {
         let candidates = self.candidates();
         let (epoch, shards, replication, current) = {
-            let catalog = self.replicated().catalog.read_recursive();
+            let catalog = self.catalog();
             let Some(cluster) = catalog.cluster() else { return Ok(()) };
             let current: Vec<Place> =
                 catalog.places().map(|(_, place)| (place.replicas.clone(), place.leader)).collect();
@@ -166,11 +158,11 @@ impl Member {
     }
 
     /// Proposes without forwarding. If leadership was lost, the next leader makes the change.
-    async fn propose_as_leader(&self, command: &Command) -> Result<(), String> {
+    async fn propose_as_leader(&self, command: &Command) -> Result<(), Failure> {
         use crate::wire::Proposed;
         match self.propose_here(command.encode().into()).await {
-            Proposed::Done(done) => done.map(|_| ()),
-            other => Err(format!("{other:?}")),
+            Proposed::Done(done) => done.map(drop).map_err(Failure::Permanent),
+            other => Err(transient!("{other:?}")),
         }
     }
 }

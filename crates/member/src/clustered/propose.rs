@@ -3,13 +3,12 @@
 
 use super::Member;
 use super::machine::proposal;
-use crate::error::ChangeError;
-use crate::wire;
-use crate::wire::{Applied, Proposed, ReadIndex};
+use crate::wire::{self, Applied, Proposed, ReadIndex};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::ProposeError;
-use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
+use cluster::{CarryError, MemberId, Topic, carrier::kind};
+use limits::{Failure, transient};
 use status::ClusterError;
 use std::time::{Duration, Instant};
 
@@ -29,7 +28,7 @@ fn control(kind: u32) -> Topic {
 
 impl Member {
     /// Commits a change and waits until it is applied locally.
-    pub async fn change(&self, command: &Command) -> Result<Applied, ChangeError> {
+    pub async fn change(&self, command: &Command) -> Result<Applied, Failure> {
         let begun = Instant::now();
         let mut last = String::new();
         while begun.elapsed() < REQUEST_TIMEOUT {
@@ -38,22 +37,22 @@ impl Member {
                     self.wait_applied(applied.index, RESPONSE_TIMEOUT).await;
                     return Ok(applied);
                 }
-                Proposed::Done(Err(rejection)) => return Err(ChangeError::Rejected(rejection)),
+                Proposed::Done(Err(rejection)) => return Err(Failure::Permanent(rejection)),
                 Proposed::Unknown(why) => {
-                    return Err(ChangeError::Unknown(format!(
+                    return Err(transient!(
                         "the leader did not finish the change ({why}): it may have been applied, check before you try again"
-                    )));
+                    ));
                 }
                 Proposed::Retry(why) => last = why,
                 Proposed::NotLeader(_) => {}
             }
             self.leader_changed(RETRY_DELAY).await;
         }
-        Err(ChangeError::Unavailable(self.no_quorum().unwrap_or(last)))
+        Err(Failure::Transient(self.no_quorum().unwrap_or(last)))
     }
 
     /// Retries an idempotent change until it is applied.
-    pub async fn propose_until_applied(&self, command: &Command) -> Result<Applied, String> {
+    pub async fn propose_until_applied(&self, command: &Command) -> Result<Applied, Failure> {
         loop {
             if command.publishes_events() {
                 // The notifications that this member sent while isolated must be merged first.
@@ -62,7 +61,7 @@ impl Member {
             let leader = self.control_leader();
             tokio::select! {
                 proposed = self.propose_once(command) => if let Proposed::Done(done) = proposed {
-                    return done;
+                    return done.map_err(Failure::Permanent);
                 },
                 // An unresponsive leader is replaced long before the request times out.
                 () = self.replaced_leader(leader) => {}
@@ -79,8 +78,8 @@ impl Member {
             return self.propose_here(command.encode().into()).await;
         }
         let body: Bytes = command.encode().into();
-        match self.carrier().call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
-            Ok(response) => wire::decode(&response).unwrap_or_else(Proposed::Unknown),
+        match self.carrier.call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
+            Ok(response) => wire::decode(&response).unwrap_or_else(|why| Proposed::Unknown(why.into())),
             Err(
                 error @ (CarryError::Unreachable { .. } | CarryError::Denied { .. } | CarryError::Refused(_)),
             ) => Proposed::Retry(error.to_string()),
@@ -90,7 +89,7 @@ impl Member {
 
     /// Proposes to the local control group. Fails unless this member leads it.
     pub async fn propose_here(&self, command: Bytes) -> Proposed {
-        let proposed = self.control().propose(proposal(command));
+        let proposed = self.control.propose(proposal(command));
         // A leader without quorum would otherwise block until quorum returns.
         let Ok(proposed) = tokio::time::timeout(RESPONSE_TIMEOUT, proposed).await else {
             return Proposed::Unknown(format!("no quorum has confirmed it within {RESPONSE_TIMEOUT:?}"));
@@ -98,7 +97,7 @@ impl Member {
         match proposed {
             Ok((_, response)) => match wire::decode(&response) {
                 Ok(done) => Proposed::Done(done),
-                Err(why) => Proposed::Unknown(why),
+                Err(why) => Proposed::Unknown(why.into()),
             },
             Err(ProposeError::NotLeader { leader }) => Proposed::NotLeader(leader),
             Err(ProposeError::Unknown(why)) => Proposed::Unknown(why),
@@ -127,15 +126,15 @@ impl Member {
         if leader == self.me() {
             return self.read_index_here().await;
         }
-        match self.carrier().call(leader, control(kind::READ_INDEX), Bytes::new(), READ_INDEX_TIMEOUT).await {
-            Ok(response) => wire::decode(&response).unwrap_or_else(ReadIndex::Retry),
+        match self.carrier.call(leader, control(kind::READ_INDEX), Bytes::new(), READ_INDEX_TIMEOUT).await {
+            Ok(response) => wire::decode(&response).unwrap_or_else(|why| ReadIndex::Retry(why.into())),
             Err(error) => ReadIndex::Retry(error.to_string()),
         }
     }
 
     /// The read index of the local control group, if this member leads it.
     pub async fn read_index_here(&self) -> ReadIndex {
-        match self.control().read_index().await {
+        match self.control.read_index().await {
             Ok(index) => ReadIndex::At(index),
             Err(ProposeError::NotLeader { leader }) => ReadIndex::NotLeader(leader),
             Err(error) => ReadIndex::Retry(error.to_string()),
@@ -144,12 +143,12 @@ impl Member {
 
     /// The leader of the control group, as far as this member knows.
     pub fn control_leader(&self) -> Option<MemberId> {
-        self.control().status().leader
+        self.control.status().leader
     }
 
     /// Waits until a member other than `leader` leads the control group.
     async fn replaced_leader(&self, leader: Option<MemberId>) {
-        let mut changes = self.control().changes();
+        let mut changes = self.control.changes();
         while self.control_leader().is_none_or(|now| Some(now) == leader) {
             if changes.next().await.is_none() {
                 std::future::pending::<()>().await;
@@ -159,7 +158,7 @@ impl Member {
 
     /// Waits up to `limit` for a possible leader change.
     async fn leader_changed(&self, limit: Duration) {
-        let mut changes = self.control().changes();
+        let mut changes = self.control.changes();
         let _ = tokio::time::timeout(limit, changes.next()).await;
         // Rate-limits retries during a burst of changes.
         tokio::time::sleep(RETRY_DELAY / 10).await;
@@ -167,14 +166,12 @@ impl Member {
 
     /// Waits until this member has applied the control group's log up to `index`.
     pub async fn wait_applied(&self, index: u64, limit: Duration) -> bool {
-        let mut applied = self.replicated().applied.subscribe();
-        let waited = tokio::time::timeout(limit, applied.wait_for(|applied| *applied >= index)).await;
-        matches!(waited, Ok(Ok(_)))
+        tokio::time::timeout(limit, self.replicated().wait_applied(index)).await.is_ok()
     }
 
     /// Explains why there is no quorum and which voters are missing. `None` if there is one.
     pub fn no_quorum(&self) -> Option<String> {
-        let status = self.control().status();
+        let status = self.control.status();
         if let Some(fatal) = status.fatal {
             return Some(format!("the control group of this member has stopped: {fatal}"));
         }
@@ -184,14 +181,11 @@ impl Member {
         if status.voters.is_empty() {
             return Some(self.waiting_for());
         }
-        let catalog = self.replicated().catalog.read_recursive();
-        let seen = self.network().seen();
-        let alive = |id: MemberId| id == self.me() || seen.iter().any(|s| s.about.id == id && s.alive);
-        let name = |id: MemberId| match catalog.member(id) {
-            Some(member) => member.name.to_string(),
-            None => format!("member {id:x}"),
+        let catalog = self.catalog();
+        let name = |id: &MemberId| {
+            catalog.member(*id).map_or(format!("member {id:x}"), |member| member.name.to_string())
         };
-        let missing: Vec<String> = status.voters.iter().copied().filter(|id| !alive(*id)).map(name).collect();
+        let missing: Vec<String> = status.voters.iter().filter(|id| !self.is_seen(**id)).map(name).collect();
         let needed = status.voters.len() / 2 + 1;
         Some(match missing.is_empty() {
             true => "the control group is electing a leader; try again in a moment".to_owned(),

@@ -1,7 +1,6 @@
 //! One member's replica of a shard: the group's log and the checkpoint. The pipeline runs only while the member leads.
 
-use super::checkpoint;
-use super::checkpoint::{End, FULL};
+use super::checkpoint::{self, End, FULL};
 use crate::error::needs_newer_build;
 use crate::journal::{Journal, Proposed};
 use crate::replica::Replica;
@@ -9,6 +8,7 @@ use bytes::Bytes;
 use cluster::raft::{Committed, Content, Group, Machine, Position, Proposal, SnapshotSource};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use limits::{Failure, permanent, transient};
 use parking_lot::Mutex;
 use shard::changes::{Change, Changes};
 use shard::entry::kind;
@@ -89,16 +89,16 @@ impl Saved {
 pub struct GroupJournal(pub Group);
 
 impl Journal for GroupJournal {
-    fn begin(&self) -> BoxFuture<'_, Result<u64, String>> {
+    fn begin(&self) -> BoxFuture<'_, Result<u64, Failure>> {
         async {
             // Confirms leadership with a quorum.
-            self.0.read_index().await.map_err(|error| error.to_string())?;
+            self.0.read_index().await.map_err(Failure::transient)?;
             // Any entry in the log may still commit, including unacknowledged writes that senders will retry. New entries
             // must build on all of them.
-            let last = self.0.last_entry().await.map_err(|error| error.to_string())?;
-            let last = last.ok_or("the log of the group is empty")?;
+            let last = self.0.last_entry().await.map_err(Failure::transient)?;
+            let last = last.ok_or_else(|| transient!("the log of the group is empty"))?;
             if !self.0.wait_applied(last.index, APPLY_TIMEOUT).await {
-                return Err("the group did not apply in time what is in its log".into());
+                return Err(transient!("the group did not apply in time what is in its log"));
             }
             Ok(last.term)
         }
@@ -110,7 +110,7 @@ impl Journal for GroupJournal {
     }
 
     /// Replicates the checkpoint to all members of the group.
-    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, String>> {
+    fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, Failure>> {
         let changes = std::mem::take(&mut checkpoint.changes);
         let (base, index) = (checkpoint.base, checkpoint.index);
         async move { checkpoint::send(&self.0, (base, index), changes).await }.boxed()
@@ -127,13 +127,13 @@ pub struct ShardMachine {
 
 impl ShardMachine {
     /// Reads a checkpoint's changes. `None` if it is already saved.
-    fn read_checkpoint(&self, end: &End, at: u64) -> Result<Option<Batch>, String> {
+    fn read_checkpoint(&self, end: &End, at: u64) -> Result<Option<Batch>, Failure> {
         let saved = self.saved.get().0;
         if end.index <= saved {
             return Ok(None);
         }
         if end.base != saved && end.base != FULL {
-            return Err(format!(
+            return Err(permanent!(
                 "it follows the checkpoint at {}, this member has the one at {saved}",
                 end.base
             ));
@@ -143,7 +143,7 @@ impl ShardMachine {
 
     /// Saves a checkpoint. Returns false if it is already saved. Retries even on a full disk, because the next checkpoint
     /// builds on this one.
-    async fn save_checkpoint(&self, end: &End, at: u64) -> Result<bool, String> {
+    async fn save_checkpoint(&self, end: &End, at: u64) -> Result<bool, Failure> {
         let shard = self.feed.shard;
         let Some(batch) = tokio::task::block_in_place(|| self.read_checkpoint(end, at))? else {
             return Ok(false);
@@ -152,7 +152,7 @@ impl ShardMachine {
             tracing::error!(shard, %error, "cannot write a checkpoint; the shard waits on this member until it can be written");
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        let position = SavedShard::new(&self.state, shard).position().map_err(|error| error.to_string())?;
+        let position = SavedShard::new(&self.state, shard).position().map_err(Failure::transient)?;
         self.saved.set(position.unwrap_or_default());
         Ok(true)
     }
@@ -167,7 +167,7 @@ impl ShardMachine {
             tracing::error!(
                 shard,
                 index = entry.id.index,
-                why,
+                %why,
                 "cannot accept a checkpoint; the log is kept, and the leader is asked for a full one"
             );
             self.saved.at.lock().missed = true;
@@ -301,8 +301,8 @@ impl GroupReplica {
     }
 
     /// Replicates the full local checkpoint for replicas that missed one. Does nothing if one is already pending.
-    pub async fn save_full(&self, state: &State) -> Result<(), String> {
-        let Ok(_only) = self.saving_full.try_lock() else { return Ok(()) };
+    pub async fn save_full(&self, state: &State) -> Result<(), Failure> {
+        let Ok(_guard) = self.saving_full.try_lock() else { return Ok(()) };
         let _saving = self.hold_checkpoints().await;
         let (index, changes) = tokio::task::block_in_place(|| checkpoint::read_full(state, self.shard))?;
         checkpoint::send(&self.group, (FULL, index), changes).await.map(drop)

@@ -3,13 +3,13 @@
 
 use super::Member;
 use super::unsent::{Sender, Write};
-use crate::intake::{NotTaken, Pending, Session};
+use crate::intake::{NotAccepted, Pending, Session};
 use crate::membership::WriteTarget;
 use crate::replica::Replica;
 use bytes::Bytes;
-use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
+use cluster::{CarryError, MemberId, Topic, carrier::kind};
 use futures::stream::{FuturesOrdered, StreamExt};
-use limits::Backoff;
+use limits::{Backoff, Failure, permanent, transient};
 use model::Entry;
 use model::codec::Decoder;
 use std::collections::VecDeque;
@@ -107,7 +107,7 @@ impl Sender {
             while offered < unacked.len() {
                 match self.offer(replica, &mut session, &mut unacked[offered]) {
                     Ok(response) => pending.push_back(response),
-                    Err(NotTaken) => return Ended::NotLeading(None),
+                    Err(NotAccepted) => return Ended::NotLeading(None),
                 }
                 offered += 1;
             }
@@ -118,7 +118,7 @@ impl Sender {
                         offered -= 1;
                         acknowledge(unacked.pop_front());
                     }
-                    Err(NotTaken) => return Ended::Lost,
+                    Err(NotAccepted) => return Ended::Lost,
                 },
                 // Committed writes are acknowledged even while the next one waits for capacity.
                 () = async { self.wait_for_write().await; backlog.wait_for_room().await }, if offered < IN_FLIGHT_MAX => {
@@ -133,7 +133,7 @@ impl Sender {
         replica: &Replica,
         session: &mut Session,
         write: &mut Write,
-    ) -> Result<Pending, NotTaken> {
+    ) -> Result<Pending, NotAccepted> {
         let known = session.known();
         let new =
             if write.series > known { self.directory.lock().series(known, write.series) } else { Vec::new() };
@@ -144,7 +144,7 @@ impl Sender {
     async fn remote(&self, member: &Member, leader: MemberId, unacked: &mut VecDeque<Write>) -> Ended {
         let (frames, outgoing) = mpsc::channel(FRAMES_MAX);
         let topic = Topic { kind: kind::INGEST, group: shard::entry::group(self.shard) };
-        let stream = member.carrier().stream(leader, topic, ReceiverStream::new(outgoing).boxed());
+        let stream = member.carrier.stream(leader, topic, ReceiverStream::new(outgoing).boxed());
         let mut acks = match stream.await {
             Ok(acks) => acks,
             Err(CarryError::Refused(text)) => return Ended::NotLeading(read_hint(&text)),
@@ -252,7 +252,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
         tokio::select! {
             biased;
             Some((number, response)) = pending.next() => {
-                let Ok(()): Result<(), NotTaken> = response else { return };
+                let Ok(()): Result<(), NotAccepted> = response else { return };
                 let number: u64 = number;
                 if acks.send(Bytes::copy_from_slice(&number.to_le_bytes())).await.is_err() {
                     return;
@@ -267,10 +267,9 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
                 match take(&replica, &mut session, &mut decoder, &frame) {
                     Ok(Some((number, response))) => pending.push_back(async move { (number, response.await) }),
                     Ok(None) => {}
+                    Err(why) if why.is_transient() => return,
                     Err(why) => {
-                        if let Some(why) = why {
-                            tracing::error!(shard = replica.shard, why, "another member sent points that cannot be read; are all of one version?");
-                        }
+                        tracing::error!(shard = replica.shard, %why, "another member sent points that cannot be read; are all of one version?");
                         return;
                     }
                 }
@@ -285,17 +284,17 @@ fn take(
     session: &mut Session,
     decoder: &mut Decoder,
     frame: &[u8],
-) -> Result<Option<(u64, Pending)>, Option<String>> {
+) -> Result<Option<(u64, Pending)>, Failure> {
     let word = |at: usize| Some(u64::from_le_bytes(*frame.get(at * 8..)?.first_chunk()?));
     let (Some(number), Some(sender), Some(own)) = (word(0), word(1), word(2)) else {
-        return Err(Some("a frame is too short".into()));
+        return Err(permanent!("a frame is too short"));
     };
-    let mut entry =
-        decoder.decode(&frame[HEADER..], session.known()).map_err(|error| Some(error.to_string()))?;
+    let mut entry = decoder.decode(&frame[HEADER..], session.known()).map_err(Failure::permanent)?;
     let series = std::mem::take(&mut entry.new_series);
+    let closed = |NotAccepted| transient!("the intake is closed");
     if number == 0 {
-        return replica.intake.define(session, &series).map(|()| None).map_err(|NotTaken| None);
+        return replica.intake.define(session, &series).map(|()| None).map_err(closed);
     }
     let response = replica.intake.offer(session, (sender, own), &series, &mut entry);
-    Ok(Some((number, response.map_err(|NotTaken| None)?)))
+    Ok(Some((number, response.map_err(closed)?)))
 }

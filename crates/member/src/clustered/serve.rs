@@ -3,15 +3,15 @@
 use super::Member;
 use super::replica::GroupReplica;
 use super::sender::{not_leading, receive};
-use crate::host::SETTLE;
-use crate::wire;
-use crate::wire::{Join, Joined, Order, Settled};
+use crate::host::SETTLE_TIMEOUT;
+use crate::wire::{self, Founder, Join, Joined, Order, Settled};
 use bytes::Bytes;
 use cluster::raft::{Group, Groups};
-use cluster::{Carrier, Frames, MemberId, Receiver, Topic, carrier::kind};
+use cluster::{Frames, MemberId, Receiver, Topic, carrier::kind};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, StreamExt};
+use limits::{Failure, permanent, transient};
 use shard::entry::group;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -29,8 +29,8 @@ pub struct Service(pub Weak<Member>);
 
 impl Service {
     /// Returns the member if the caller is authorized.
-    fn member(&self, from: MemberId, topic: Topic) -> Result<Arc<Member>, String> {
-        let member = self.0.upgrade().ok_or_else(|| "the member is stopping".to_owned())?;
+    fn member(&self, from: MemberId, topic: Topic) -> Result<Arc<Member>, Failure> {
+        let member = self.0.upgrade().ok_or_else(|| transient!("the member is stopping"))?;
         member.check_membership(from, topic)?;
         Ok(member)
     }
@@ -43,7 +43,7 @@ impl Receiver for Service {
             let member = member?;
             match topic.kind {
                 kind if Groups::handles(kind) => member.groups.call(from, topic, body).await,
-                _ => member.handle_call(from, topic, &body).await,
+                _ => Ok(member.handle_call(from, topic, &body).await?),
             }
         }
         .boxed()
@@ -86,9 +86,9 @@ impl Member {
     /// Raft must reach a member with a stale catalog: after downtime its leader may be a member that it does not know, and a
     /// joining member has no catalog yet. So Raft callers only need to belong to the group, or to be visible in this
     /// cluster's gossip, and thus to operators.
-    fn check_membership(&self, from: MemberId, topic: Topic) -> Result<(), String> {
+    fn check_membership(&self, from: MemberId, topic: Topic) -> Result<(), Failure> {
         let (is_member, is_removed, has_cluster) = {
-            let catalog = self.replicated().catalog.read_recursive();
+            let catalog = self.catalog();
             (catalog.member(from).is_some(), catalog.removed(from).is_some(), catalog.cluster().is_some())
         };
         if is_member || topic.kind == kind::JOIN {
@@ -103,30 +103,28 @@ impl Member {
             return Ok(());
         }
         tracing::debug!(from, kind = topic.kind, "refused a caller that is not a member");
-        Err("you are not a member of this cluster".to_owned())
+        Err(transient!("you are not a member of this cluster"))
     }
 
     /// Whether gossip reports the member as alive and in this cluster.
     fn is_seen_in_cluster(&self, id: MemberId) -> bool {
         let own = self.identity.cluster.load();
-        self.network().seen().iter().any(|seen| seen.about.id == id && seen.alive && seen.cluster == **own)
+        self.network.seen().iter().any(|seen| seen.about.id == id && seen.alive && seen.cluster == **own)
     }
 
-    async fn handle_call(&self, from: MemberId, topic: Topic, body: &Bytes) -> Result<Bytes, String> {
+    async fn handle_call(&self, from: MemberId, topic: Topic, body: &Bytes) -> Result<Bytes, Failure> {
         match topic.kind {
             kind::JOIN => match wire::decode(body)? {
-                Join::TakeIn { member, shards } => {
-                    if member.id != from {
-                        return Err("a member can only ask for itself".to_owned());
-                    }
-                    Ok(wire::encode(&self.admit_member(member, shards).await))
+                Join::TakeIn { member: catalog::Member { id, .. }, .. }
+                | Join::WaitFor(Founder { id, .. })
+                    if id != from =>
+                {
+                    Err(permanent!("a member can only ask for itself"))
                 }
+                Join::TakeIn { member, shards } => Ok(wire::encode(&self.admit_member(member, shards).await)),
                 Join::Ask { address } => Ok(wire::encode(&self.join_via(&address).await)),
-                Join::WaitFor(founder) => {
-                    if founder.id != from {
-                        return Err("a member can only ask for itself".to_owned());
-                    }
-                    Ok(wire::encode(&self.wait_for(&founder)))
+                Join::WaitFor(candidate) => {
+                    Ok(wire::encode(&self.wait_for(&candidate).map_err(String::from)))
                 }
                 Join::Founds => Ok(wire::encode(&self.is_bootstrapping())),
             },
@@ -155,31 +153,33 @@ impl Member {
     }
 
     /// Starts sending a full checkpoint of a shard that this member leads.
-    fn save_full(&self, number: u64) -> Result<(), String> {
+    fn save_full(&self, number: u64) -> Result<(), Failure> {
         let replica = self.replica_of(number).filter(|replica| replica.intake.is_open());
-        let replica = replica.ok_or("this member does not lead the shard")?;
+        let replica = replica.ok_or_else(|| transient!("this member does not lead the shard"))?;
         let state = self.host.recovery.state.clone();
         tokio::spawn(async move {
             if let Err(why) = replica.save_full(&state).await {
-                tracing::info!(shard = replica.shard, why, "the full checkpoint was not accepted");
+                tracing::info!(shard = replica.shard, %why, "the full checkpoint was not accepted");
             }
         });
         Ok(())
     }
 
     /// Fails unless this member leads the group, and `id` does not belong to it.
-    async fn confirm_released(&self, number: u64, id: MemberId) -> Result<(), String> {
-        let group = self.groups.get(number).ok_or("this member has no part in that group")?;
+    async fn confirm_released(&self, number: u64, id: MemberId) -> Result<(), Failure> {
+        let group =
+            self.groups.get(number).ok_or_else(|| transient!("this member has no part in that group"))?;
         match group.has_let_go(id).await {
             Ok(true) => Ok(()),
-            Ok(false) => Err("the group still counts on that member".to_owned()),
-            Err(error) => Err(error.to_string()),
+            Ok(false) => Err(transient!("the group still counts on that member")),
+            Err(error) => Err(Failure::transient(error)),
         }
     }
 
+    /// The error is a wire format: it carries the leader hint.
     fn ingest(&self, number: u64, frames: Frames) -> Result<BoxStream<'static, Bytes>, String> {
         let replica = self.replica_of(number).ok_or_else(|| not_leading(None))?;
-        if !replica.intake.takes_points() {
+        if !replica.intake.accepts_points() {
             let leader = replica.group.status().leader.filter(|leader| *leader != self.me());
             return Err(not_leading(leader));
         }
@@ -195,15 +195,15 @@ impl Member {
         }
         let join = Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards };
         let topic = Topic { kind: kind::JOIN, group: 0 };
-        let response = self.network().call_address(address, topic, wire::encode(&join), SETTLE).await;
-        match response.map_err(|error| error.to_string()).and_then(|response| wire::decode(&response)) {
+        let response = self.network.call_address(address, topic, wire::encode(&join), SETTLE_TIMEOUT).await;
+        match response.map_err(Failure::transient).and_then(|response| wire::decode(&response)) {
             Ok(joined) => {
                 if let Joined::Welcome { cluster, .. } = &joined {
                     self.set_cluster_id(cluster);
                 }
                 joined
             }
-            Err(why) => Joined::NotNow(why),
+            Err(why) => Joined::NotNow(why.into()),
         }
     }
 
@@ -214,18 +214,11 @@ impl Member {
 
     /// Waits until a catalog change has taken effect on all reachable members. Returns false if any did not confirm in time.
     pub async fn settle_all(&self, index: u64, wanted: Settled) -> bool {
-        let others: Vec<MemberId> = {
-            let catalog = self.replicated().catalog.read_recursive();
-            catalog
-                .members()
-                .map(|member| member.id)
-                .filter(|id| *id != self.me() && (self.is_seen(*id) || self.leads_shard(*id)))
-                .collect()
-        };
+        let is_up = |id: &MemberId| *id != self.me() && (self.is_seen(*id) || self.leads_shard(*id));
+        let others: Vec<MemberId> = self.catalog().members().map(|member| member.id).filter(is_up).collect();
         let topic = Topic { kind: kind::SETTLE, group: 0 };
         let requests = others.into_iter().map(|id| async move {
-            let request = wire::encode(&(index, wanted));
-            match self.carrier().call(id, topic, request, wanted.limit() + RESPONSE_MARGIN).await {
+            match self.request(id, topic, &(index, wanted), wanted.limit() + RESPONSE_MARGIN).await {
                 Ok(response) => wire::decode(&response).unwrap_or(false),
                 Err(error) => {
                     tracing::info!(member = self.name_of(id), %error, "a member does not say whether it has a change in force");
@@ -239,17 +232,18 @@ impl Member {
     }
 
     /// Transfers leadership of a group to `to`, or else to the most up-to-date follower.
-    pub(super) async fn transfer_group(&self, number: u64, to: Option<MemberId>) -> Result<(), String> {
-        let group: Group = self.groups.get(number).ok_or("this member has no part in that group")?;
+    pub(super) async fn transfer_group(&self, number: u64, to: Option<MemberId>) -> Result<(), Failure> {
+        let group: Group =
+            self.groups.get(number).ok_or_else(|| transient!("this member has no part in that group"))?;
         let status = group.status();
         if !status.leads() {
-            return Err("this member does not lead that group any more; try again".to_owned());
+            return Err(transient!("this member does not lead that group any more; try again"));
         }
         let best = || {
             let others = status.voters.iter().filter(|id| **id != self.me() && self.is_seen(**id));
             others.copied().max_by_key(|id| status.followers.get(id).copied().flatten())
         };
-        let to = to.or_else(best).ok_or("no other voting member is available")?;
-        group.hand_over(to, SETTLE).await.map_err(|error| error.to_string())
+        let to = to.or_else(best).ok_or_else(|| transient!("no other voting member is available"))?;
+        group.hand_over(to, SETTLE_TIMEOUT).await.map_err(Failure::transient)
     }
 }

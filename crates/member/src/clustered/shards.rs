@@ -4,14 +4,14 @@ use super::Member;
 use super::leadership::supervise;
 use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
 use crate::replica::Replica;
-use crate::wire;
-use crate::wire::Order;
+use crate::wire::{self, Order};
 use catalog::{MemberStatus, ShardPlace};
 use cluster::raft::{self, Group, Timing};
 use cluster::rpc::Address;
-use cluster::{Carrier, MemberId, Topic, carrier::kind};
+use cluster::{MemberId, Topic, carrier::kind};
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
+use limits::Failure;
 use shard::entry::group;
 use shard::feed::Feed;
 use shard::saved::prefix;
@@ -37,13 +37,8 @@ const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(20);
 pub async fn reconcile_replicas(member: Arc<Member>) {
     let mut applied = member.replicated().applied.subscribe();
     loop {
-        let places: Vec<(u32, ShardPlace)> = member
-            .replicated()
-            .catalog
-            .read_recursive()
-            .places()
-            .map(|(shard, place)| (shard, place.clone()))
-            .collect();
+        let places: Vec<(u32, ShardPlace)> =
+            member.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
         join_all(places.iter().map(|(shard, place)| reconcile_shard(&member, *shard, place))).await;
         let _ = tokio::time::timeout(CATALOG_POLL_INTERVAL, applied.changed()).await;
         tokio::time::sleep(DEBOUNCE_DELAY).await;
@@ -62,7 +57,7 @@ async fn reconcile_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
                 "after a power failure the other members lack what this one has: it resets its replica to their state"
             );
             stop(member, &replica).await;
-            forget(member, shard).await;
+            delete_replica(member, shard).await;
         }
         Some(replica) if !mine => leave(member, &replica, place).await,
         _ => {}
@@ -73,19 +68,19 @@ async fn start(member: &Arc<Member>, shard: u32, joins: bool) {
     match open(member, shard, joins).await {
         Ok(replica) => {
             member.groups.add(&replica.group);
-            member.host.add_replica(replica.replica.clone());
+            member.host.replicas.write().insert(shard, replica.replica.clone());
             member.replicas.write().insert(shard, replica.clone());
             member.host.spawn(supervise(member.clone(), replica));
         }
         Err(why) => {
-            tracing::error!(shard, why, "cannot start this member's replica of a shard; retrying")
+            tracing::error!(shard, %why, "cannot start this member's replica of a shard; retrying")
         }
     }
 }
 
-async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupReplica>, String> {
+async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupReplica>, Failure> {
     let (host, recovery) = (&member.host, &member.host.recovery);
-    let saved = Arc::new(Saved::of(&recovery.state, shard).map_err(|error| error.to_string())?);
+    let saved = Arc::new(Saved::of(&recovery.state, shard).map_err(Failure::transient)?);
     let (worker, backlog) = (host.worker(shard).clone(), host.backlog.clone());
     let feed = Arc::new(Feed::new(shard, worker, backlog, saved.get().0));
     let (log, state) = (recovery.log.clone(), recovery.state.clone());
@@ -95,13 +90,13 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
         group: group(shard),
         timing: Timing { patience: COMMIT_NOTICE_DELAY, ..member.options.raft.clone() },
         sync: host.options.sync == store::Sync::Always,
-        spool: member.spool(),
+        spool: super::spool(host),
         joins,
     };
     let carrier = member.carrier.clone();
     let (log, state) = (recovery.log.clone(), recovery.state.clone());
     let group = Group::start(options, log, state, carrier, machine).await;
-    let group = group.map_err(|error| error.to_string())?;
+    let group = group.map_err(Failure::transient)?;
     let replica = Replica::new(Arc::new(GroupJournal(group.clone())), feed, recovery.clock.clone());
     Ok(Arc::new(GroupReplica::new(Arc::new(replica), group, saved)))
 }
@@ -114,44 +109,36 @@ async fn leave(member: &Member, replica: &Arc<GroupReplica>, place: &ShardPlace)
     stop(member, replica).await;
     // The group may have added this member again meanwhile. That cannot happen once the replica is stopped.
     if member.is_released(replica.shard, place).await {
-        forget(member, replica.shard).await;
+        delete_replica(member, replica.shard).await;
     }
 }
 
 async fn stop(member: &Member, replica: &Arc<GroupReplica>) {
     let shard = replica.shard;
     member.replicas.write().remove(&shard);
-    member.host.remove_replica(shard);
+    member.host.replicas.write().remove(&shard);
     member.groups.remove(group(shard));
-    replica.intake.close();
-    replica.feed.unlead();
+    replica.step_down();
     replica.group.stop().await;
 }
 
 /// Deletes the log and the checkpoint of a shard.
-async fn forget(member: &Member, shard: u32) {
+async fn delete_replica(member: &Member, shard: u32) {
     let recovery = member.host.recovery.clone();
-    let forgotten = tokio::task::spawn_blocking(move || -> Result<(), String> {
-        raft::forget(&recovery.log, &recovery.state, group(shard)).map_err(|error| error.to_string())?;
-        let key_prefix = prefix(shard);
-        recovery
-            .state
-            .delete_prefix(Family::Checkpoints, &key_prefix, true)
-            .map_err(|error| error.to_string())
+    let deleted = tokio::task::spawn_blocking(move || {
+        raft::forget(&recovery.log, &recovery.state, group(shard)).map_err(Failure::transient)?;
+        recovery.state.delete_prefix(Family::Checkpoints, &prefix(shard), true).map_err(Failure::transient)
     });
-    match forgotten.await {
-        Ok(Ok(())) => {
-            tracing::info!(shard, "removed the replica of a shard")
-        }
-        Ok(Err(why)) => tracing::error!(shard, why, "cannot remove what is left of a replica"),
-        Err(error) => tracing::error!(shard, %error, "cannot remove what is left of a replica"),
+    match deleted.await.map_err(Failure::permanent).flatten() {
+        Ok(()) => tracing::info!(shard, "removed the replica of a shard"),
+        Err(why) => tracing::error!(shard, %why, "cannot remove what is left of a replica"),
     }
 }
 
 /// Keeps the network's peer addresses up to date.
 pub async fn track_addresses(member: Arc<Member>) {
     let mut applied = member.replicated().applied.subscribe();
-    let mut seen = member.network().changes();
+    let mut seen = member.network.changes();
     let mut alive = BTreeSet::new();
     loop {
         alive = member.set_addresses(&alive);
@@ -159,12 +146,13 @@ pub async fn track_addresses(member: Arc<Member>) {
             changed = applied.changed() => if changed.is_err() { return },
             changed = seen.changed() => if changed.is_err() { return },
         }
-        // Debounce: changes usually come in bursts.
-        tokio::time::sleep(Duration::from_millis(20)).await;
+
+        tokio::time::sleep(DEBOUNCE_DELAY).await;
     }
 }
 
-fn host(address: &str) -> String {
+/// The host part of an address, without the brackets of IPv6.
+pub(super) fn host(address: &str) -> String {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     host.trim_start_matches('[').trim_end_matches(']').to_owned()
 }
@@ -174,26 +162,26 @@ impl Member {
     fn set_addresses(&self, before: &BTreeSet<MemberId>) -> BTreeSet<MemberId> {
         let mut addresses = BTreeMap::new();
         let mut gossip_addresses = Vec::new();
-        for member in self.replicated().catalog.read_recursive().members() {
+        for member in self.catalog().members() {
             addresses.insert(member.id, Address { name: host(&member.rpc), rpc: member.rpc.clone() });
             if member.id != self.me() {
                 gossip_addresses.push(member.gossip.clone());
             }
         }
-        self.network().set_members(gossip_addresses);
+        self.network.set_members(gossip_addresses);
         // An address from gossip is more recent than the one in the catalog.
-        for seen in self.network().seen().iter().filter(|seen| seen.alive) {
+        for seen in self.network.seen().iter().filter(|seen| seen.alive) {
             let rpc = seen.about.rpc.clone();
             addresses.insert(seen.about.id, Address { name: host(&rpc), rpc });
         }
         addresses.remove(&self.me());
-        self.network().set_addresses(addresses);
-        let seen = self.network().seen();
-        let gone = |id: &MemberId| self.replicated().catalog.read_recursive().removed(*id).is_some();
-        seen.iter().map(|seen| seen.about.id).filter(gone).for_each(|id| self.network().forget(id));
+        self.network.set_addresses(addresses);
+        let seen = self.network.seen();
+        let gone = |id: &MemberId| self.catalog().removed(*id).is_some();
+        seen.iter().map(|seen| seen.about.id).filter(gone).for_each(|id| self.network.forget(id));
         let alive: BTreeSet<MemberId> =
             seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
-        alive.difference(before).for_each(|id| self.network().retry_now(*id));
+        alive.difference(before).for_each(|id| self.network.retry_now(*id));
         alive
     }
 
@@ -204,33 +192,32 @@ impl Member {
         // This member may no longer know the leader, so it asks all replicas.
         let others: BTreeSet<MemberId> = place.replicas.iter().chain(&place.voters).copied().collect();
         let others = others.into_iter().filter(|id| *id != self.me() && self.is_seen(*id));
-        let requests = others.map(|id| self.carrier().call(id, topic, order.clone(), RESPONSE_TIMEOUT));
+        let requests = others.map(|id| self.carrier.call(id, topic, order.clone(), RESPONSE_TIMEOUT));
         requests.collect::<FuturesUnordered<_>>().any(async |response| response.is_ok()).await
     }
 
     /// The host part of a member's peer address.
     pub(super) fn host_of(&self, id: MemberId) -> Option<String> {
-        let known = self.replicated().catalog.read_recursive().member(id).map(|member| host(&member.rpc));
+        let known = self.catalog().member(id).map(|member| host(&member.rpc));
         known.or_else(|| {
-            let seen = self.network().seen();
+            let seen = self.network.seen();
             seen.iter().find(|seen| seen.about.id == id).map(|seen| host(&seen.about.rpc))
         })
     }
 
     /// A member's display name.
     pub fn name_of(&self, id: MemberId) -> String {
-        let catalog = self.replicated().catalog.read_recursive();
-        catalog.member(id).map_or_else(|| format!("{id:x}"), |member| member.name.to_string())
+        self.catalog().member(id).map_or_else(|| format!("{id:x}"), |member| member.name.to_string())
     }
 
     /// The status of a member in the catalog.
     pub fn status_of(&self, id: MemberId) -> Option<MemberStatus> {
-        self.replicated().catalog.read_recursive().member(id).map(|member| member.status)
+        self.catalog().member(id).map(|member| member.status)
     }
 
     /// Whether gossip reports the member as alive.
     pub fn is_seen(&self, id: MemberId) -> bool {
-        id == self.me() || self.network().seen().iter().any(|seen| seen.about.id == id && seen.alive)
+        id == self.me() || self.network.seen().iter().any(|seen| seen.about.id == id && seen.alive)
     }
 
     /// The shard's leader, if the local replica knows one other than `leader`.
@@ -244,7 +231,7 @@ impl Member {
         if let Some(why) = self.no_quorum() {
             return why;
         }
-        let catalog = self.replicated().catalog.read_recursive();
+        let catalog = self.catalog();
         let Some(place) = catalog.place(shard) else { return format!("shard {shard} is not placed yet") };
         let gone = place.voters.iter().filter(|id| !self.is_seen(**id));
         let gone: Vec<String> =
@@ -270,7 +257,7 @@ impl Member {
         });
         let hint = hint.filter(|id| *id != self.me() && self.is_seen(*id));
         own.or(hint).or_else(|| {
-            let catalog = self.replicated().catalog.read_recursive();
+            let catalog = self.catalog();
             let place = catalog.place(shard)?;
             let holders = if place.voters.is_empty() { &place.replicas } else { &place.voters };
             let others: Vec<MemberId> =

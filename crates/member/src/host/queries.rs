@@ -64,12 +64,17 @@ gather_calls! {
 
 pub(crate) fn serve(host: &Arc<Host>) {
     let calls = &host.calls;
-    calls
-        .serve(host, |host, GetTaskStats(tasks)| async move { (host.figures(&tasks).await, host.ingress()) });
+    calls.serve(
+        host,
+        |host, GetTaskStats(tasks)| async move { (host.task_stats(&tasks).await, host.ingress()) },
+    );
     calls.serve(host, |host, GetEndpoint(task, node)| async move { host.shown(&task, node).await });
     calls
         .serve(host, |host, GetEndpointBytes(task, node)| async move { host.shown_bytes(&task, node).await });
-    calls.serve(host, |host, ReloadSources| async move { host.reload_sources().await.err() });
+    calls.serve(
+        host,
+        |host, ReloadSources| async move { host.reload_sources().await.err().map(String::from) },
+    );
     calls.serve(host, |host, GetFunctions| async move { host.effects.agents.known().into_keys().collect() });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });

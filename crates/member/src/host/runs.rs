@@ -27,7 +27,7 @@ impl Host {
         let index = *self.replicated.applied.borrow();
         // Tasks that start after an override are built with it.
         self.update_configuration();
-        let catalog = self.replicated.catalog.read_recursive();
+        let catalog = self.catalog();
         // Only the outer engine of an isolated member forwards points to recordings.
         if self.options.provisional.is_none() {
             self.update_taps(&catalog);

@@ -1,12 +1,13 @@
 //! Logs responses to calls, and the reloaded content of sideload sources, in the shards that this member leads.
 
 use super::Host;
+use limits::{Failure, transient};
 use pipeline::node::Answer;
 use shard::entry::{Answered, Other};
 
 impl Host {
     /// Reloads the sideload sources of the shards that this member leads.
-    pub async fn reload_sources(&self) -> Result<(), String> {
+    pub async fn reload_sources(&self) -> Result<(), Failure> {
         self.effects.forget_sources();
         let mut failed = None;
         for task in self.router.tasks().iter() {
@@ -17,7 +18,7 @@ impl Host {
                         tracing::error!(
                             task = &*task.id,
                             node = &*sideload.node,
-                            why,
+                            %why,
                             "cannot read the source of a sideload node again; it keeps what it has"
                         );
                         failed.get_or_insert(why);
@@ -27,10 +28,9 @@ impl Host {
                 for shard in self.led() {
                     let (task, node, bytes) = (task.id.clone(), sideload.node.clone(), content.clone());
                     let answer = Answer { task, node, call: (0, 0), last: true, bytes };
-                    if let Err(why) = self.answer(shard, answer).await {
-                        failed.get_or_insert(format!(
-                            "shard {shard} did not accept the content of a source: {why}"
-                        ));
+                    if let Err(why) = self.log_response(shard, answer).await {
+                        let context = format!("shard {shard} did not accept the content of a source");
+                        failed.get_or_insert(why.context(context));
                     }
                 }
             }
@@ -39,8 +39,9 @@ impl Host {
     }
 
     /// Logs the response to an external call in a shard that this member leads.
-    pub async fn answer(&self, shard: u32, answer: Answer) -> Result<(), String> {
-        let replica = self.replica(shard).ok_or("this member has no replica of the shard")?;
+    pub async fn log_response(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
+        let replica =
+            self.replica(shard).ok_or_else(|| transient!("this member has no replica of the shard"))?;
         if !replica.intake.is_open() {
             // A new leader repeats the open calls while it restores the shard, and holds this until its intake is open.
             drop(replica.hold_checkpoints().await);

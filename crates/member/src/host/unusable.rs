@@ -20,7 +20,7 @@ const SEARCH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 impl Host {
     /// Sorted by name.
     pub fn unusable_services(&self) -> Vec<ServiceView> {
-        let mut last = self.configuration.unusable.0.lock();
+        let mut last = self.configuration.unusable.lock();
         let begun = Instant::now();
         if let Some((services, next)) = &*last
             && begun < *next
@@ -55,7 +55,7 @@ impl Host {
 
     /// The handlers of all open topics.
     pub fn handlers(&self) -> Vec<(Name, Arc<HandlerSpec>)> {
-        let catalog = self.replicated.catalog.read_recursive();
+        let catalog = self.catalog();
         let topics = catalog.topics().flat_map(|(name, topic)| {
             topic.handlers().iter().map(|handler| (name.clone(), handler.spec.clone()))
         });

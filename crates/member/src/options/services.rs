@@ -4,6 +4,7 @@ use config::Config;
 use effects::clusters::Clusters;
 use effects::scale::Scalers;
 use handler::Services;
+use limits::Failure;
 use pipeline::Server;
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ pub struct Configured {
     pub scalers: Scalers,
 }
 
-type Make = dyn Fn(&Config, &Server) -> Result<Configured, String> + Send + Sync;
+type Make = dyn Fn(&Config, &Server) -> Result<Configured, Failure> + Send + Sync;
 
 /// Builds the services that a configuration describes.
 #[derive(Clone)]
@@ -23,12 +24,12 @@ pub struct Configure(Arc<Make>);
 
 impl Configure {
     pub fn new(
-        make: impl Fn(&Config, &Server) -> Result<Configured, String> + Send + Sync + 'static,
+        make: impl Fn(&Config, &Server) -> Result<Configured, Failure> + Send + Sync + 'static,
     ) -> Configure {
         Configure(Arc::new(make))
     }
 
-    pub fn call(&self, config: &Config, server: &Server) -> Result<Configured, String> {
+    pub fn call(&self, config: &Config, server: &Server) -> Result<Configured, Failure> {
         (self.0)(config, server)
     }
 }
