@@ -236,6 +236,10 @@ impl Client {
     }
 }
 
+pub fn decode<T: DeserializeOwned>(response: Value) -> Result<T, ClientError> {
+    serde_json::from_value(response).map_err(ClientError::Decode)
+}
+
 /// The innermost cause in words; the outer ones only say that a request failed.
 fn causes(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;

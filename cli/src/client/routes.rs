@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api_types::{
-    Alerts, Event, Events, Explanation, Handler, Handlers, History, Reloaded, ServiceTest, ServiceTests,
-    Silence, Silences, Task, Template, TestResult, Topic, Topics,
+    Alerts, Event, Events, Explanation, Handler, Handlers, History, Recording, Refusals, Reloaded, Replay,
+    ServiceTest, ServiceTests, Silence, Silences, Task, Template, TestResult, Topic, Topics,
 };
 use reqwest::blocking::Response;
 use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{BASE, Client, ClientError, escape};
+use super::{BASE, Client, ClientError, decode, escape};
 use crate::printable::{self, Lines};
-use crate::shapes::{Checked, DebugVars, Job, TemplateChange};
+use crate::shapes::DebugVars;
 
 /// Below the base.
 pub const FLUX_TASKS: &str = "/api/v2/tasks";
@@ -35,19 +35,13 @@ impl Client {
     }
 
     /// The newest first.
-    pub fn recordings(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Job>, ClientError> {
+    pub fn recordings(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Recording>, ClientError> {
         typed(self.items("recordings", pattern, &named(fields))?)
     }
 
     /// The newest first.
-    pub fn replays(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Job>, ClientError> {
+    pub fn replays(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Replay>, ClientError> {
         typed(self.items("replays", pattern, &named(fields))?)
-    }
-
-    /// Begins a recording or a replay. `path` is below the base.
-    pub fn begin(&self, path: &str, request: &Value) -> Result<Job, ClientError> {
-        let answer = self.order(&format!("{BASE}/{path}"), request)?;
-        serde_json::from_value(answer).map_err(ClientError::Decode)
     }
 
     /// As [`Client::tasks`].
@@ -68,10 +62,10 @@ impl Client {
         &self,
         path: &str,
         change: &Value,
-    ) -> Result<BTreeMap<String, Reloaded>, ClientError> {
+    ) -> Result<Vec<(String, Reloaded)>, ClientError> {
         let answer = self.answer(self.http.patch(self.url(path)).json(change))?;
         // The template is changed, whatever else the server says.
-        Ok(printable::decode::<TemplateChange>(&answer, Lines::One).unwrap_or_default().reloaded)
+        Ok(printable::decode::<Template>(&answer, Lines::One).unwrap_or_default().reloaded.0)
     }
 
     /// One task, in the context of a replay if one is named.
@@ -116,14 +110,14 @@ impl Client {
     }
 
     /// Asks the server for mistakes in definitions, and for warnings. Older servers and Kapacitor return none.
-    pub fn check(&self, definitions: &Value) -> Result<Checked, ClientError> {
+    pub fn check(&self, definitions: &Value) -> Result<Refusals, ClientError> {
         match self.order(&format!("{BASE}/check"), definitions) {
-            Ok(answer) => serde_json::from_value(answer).map_err(ClientError::Decode),
+            Ok(answer) => decode(answer),
             // There may be more definitions than one request can have.
             Err(ClientError::Refused {
                 status: StatusCode::NOT_FOUND | StatusCode::PAYLOAD_TOO_LARGE,
                 ..
-            }) => Ok(Checked::default()),
+            }) => Ok(Refusals::default()),
             Err(error) => Err(error),
         }
     }
@@ -147,7 +141,7 @@ impl Client {
 
     /// Runs a test with its own options. `path` is its link.
     pub fn test_service(&self, path: &str) -> Result<TestResult, ClientError> {
-        serde_json::from_value(self.order(path, &json!({}))?).map_err(ClientError::Decode)
+        decode(self.order(path, &json!({}))?)
     }
 
     pub fn topic(&self, id: &str) -> Result<Topic, ClientError> {
@@ -249,14 +243,12 @@ impl Client {
 
     /// Returns the alerts that were acknowledged.
     pub fn acknowledge(&self, request: &Value) -> Result<Alerts, ClientError> {
-        let answer = self.order(&format!("{BASE}/alerts/acknowledge"), request)?;
-        serde_json::from_value(answer).map_err(ClientError::Decode)
+        decode(self.order(&format!("{BASE}/alerts/acknowledge"), request)?)
     }
 
     /// Returns the alerts that were ended.
     pub fn resolve(&self, request: &Value) -> Result<Alerts, ClientError> {
-        let answer = self.order(&format!("{BASE}/alerts/resolve"), request)?;
-        serde_json::from_value(answer).map_err(ClientError::Decode)
+        decode(self.order(&format!("{BASE}/alerts/resolve"), request)?)
     }
 
     pub fn silences(&self) -> Result<Silences, ClientError> {
@@ -269,8 +261,7 @@ impl Client {
 
     /// Creates a silence, or replaces the one with its ID.
     pub fn put_silence(&self, silence: &Value) -> Result<Silence, ClientError> {
-        let answer = self.order(&format!("{BASE}/alerts/silences"), silence)?;
-        serde_json::from_value(answer).map_err(ClientError::Decode)
+        decode(self.order(&format!("{BASE}/alerts/silences"), silence)?)
     }
 
     pub fn end_silence(&self, id: &str) -> Result<(), ClientError> {

@@ -161,13 +161,17 @@ fn notes(alert: &Alert) -> Vec<String> {
 fn not_sent(one: &Suppressed) -> String {
     let handlers = one.handlers.iter().map(|(handler, count)| format!("{count} to {handler}"));
     let handlers = handlers.collect::<Vec<_>>().join(", ");
-    let (author, comment) = (one.author.as_deref().unwrap_or(""), one.comment.as_deref().unwrap_or(""));
-    let why = match (one.silence.as_str(), one.error.as_str()) {
+    let why = match (one.silence.as_str(), one.error.as_deref().unwrap_or("")) {
         ("", "") => one.reason.clone(),
         ("", error) => format!("{}: {error}", one.reason),
-        (silence, _) => format!("silence {silence}{}", reason(author, comment)),
+        (silence, _) => format!("silence {silence}{}", reason(text(&one.author), text(&one.comment))),
     };
     format!("not sent by {}: {handlers} ({why})", one.topic)
+}
+
+/// Empty for a field that is missing or null.
+fn text(field: &Option<Option<String>>) -> &str {
+    field.as_ref().and_then(Option::as_deref).unwrap_or("")
 }
 
 /// ` by AUTHOR: COMMENT`, as far as they are known.

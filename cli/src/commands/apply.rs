@@ -16,7 +16,6 @@ use crate::definition::{Definition, files, server};
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
-use crate::shapes::Finding;
 
 const FILES: Flag = Flag {
     name: "f",
@@ -210,17 +209,15 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
         return Ok(());
     }
     let checked = session.client.check(&definitions)?;
-    let find = |found: &Finding| {
-        new.iter().find(|new| (change::name(new.kind), &new.id) == (found.kind.as_str(), &found.id))
-    };
+    let find = |kind: &str, id: &str| new.iter().find(|new| change::name(new.kind) == kind && new.id == id);
     for found in &checked.refused {
-        if let Some(definition) = find(found) {
+        if let Some(definition) = find(&found.kind, &found.id) {
             refuse(session, &definition.path, definition.script(), &found.error)?;
         }
     }
     for found in &checked.warnings {
-        if let Some(definition) = find(found) {
-            tell_warnings(session, &definition.path, std::slice::from_ref(&found.error))?;
+        if let Some(definition) = find(&found.kind, &found.id) {
+            tell_warnings(session, &definition.path, std::slice::from_ref(&found.warning))?;
         }
     }
     match checked.refused.len() {

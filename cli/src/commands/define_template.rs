@@ -1,7 +1,5 @@
 //! `kapacitor define-template`: makes or changes a template.
 
-use std::collections::BTreeMap;
-
 use reqwest::StatusCode;
 use serde_json::{Map, Value, json};
 
@@ -51,7 +49,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         Ok(_) => session.client.update_template(&template_path(id), &Value::Object(settings)),
         Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
             settings.insert("id".to_owned(), json!(id));
-            session.client.create_template(&Value::Object(settings)).map(|()| BTreeMap::new())
+            session.client.create_template(&Value::Object(settings)).map(|()| Vec::new())
         }
         Err(error) => return Err(error.into()),
     };

@@ -5,10 +5,12 @@ use std::io;
 use std::thread;
 use std::time::Duration;
 
+use api_types::Recording;
 use jiff::Timestamp;
+use serde_json::Value;
 
+use crate::client::{BASE, decode};
 use crate::session::{Failure, Session};
-use crate::shapes::Job;
 
 /// First and longest wait between two looks at a job.
 const POLL: Backoff = Backoff::millis(50, 500);
@@ -19,23 +21,39 @@ const BAR: usize = 40;
 /// Goes to the begin of the terminal's line, and clears it.
 pub(super) const CLEAR: &str = "\r\x1b[K";
 
-/// Waits until a job has ended. On a terminal it shows how far the job is.
-pub(super) fn wait(session: &mut Session<'_>, job: Job) -> Result<Job, Failure> {
-    let ended = poll(session, job);
+/// The fields that show the progress of a replay are those of a recording, without `size`.
+type Job = Recording;
+
+/// Begins a recording or a replay at `path` below the base, prints its ID, and returns it when it has ended. On a
+/// terminal it shows the progress. Returns `None` immediately with `no_wait`.
+pub(super) fn run(
+    session: &mut Session<'_>,
+    path: &str,
+    request: &Value,
+    no_wait: bool,
+) -> Result<Option<Value>, Failure> {
+    let mut response = session.client.order(&format!("{BASE}/{path}"), request)?;
+    let job: Job = decode(response.clone())?;
+    writeln!(session.out, "{}", job.id)?;
+    session.out.flush()?;
+    if no_wait {
+        return Ok(None);
+    }
+    let ended = poll(session, job, &mut response);
     clear(session)?;
     let job = ended?;
     match (job.status.as_str(), job.error.as_str()) {
         ("failed", "") => Err(Failure::Failed("it failed: the server's log may say why".to_owned())),
         ("failed", error) => Err(Failure::Failed(error.to_owned())),
-        (_, "") => Ok(job),
+        (_, "") => Ok(Some(response)),
         (_, error) => {
             writeln!(session.err, "{error}")?;
-            Ok(job)
+            Ok(Some(response))
         }
     }
 }
 
-fn poll(session: &mut Session<'_>, mut job: Job) -> Result<Job, Failure> {
+fn poll(session: &mut Session<'_>, mut job: Job, response: &mut Value) -> Result<Job, Failure> {
     let (mut backoff, mut warned) = (POLL, false);
     while job.status == "running" {
         if !job.error.is_empty() && !warned {
@@ -48,7 +66,8 @@ fn poll(session: &mut Session<'_>, mut job: Job) -> Result<Job, Failure> {
             session.err.flush()?;
         }
         thread::sleep(backoff.fail());
-        job = session.client.get(&job.link.href, &[])?;
+        *response = session.client.get(&job.link.href, &[])?;
+        job = decode(response.clone())?;
     }
     Ok(job)
 }

@@ -5,7 +5,6 @@ use serde_json::{Map, Value, json};
 use super::{Command, jobs};
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
-use crate::shapes::Job;
 
 const TASK: Flag = Flag { name: "task", kind: Kind::Text, doc: "The task whose data is recorded" };
 const NO_WAIT: Flag =
@@ -112,13 +111,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             return Err(Failure::Arguments(text));
         }
     };
-    let recording: Job = session.client.begin(&format!("recordings/{kind}"), &body)?;
-    writeln!(session.out, "{}", recording.id)?;
-    session.out.flush()?;
-    if given.on("no-wait") {
-        return Ok(());
-    }
-    jobs::wait(session, recording).map(drop)
+    jobs::run(session, &format!("recordings/{kind}"), &body, given.on("no-wait")).map(drop)
 }
 
 /// Reads flags, and refuses anything after them.

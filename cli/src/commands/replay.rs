@@ -1,13 +1,14 @@
 //! `kapacitor replay`: runs a task over a recording, and shows what it would have sent.
 
-use serde_json::json;
+use api_types::{Effects, Replay};
+use serde_json::{Value, json};
 
 use super::record::{needed, only_flags};
 use super::{Command, jobs};
+use crate::client::decode;
 use crate::flags::{Flag, Kind};
 use crate::go;
 use crate::session::{Failure, Session};
-use crate::shapes::{Effects, Job};
 
 /// Effects that are printed.
 const SHOWN_MAX: usize = 50;
@@ -76,18 +77,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         "clock": if given.on("real-clock") { "real" } else { "fast" },
         "execute": given.on("execute"),
     });
-    let replay: Job = session.client.begin("replays", &body)?;
-    finish(session, replay, given.on("no-wait"))
+    replay(session, "replays", &body, given.on("no-wait"))
 }
 
-/// Prints the ID, waits for the end and shows what the task has done.
-pub(super) fn finish(session: &mut Session<'_>, replay: Job, no_wait: bool) -> Result<(), Failure> {
-    writeln!(session.out, "{}", replay.id)?;
-    session.out.flush()?;
-    if no_wait {
-        return Ok(());
-    }
-    let replay = jobs::wait(session, replay)?;
+/// Runs a replay with [`jobs::run`], and shows what the task has done.
+pub(super) fn replay(
+    session: &mut Session<'_>,
+    path: &str,
+    request: &Value,
+    no_wait: bool,
+) -> Result<(), Failure> {
+    let Some(ended) = jobs::run(session, path, request, no_wait)? else { return Ok(()) };
+    let replay: Replay = decode(ended)?;
     // Kapacitor does not have them.
     if let Some(effects) = replay.effects {
         // Standard output has the ID and nothing else, for scripts.
@@ -103,7 +104,7 @@ fn show(session: &mut Session<'_>, effects: &Effects, executed: bool) -> Result<
         let to = if to.is_empty() { to } else { format!(" -> {to}") };
         writeln!(err, "{time:<22}{:<10}{:<9}{}{to}", effect.kind, effect.level, effect.text)?;
     }
-    let all: u64 = effects.counts.values().sum();
+    let all: u64 = effects.counts.0.iter().map(|(_, count)| count).sum();
     let more = all.saturating_sub(effects.list.len().min(SHOWN_MAX) as u64);
     if more > 0 {
         writeln!(err, "... and {more} more")?;
@@ -115,7 +116,8 @@ fn show(session: &mut Session<'_>, effects: &Effects, executed: bool) -> Result<
         writeln!(err, "The task sent nothing.")?;
         return Ok(());
     }
-    let counts: Vec<String> = effects.counts.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
+    let counts: Vec<String> =
+        effects.counts.0.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     let counts = counts.join(", ");
     match executed {
         true => writeln!(err, "The task sent: {counts}.")?,

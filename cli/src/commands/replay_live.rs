@@ -4,10 +4,9 @@ use serde_json::json;
 
 use super::Command;
 use super::record::{CLUSTER, PAST, QUERY, START, STOP, add_range, needed, only_flags};
-use super::replay::{EXECUTE, ID, NO_WAIT, REAL_CLOCK, REC_TIME, TASK, finish};
+use super::replay::{EXECUTE, ID, NO_WAIT, REAL_CLOCK, REC_TIME, TASK, replay};
 use crate::flags::Flag;
 use crate::session::{Failure, Session};
-use crate::shapes::Job;
 
 const FLAGS: &[Flag] = &[TASK, START, STOP, PAST, QUERY, CLUSTER, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
 const OF_BATCH: &[Flag] = &[TASK, START, STOP, PAST, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
@@ -63,6 +62,5 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         body["query"] = json!(needed(&given, "query")?);
         body["cluster"] = json!(given.text("cluster"));
     }
-    let replay: Job = session.client.begin(&format!("replays/{kind}"), &body)?;
-    finish(session, replay, given.on("no-wait"))
+    replay(session, &format!("replays/{kind}"), &body, given.on("no-wait"))
 }

@@ -33,7 +33,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let out = &mut session.out;
     writeln!(out, "ID: {}", task.id)?;
     writeln!(out, "Error: {}", task.error)?;
-    writeln!(out, "Template: {}", task.template_id)?;
+    writeln!(out, "Template: {}", task.template_id.unwrap_or_default())?;
     writeln!(out, "Type: {}", task.r#type)?;
     writeln!(out, "Status: {}", task.status)?;
     writeln!(out, "Executing: {}", task.executing)?;
@@ -57,7 +57,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         writeln!(out, "{queries} that could not be used:")?;
         writeln!(out, "{:<20}{:<10}{:<26}Reason", "Node", "Points", "Last")?;
     }
-    for (node, errors) in &task.node_errors {
+    for (node, errors) in &task.node_errors.0 {
         for error in errors {
             let (points, at) = (error.points, go::rfc822(&error.at));
             writeln!(out, "{node:<20}{points:<10}{at:<26}{}", reason(error))?;

@@ -71,7 +71,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let (start, end) = (go::rfc822_in(&made.start, zone), go::rfc822_in(&made.end, zone));
     let when = if made.state == "active" { format!("until {end}") } else { format!("from {start} to {end}") };
     let again = if made.every.is_empty() { String::new() } else { format!(", again every {}", made.every) };
-    writeln!(session.out, "silence {} {when}{again}; alerts that match now: {}", made.id, made.alerts)?;
+    writeln!(
+        session.out,
+        "silence {} {when}{again}; alerts that match now: {}",
+        made.id,
+        made.alerts.unwrap_or(0)
+    )?;
     Ok(())
 }
 

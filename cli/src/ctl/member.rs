@@ -4,7 +4,7 @@ use super::session::{BASE, Failure, Session};
 use super::shapes::{Cluster, Member};
 use super::text::{columns, count, row, span};
 use super::{Command, Given};
-use crate::client::{ClientError, escape};
+use crate::client::{decode, escape};
 use crate::flags::{Flag, Kind};
 use serde_json::{Value, json};
 use std::thread::sleep;
@@ -107,7 +107,7 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let server = session.client.server();
     session.progress(&format!("Asking {server} to add {address}..."));
     let mut answer = session.client.order(&format!("{BASE}/members"), &json!({"address": address}))?;
-    let mut member: Member = serde_json::from_value(answer.clone()).map_err(ClientError::Decode)?;
+    let mut member: Member = decode(answer.clone())?;
     session.progress(&format!(
         "{} is member {}. It is catching up with the cluster; then shards move to it in the background.",
         shown(&member),

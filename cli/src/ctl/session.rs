@@ -55,7 +55,7 @@ impl Session<'_> {
     /// The cluster's status, as JSON and decoded.
     pub fn cluster(&self) -> Result<(Value, Cluster), Failure> {
         let value: Value = self.client.get(BASE, &[])?;
-        let cluster = serde_json::from_value(value.clone()).map_err(ClientError::Decode)?;
+        let cluster = Cluster::read(value.clone())?;
         Ok((value, cluster))
     }
 

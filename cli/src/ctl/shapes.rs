@@ -1,8 +1,10 @@
-//! The cluster's JSON as far as it is shown as text. Everything may be missing, so that programs
-//! of different versions understand each other.
+//! The cluster status as the client reads it. The types of `status` accept missing and unknown fields, but not unknown
+//! enumeration values, which a newer server may send. Such fields are strings here.
 
+use crate::client::{ClientError, decode};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use serde_json::Value;
+use status::{GroupView, MemberView, ShardView};
 
 /// `GET /cluster`.
 #[derive(Debug, Default, Deserialize)]
@@ -11,13 +13,12 @@ pub struct Cluster {
     pub state: String,
     pub cluster_id: String,
     pub member_id: String,
-    pub member_name: String,
     pub time_ms: i64,
     pub healthy: bool,
     pub problems: Vec<Problem>,
     pub members: Vec<Member>,
-    pub control: Group,
-    pub shards: Vec<Shard>,
+    pub control: GroupView,
+    pub shards: Vec<ShardView>,
     pub epoch: u64,
     pub replication_factor: u32,
     /// Servers of cluster version 2 do not report it.
@@ -49,52 +50,34 @@ pub struct Problem {
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
+#[serde(default)]
 pub struct Member {
-    pub id: String,
-    pub name: String,
-    pub gossip_address: String,
-    pub rpc_address: String,
-    pub api_address: String,
-    pub roles: Vec<String>,
+    /// Takes the place of the view's own status, which is not read.
     pub status: String,
-    pub since: i64,
-    pub version: String,
-    pub voter: bool,
-    pub replicas: u32,
-    pub leads: u32,
-    pub silent: bool,
+    #[serde(flatten)]
+    view: MemberView,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Group {
-    pub term: u64,
-    pub leader: Option<String>,
-    pub voters: Vec<String>,
-    pub learners: Vec<String>,
-    pub last_index: u64,
-    pub committed: u64,
-    pub applied: u64,
-    pub lag: BTreeMap<String, u64>,
-}
+impl std::ops::Deref for Member {
+    type Target = MemberView;
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "kebab-case")]
-pub struct Shard {
-    pub shard: u32,
-    pub group: Group,
-    pub wanted: Vec<String>,
-    pub preferred_leader: String,
-    pub queue_bytes: u64,
-    pub log_bytes: u64,
-    pub checkpoint_index: u64,
-    pub checkpoint_age_seconds: u64,
-    pub series: u64,
-    pub behind: u64,
+    fn deref(&self) -> &MemberView {
+        &self.view
+    }
 }
 
 impl Cluster {
+    /// Ignores the Raft roles, which the client does not show.
+    pub fn read(mut status: Value) -> Result<Cluster, ClientError> {
+        let shards = 0..status["shards"].as_array().map_or(0, Vec::len);
+        for path in shards.map(|at| format!("/shards/{at}/group")).chain(["/control".into()]) {
+            if let Some(Value::Object(group)) = status.pointer_mut(&path) {
+                group.remove("role");
+            }
+        }
+        decode(status)
+    }
+
     /// Name of a member; its id when it has none.
     pub fn name<'c>(&'c self, id: &'c str) -> &'c str {
         let member = self.members.iter().find(|member| member.id == id && !member.name.is_empty());
@@ -108,24 +91,37 @@ impl Cluster {
     }
 
     /// Name of a leader; a dash for none.
-    pub fn leader<'c>(&'c self, group: &'c Group) -> &'c str {
+    pub fn leader<'c>(&'c self, group: &'c GroupView) -> &'c str {
         group.leader.as_deref().map_or("-", |id| self.name(id))
     }
 }
 
-impl Shard {
-    /// A replica is not where it should be.
-    pub fn moves(&self) -> bool {
-        !self.wanted.is_empty() && (self.to_come().next().is_some() || self.to_go().next().is_some())
-    }
+/// The members that gain (`+`) or lose (`-`) a replica of a shard.
+pub fn moves(shard: &ShardView) -> Vec<(char, &String)> {
+    let (wanted, voters) = (&shard.wanted, &shard.group.voters);
+    let gain = wanted.iter().filter(|id| !voters.contains(id)).map(|id| ('+', id));
+    let lose = voters.iter().filter(|id| !wanted.is_empty() && !wanted.contains(id)).map(|id| ('-', id));
+    gain.chain(lose).collect()
+}
 
-    /// Members that get a replica.
-    pub fn to_come(&self) -> impl Iterator<Item = &String> {
-        self.wanted.iter().filter(|id| !self.group.voters.contains(id))
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
 
-    /// Members that lose theirs.
-    pub fn to_go(&self) -> impl Iterator<Item = &String> {
-        self.group.voters.iter().filter(|id| !self.wanted.contains(id))
+    #[test]
+    fn the_status_of_a_newer_server_is_read() {
+        let group = json!({"role": "observer", "term": 7, "new": 1});
+        let cluster = Cluster::read(json!({
+            "state": "migrating",
+            "problems": [{"severity": "notice"}],
+            "members": [{"id": "m", "status": "draining", "leads": 2, "new": 1}],
+            "control": group,
+            "shards": [{"group": group}],
+        }));
+        let cluster = cluster.unwrap();
+        assert_eq!((&*cluster.state, &*cluster.problems[0].severity), ("migrating", "notice"));
+        assert_eq!((&*cluster.members[0].status, cluster.members[0].leads), ("draining", 2));
+        assert_eq!((cluster.control.term, cluster.shards[0].group.term), (7, 7));
     }
 }

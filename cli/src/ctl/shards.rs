@@ -1,10 +1,11 @@
 //! `kapacitorctl shards`: lists the shards with their replicas and their progress.
 
 use super::session::{Failure, Session};
-use super::shapes::{Cluster, Shard};
+use super::shapes::{Cluster, moves};
 use super::text::{bytes, columns, row, span};
 use super::{Command, Given};
 use serde_json::json;
+use status::ShardView;
 
 pub(super) const SHARDS: Command = Command {
     name: "shards",
@@ -55,7 +56,7 @@ fn table(cluster: &Cluster) -> String {
     columns(&rows)
 }
 
-fn line(cluster: &Cluster, shard: &Shard) -> Vec<String> {
+fn line(cluster: &Cluster, shard: &ShardView) -> Vec<String> {
     let group = &shard.group;
     let elsewhere = !shard.preferred_leader.is_empty()
         && group.leader.as_ref().is_some_and(|leader| *leader != shard.preferred_leader);
@@ -77,11 +78,8 @@ fn line(cluster: &Cluster, shard: &Shard) -> Vec<String> {
     ]
 }
 
-fn moving(cluster: &Cluster, shard: &Shard) -> String {
-    if !shard.moves() {
-        return "-".to_owned();
-    }
-    let come = shard.to_come().map(|id| format!("+{}", cluster.name(id)));
-    let go = shard.to_go().map(|id| format!("-{}", cluster.name(id)));
-    come.chain(go).collect::<Vec<_>>().join(",")
+fn moving(cluster: &Cluster, shard: &ShardView) -> String {
+    let moves: Vec<String> =
+        moves(shard).iter().map(|(sign, id)| format!("{sign}{}", cluster.name(id))).collect();
+    if moves.is_empty() { "-".to_owned() } else { moves.join(",") }
 }

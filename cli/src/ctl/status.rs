@@ -2,7 +2,7 @@
 
 use super::member::head;
 use super::session::{Failure, Session};
-use super::shapes::{Cluster, ClusterVersion, Member, MemberVersion};
+use super::shapes::{Cluster, ClusterVersion, Member, MemberVersion, moves};
 use super::text::{bytes, columns, count, row, span};
 use super::{Command, Given};
 use std::fmt::Write;
@@ -132,7 +132,7 @@ fn control(cluster: &Cluster) -> String {
 fn shards(cluster: &Cluster) -> String {
     let shards = &cluster.shards;
     let led = shards.iter().filter(|shard| shard.group.leader.is_some()).count();
-    let moving = shards.iter().filter(|shard| shard.moves()).count();
+    let moving = shards.iter().filter(|shard| !moves(shard).is_empty()).count();
     let queued = shards.iter().fold(0, |sum: u64, shard| sum.saturating_add(shard.queue_bytes));
     let behind = shards.iter().fold(0, |sum: u64, shard| sum.saturating_add(shard.behind));
     format!(

@@ -1,36 +1,41 @@
-//! Objects that the server writes or the client reads, with their OpenAPI schemas.
+//! Objects that the server writes and the client reads, with their OpenAPI schemas. Fields are written in the order
+//! of their declaration, which is part of the API.
 //!
 //! The client also talks to Kapacitor and to other versions of Farad, and lists may have only the requested fields.
-//! Therefore every field may be missing, times and enumerations are strings, and fields that the client does not use
-//! are `IgnoredAny`. The schemas describe what this version of the server sends.
+//! Therefore every field may be missing, and times and enumerations are strings. The schemas describe what this
+//! version of the server sends.
 
 use crate::values::*;
 use schemars::JsonSchema;
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// Declares objects with kebab-case fields. `field: Type as "Other"` deserializes `Type` and has the schema of `Other`.
-/// A field is required in the schema unless its schema type is an `Option`.
+/// Declares objects whose field names are in the given case. `field: Type as "Other"` has the schema of `Other`, and
+/// is required there unless that is an `Option`. `omit "predicate"` leaves the field out when the predicate holds.
 macro_rules! objects {
-    ($($(#[$about:meta])* $name:ident {
-        $($(#[$detail:meta])* $field:ident: $kind:ty $(as $schema:literal)?,)*
+    ($case:literal $($(#[$about:meta])* $name:ident {
+        $($(#[$detail:meta])* $field:ident: $kind:ty $(as $schema:literal $(omit $omit:literal)?)?,)*
     })*) => {
         $(
-            #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
-            #[serde(default, rename_all = "kebab-case")]
+            #[derive(Clone, Debug, Default, Deserialize, Serialize, JsonSchema)]
+            #[serde(default, rename_all = $case)]
             #[schemars(!default)]
             $(#[$about])*
-            pub struct $name { $($(#[$detail])* $(#[schemars(with = $schema)])? pub $field: $kind,)* }
+            pub struct $name {$(
+                $(#[$detail])* $(#[schemars(with = $schema)] $(#[serde(skip_serializing_if = $omit)])?)?
+                pub $field: $kind,
+            )*}
         )*
     };
 }
 
 objects! {
-    Link { rel: IgnoredAny as "String", href: String, }
+    "kebab-case"
+    Error { error: String, message: String, }
+    Link { rel: String, href: String, }
     /// A database with one of its retention policies.
-    #[derive(PartialEq, Eq, Serialize)]
+    #[derive(PartialEq, Eq)]
     Dbrp {
         #[serde(rename = "db")]
         database: String,
@@ -43,7 +48,7 @@ objects! {
         link: Link,
         id: String,
         /// The template that provides its script.
-        template_id: String as "Option<String>",
+        template_id: Option<String> as "Option<String>" omit "Option::is_none",
         r#type: String as "TaskKind",
         dbrps: Option<Vec<Dbrp>> as "Vec<Dbrp>",
         script: String,
@@ -53,24 +58,27 @@ objects! {
         status: String as "TaskStatus",
         executing: bool,
         error: String,
-        stats: IgnoredAny as "Option<TaskStats>",
+        stats: Option<TaskStats>,
         created: String as "Time",
         modified: String as "Time",
         last_enabled: String as "Time",
         /// `whole`, or the tags that decide the shard.
-        placement: IgnoredAny as "Value",
+        placement: Value,
         /// Why nodes could not use points, by node.
-        node_errors: BTreeMap<String, Vec<NodeError>> as "Option<Map<String, Value>>",
+        node_errors: Entries<Vec<NodeError>> as "Option<BTreeMap<String, Vec<NodeError>>>" omit "Entries::is_empty",
         /// The latest alerts that were not delivered, newest first.
-        lost_alerts: Vec<LostAlert> as "Option<Vec<Value>>",
+        lost_alerts: Vec<LostAlert> as "Option<Vec<LostAlert>>" omit "Vec::is_empty",
         /// Reasons why its alerts cannot be delivered with the server's configuration.
-        warnings: Vec<String> as "Option<Vec<String>>",
+        warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }
-    TaskStats { task_stats: Option<Map<String, Value>>, node_stats: Option<BTreeMap<String, Map<String, Value>>>, }
+    TaskStats {
+        task_stats: Value as "Option<Map<String, Value>>" omit "Value::is_null",
+        node_stats: Value as "Option<BTreeMap<String, Map<String, Value>>>" omit "Value::is_null",
+    }
     /// Points that a node could not use.
-    NodeError { reason: String, points: u64, last: String, at: String, }
+    NodeError { reason: String, points: u64, last: String, at: String as "Time", }
     /// An alert that was not delivered to a handler.
-    LostAlert { id: String, time: String, handler: String, reason: String, error: String, }
+    LostAlert { id: String, time: String as "Time", topic: String, handler: String, count: u64, reason: String, error: String, }
     Template {
         link: Link,
         id: String,
@@ -82,25 +90,65 @@ objects! {
         created: String as "Time",
         modified: String as "Time",
         /// After a change: its tasks that were reloaded.
-        reloaded: IgnoredAny as "Option<BTreeMap<String, Reloaded>>",
+        reloaded: Entries<Reloaded> as "Option<BTreeMap<String, Reloaded>>" omit "Entries::is_empty",
+    }
+    Refusals { refused: Vec<Refusal>, warnings: Vec<Warning>, }
+    Refusal { kind: String as "DefinitionKind", id: String, error: String, }
+    Warning { kind: String as "DefinitionKind", id: String, warning: String, }
+
+    Recording {
+        link: Link,
+        id: String,
+        r#type: String as "TaskKind",
+        size: u64,
+        date: String as "Time",
+        error: String,
+        status: String as "JobStatus",
+        progress: f64,
+    }
+    Replay {
+        link: Link,
+        id: String,
+        task: String,
+        recording: String,
+        recording_time: bool,
+        clock: String as "Clock",
+        execute: bool,
+        date: String as "Time",
+        error: String,
+        status: String as "JobStatus",
+        progress: f64,
+        stats: Option<TaskStats> as "TaskStats",
+        /// What the task sent, or would have sent.
+        effects: Option<Effects> as "Effects",
+    }
+    Effects { counts: Entries<u64> as "BTreeMap<String, u64>", failures: BTreeMap<String, u64>, list: Vec<Effect>, }
+    Effect {
+        time: String as "Time",
+        kind: String,
+        node: String,
+        level: String as "Option<String>" omit "String::is_empty",
+        id: String as "Option<String>" omit "String::is_empty",
+        to: Vec<String>,
+        text: String,
     }
 
     /// Who has acknowledged an alert, and why.
-    Acknowledged { author: String, comment: String, time: IgnoredAny as "Time", }
+    Acknowledged { author: String, comment: String, time: String as "Time", }
     Alert {
         id: String,
         level: String as "Level",
         message: String,
         time: String as "Time",
         duration: String,
-        tags: IgnoredAny as "BTreeMap<String, String>",
-        topics: IgnoredAny as "Vec<String>",
+        tags: BTreeMap<String, String>,
+        topics: Vec<String>,
         silences: Vec<String>,
         acknowledged: Option<Acknowledged>,
         /// Another alert inhibits it.
         inhibited: bool,
         /// Deliveries that were not made, with the reasons.
-        suppressed: Vec<Suppressed> as "Vec<Value>",
+        suppressed: Vec<Suppressed>,
     }
     Alerts { total: usize as "u64", alerts: Vec<Alert>, }
     /// Deliveries that the handlers of a topic did not make.
@@ -108,34 +156,34 @@ objects! {
         topic: String,
         /// Such as `silenced`.
         reason: String,
-        silence: String,
-        /// Unknown once the silence is deleted.
-        author: Option<String>,
-        comment: Option<String>,
+        silence: String as "Option<String>" omit "String::is_empty",
+        /// Null once the silence is deleted.
+        author: Option<Option<String>> as "Option<String>" omit "Option::is_none",
+        comment: Option<Option<String>> as "Option<String>" omit "Option::is_none",
         /// The error of the last attempt.
-        error: String,
+        error: Option<String> as "Option<String>" omit "Option::is_none",
         /// The number of deliveries, by handler.
         handlers: BTreeMap<String, u64>,
     }
     /// An alert in every topic that has it.
-    Explanation { id: IgnoredAny as "String", topics: Vec<ExplainedTopic>, }
+    Explanation { id: String, topics: Vec<ExplainedTopic>, }
     ExplainedTopic {
         topic: String,
         level: String as "Level",
         hold: Option<Hold>,
         handlers: Vec<ExplainedHandler>,
         /// Notifications that were dropped since the level changed.
-        dropped: Vec<Suppressed> as "Vec<DroppedNotifications>",
+        dropped: Vec<Suppressed>,
     }
     /// What holds back an alert's notifications. The other fields depend on the reason.
     Hold {
         reason: String as "HoldReason",
-        silence: String as "Option<String>",
-        until: String as "Option<Time>",
-        author: Option<String>,
-        comment: Option<String>,
-        category: String as "Option<String>",
-        tags: BTreeMap<String, String> as "Option<BTreeMap<String, String>>",
+        silence: String as "Option<String>" omit "String::is_empty",
+        until: String as "Option<Time>" omit "String::is_empty",
+        author: Option<Option<String>> as "Option<String>" omit "Option::is_none",
+        comment: Option<Option<String>> as "Option<String>" omit "Option::is_none",
+        category: Option<String> as "Option<String>" omit "Option::is_none",
+        tags: Option<Entries<String>> as "Option<BTreeMap<String, String>>" omit "Option::is_none",
     }
     ExplainedHandler {
         id: String,
@@ -153,32 +201,31 @@ objects! {
     SentNotification {
         level: String as "Level",
         /// The time of the event.
-        time: IgnoredAny as "Time",
+        time: String as "Time",
         /// Null if it was delivered before cluster version 3.
         delivered: Option<String> as "Option<Time>",
         /// It was merged from the log of an isolated member.
-        isolated: IgnoredAny as "bool",
+        isolated: bool,
     }
     /// The number of queued notifications. The other fields describe the oldest.
     PendingNotifications { count: u64, level: String as "Level", queued: String as "Time", attempts: u32, error: String, }
-    DroppedNotifications { topic: String, reason: String, error: String, handlers: BTreeMap<String, u64>, }
     Change {
         id: String,
         time: String as "Time",
         previous_level: String as "Level",
         level: String as "Level",
-        duration: IgnoredAny as "String",
+        duration: String,
         message: String,
-        topics: IgnoredAny as "Vec<String>",
-        task: IgnoredAny as "String",
-        tags: IgnoredAny as "BTreeMap<String, String>",
+        topics: Vec<String>,
+        task: String,
+        tags: BTreeMap<String, String>,
         silence: String,
         inhibited: bool,
-        suppressed: Vec<Suppressed> as "Vec<Value>",
+        suppressed: Vec<Suppressed>,
     }
     History { total: usize as "u64", changes: Vec<Change>, }
     Silence {
-        link: IgnoredAny as "Link",
+        link: Link,
         id: String,
         state: String as "SilenceState",
         matchers: Vec<String>,
@@ -186,24 +233,26 @@ objects! {
         end: String as "Time",
         author: String,
         comment: String,
-        every: String as "Option<String>",
-        until: IgnoredAny as "Option<Time>",
+        every: String as "Option<String>" omit "String::is_empty",
+        until: String as "Option<Time>" omit "String::is_empty",
         /// The number of alerts that it matches now.
-        alerts: u64 as "Option<u64>",
+        alerts: Option<u64> as "Option<u64>" omit "Option::is_none",
     }
-    Silences { link: IgnoredAny as "Link", silences: Vec<Silence>, }
+    Silences { link: Link, silences: Vec<Silence>, }
 
-    Topic { link: Link, id: String, level: String as "Level", collected: i64 as "u64", events_link: Link, handlers_link: Link, }
-    Topics { link: IgnoredAny as "Link", topics: Vec<Topic>, }
-    Event { link: IgnoredAny as "Link", id: String, state: EventState, }
+    Topic { link: Link, id: String, level: String as "Level", collected: u64, events_link: Link, handlers_link: Link, }
+    Topics { link: Link, topics: Vec<Topic>, }
+    Event { link: Link, id: String, state: EventState, }
     EventState {
         message: String,
-        details: IgnoredAny as "String",
+        details: String,
         time: String as "Time",
-        duration: IgnoredAny as "String",
+        duration: String,
         level: String as "Level",
     }
-    Events { link: IgnoredAny as "Link", topic: IgnoredAny as "String", events: Option<Vec<Event>> as "Vec<Event>", }
+    Events { link: Link, topic: String, events: Option<Vec<Event>> as "Vec<Event>", }
+    /// The number of events that the topic did not know.
+    Restored { restored: usize as "u64", }
     Handler {
         link: Link,
         id: String,
@@ -212,17 +261,26 @@ objects! {
         #[serde(rename = "match")]
         matching: String,
         /// Reasons why it cannot send anything with the server's configuration.
-        warnings: IgnoredAny as "Option<Vec<String>>",
+        warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }
-    Handlers { link: IgnoredAny as "Link", topic: IgnoredAny as "String", handlers: Option<Vec<Handler>> as "Vec<Handler>", }
+    Handlers { link: Link, topic: String, handlers: Option<Vec<Handler>> as "Vec<Handler>", }
 
-    ServiceTest { link: Link, name: String, options: IgnoredAny as "Map<String, Value>", }
-    ServiceTests { link: IgnoredAny as "Link", services: Option<Vec<ServiceTest>> as "Vec<ServiceTest>", }
-    #[derive(Serialize)]
+    User { link: Link, name: String, r#type: String as "UserKind", permissions: Vec<String> as "Vec<Permission>", }
+    ConfigSections { link: Link, sections: Entries<ConfigSection> as "BTreeMap<String, ConfigSection>", }
+    ConfigSection { link: Link, elements: Vec<ConfigElement>, }
+    ConfigElement {
+        link: Link,
+        options: Value as "Map<String, Value>",
+        /// Secrets, of which `options` says only whether they are set.
+        redacted: Option<Vec<String>>,
+    }
+    Store { link: Link, name: String, }
+    Stores { link: Link, storage: Vec<Store>, }
+    ServiceTest { link: Link, name: String, options: Value as "Map<String, Value>", }
+    ServiceTests { link: Link, services: Option<Vec<ServiceTest>> as "Vec<ServiceTest>", }
     TestResult { success: bool, message: String, }
 
     /// The outcome of loading a directory.
-    #[derive(Serialize)]
     Loaded {
         /// Files that were read.
         files: usize as "u64",
@@ -231,14 +289,61 @@ objects! {
         failed: Vec<NotLoaded>,
         warnings: Vec<FileWarning>,
     }
-    #[derive(Serialize)]
     NotLoaded { file: String, error: String, }
-    #[derive(Serialize)]
     FileWarning { file: String, warning: String, }
 }
 
+// The API of InfluxDB 2.x.
+objects! {
+    "camelCase"
+    PlatformError { code: Option<String>, message: String, }
+    FluxTask {
+        links: BTreeMap<String, String>,
+        /// There are none.
+        labels: Option<Vec<Value>>,
+        id: String,
+        /// The user who has defined it.
+        #[serde(rename = "ownerID")]
+        owner_id: String,
+        #[serde(rename = "orgID")]
+        org_id: String,
+        name: String as "String" omit "String::is_empty",
+        description: String as "Option<String>" omit "String::is_empty",
+        status: String as "FluxTaskStatus",
+        flux: String as "String" omit "String::is_empty",
+        every: String as "Option<String>" omit "String::is_empty",
+        cron: String as "Option<String>" omit "String::is_empty",
+        offset: String as "Option<String>" omit "String::is_empty",
+        latest_completed: String as "Time",
+        last_run_status: String as "Option<FluxRunStatus>" omit "String::is_empty",
+        last_run_error: String as "Option<String>" omit "String::is_empty",
+        created_at: String as "Time",
+        updated_at: Option<String> as "Option<Time>" omit "Option::is_none",
+    }
+    FluxLog {
+        #[serde(rename = "runID")]
+        run_id: String,
+        time: String as "Time",
+        message: String,
+    }
+    FluxLogs { events: Vec<FluxLog>, }
+    FluxRun {
+        links: BTreeMap<String, String>,
+        id: String,
+        #[serde(rename = "taskID")]
+        task_id: String,
+        status: String as "FluxRunStatus",
+        scheduled_for: String as "Time",
+        started_at: Option<String> as "Option<Time>" omit "Option::is_none",
+        finished_at: Option<String> as "Option<Time>" omit "Option::is_none",
+        requested_at: Option<String> as "Option<Time>" omit "Option::is_none",
+        log: Vec<FluxLog> as "Option<Vec<FluxLog>>" omit "Vec::is_empty",
+    }
+    FluxRuns { links: BTreeMap<String, String>, runs: Vec<FluxRun>, }
+}
+
 /// Nodes that keep their state, and nodes that start without state.
-#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema, Serialize)]
 pub struct Reloaded {
     #[serde(skip_deserializing)]
     #[schemars(!skip_deserializing)]

@@ -1,25 +1,26 @@
-//! Types that only describe the API: requests, which the server parses as Go does, and responses that no client here
-//! reads in this form. `Option` marks a field that may be missing or null.
+//! Types that only describe the API: requests, which the server parses as Go does, and responses that are not built
+//! from a struct. `Option` marks a field that may be missing or null.
 
-use crate::objects::{Dbrp, Link, Task, TaskStats, Template, Var};
+use crate::objects::{Dbrp, FluxTask, Recording, Replay, Task, Template, User, Var};
 use crate::values::*;
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// Declares objects whose members are written with `-` between words.
+/// Declares objects whose field names are in the given case.
 macro_rules! objects {
-    ($($(#[$about:meta])* $name:ident { $($(#[$detail:meta])* $member:ident: $kind:ty,)* })*) => {
+    ($case:literal $($(#[$about:meta])* $name:ident { $($(#[$detail:meta])* $member:ident: $kind:ty,)* })*) => {
         $(
             $(#[$about])*
             #[derive(JsonSchema)]
-            #[schemars(rename_all = "kebab-case")]
+            #[schemars(rename_all = $case)]
             pub struct $name { $($(#[$detail])* pub $member: $kind,)* }
         )*
     };
 }
 
 objects! {
+    "kebab-case"
     /// The parameters in queries.
     Parameters {
         /// Only ids that match, such as `cpu*`
@@ -102,7 +103,6 @@ objects! {
         name: String,
     }
 
-    Error { error: String, message: String, }
     LogLevel { level: ServerLogLevel, }
     Health { name: String, status: HealthStatus, reasons: Option<Vec<String>>, version: Option<String>, influxdb: Option<Vec<Value>>, }
 
@@ -129,7 +129,6 @@ objects! {
         script: Option<String>,
     }
 
-    Recording { link: Link, id: String, r#type: TaskKind, size: u64, date: Time, error: String, status: JobStatus, progress: f64, }
     Recordings { recordings: Vec<Partial<Recording>>, }
     /// Has either `stop`, to record what comes, or `past`, to record what the running task has received.
     StreamRecording {
@@ -141,22 +140,6 @@ objects! {
     }
     BatchRecording { id: Option<String>, task: String, start: Time, stop: Option<Time>, }
     QueryRecording { id: Option<String>, r#type: TaskKind, query: String, cluster: Option<String>, }
-    Replay {
-        link: Link,
-        id: String,
-        recording: String,
-        task: String,
-        recording_time: bool,
-        clock: Clock,
-        execute: bool,
-        date: Time,
-        error: String,
-        status: JobStatus,
-        progress: f64,
-        stats: TaskStats,
-        /// What the task sent, or would have sent.
-        effects: Map<String, Value>,
-    }
     Replays { replays: Vec<Partial<Replay>>, }
     NewReplay { id: Option<String>, task: String, recording: String, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
     BatchReplay { id: Option<String>, task: String, start: Time, stop: Option<Time>, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
@@ -188,8 +171,6 @@ objects! {
         duration: Option<i64>,
         level: Level,
     }
-    /// The number of events that the topic did not know.
-    Restored { restored: u64, }
     NewHandler {
         #[schemars(example = &"tell")]
         id: String,
@@ -214,29 +195,14 @@ objects! {
         tasks: Option<Vec<NewTask>>,
         handlers: Option<Vec<NewTopicHandler>>,
     }
-    Refusals { refused: Vec<Refusal>, warnings: Vec<Warning>, }
-    Refusal { kind: DefinitionKind, id: String, error: String, }
-    Warning { kind: DefinitionKind, id: String, warning: String, }
     /// A step of RFC 6902.
     PatchStep { op: PatchOperation, path: String, from: Option<String>, value: Option<Value>, }
 
-    User { link: Link, name: String, r#type: UserKind, permissions: Vec<Permission>, }
     Users { users: Vec<Partial<User>>, }
     NewUser { name: String, password: String, r#type: Option<UserKind>, permissions: Option<Vec<Permission>>, }
     UserChange { password: Option<String>, r#type: Option<UserKind>, permissions: Option<Vec<Permission>>, }
 
-    ConfigSections { link: Link, sections: BTreeMap<String, ConfigSection>, }
-    ConfigSection { link: Link, elements: Vec<ConfigElement>, }
-    ConfigElement {
-        link: Link,
-        options: Map<String, Value>,
-        /// Secrets, of which `options` says only whether they are set.
-        redacted: Option<Vec<String>>,
-    }
     ConfigChange { set: Option<Map<String, Value>>, delete: Option<Vec<String>>, add: Option<Map<String, Value>>, remove: Option<Vec<String>>, }
-
-    Store { link: Link, name: String, }
-    Stores { link: Link, storage: Vec<Store>, }
     StoreAction { action: Rebuild, }
 
     NewMember {
@@ -251,43 +217,9 @@ objects! {
     }
 }
 
-/// Declares objects as InfluxDB 2.x writes them.
-macro_rules! platform_objects {
-    ($($(#[$about:meta])* $name:ident { $($(#[$detail:meta])* $member:ident: $kind:ty,)* })*) => {
-        $(
-            $(#[$about])*
-            #[derive(JsonSchema)]
-            #[schemars(rename_all = "camelCase")]
-            pub struct $name { $($(#[$detail])* pub $member: $kind,)* }
-        )*
-    };
-}
-
-platform_objects! {
-    PlatformError { code: Option<String>, message: String, }
-    FluxTask {
-        links: BTreeMap<String, String>,
-        /// There are none.
-        labels: Option<Vec<Value>>,
-        id: String,
-        /// The user who has defined it.
-        #[schemars(rename = "ownerID")]
-        owner_id: String,
-        #[schemars(rename = "orgID")]
-        org_id: String,
-        name: String,
-        description: Option<String>,
-        status: FluxTaskStatus,
-        flux: String,
-        every: Option<String>,
-        cron: Option<String>,
-        offset: Option<String>,
-        latest_completed: Time,
-        last_run_status: Option<FluxRunStatus>,
-        last_run_error: Option<String>,
-        created_at: Time,
-        updated_at: Option<Time>,
-    }
+// The APIs of InfluxDB 2.x and Alertmanager.
+objects! {
+    "camelCase"
     FluxTasks { links: BTreeMap<String, String>, tasks: Vec<FluxTask>, }
     NewFluxTask {
         #[schemars(example = "option task = {name: \"cpu\", every: 1h}\nfrom(bucket: \"telegraf/autogen\") |> range(start: -1h) |> mean()")]
@@ -310,66 +242,31 @@ platform_objects! {
         concurrency: Option<u32>,
         retry: Option<u32>,
     }
-    FluxLog {
-        #[schemars(rename = "runID")]
-        run_id: String,
-        time: Time,
-        message: String,
-    }
-    FluxLogs { events: Vec<FluxLog>, }
-    FluxRun {
-        links: BTreeMap<String, String>,
-        id: String,
-        #[schemars(rename = "taskID")]
-        task_id: String,
-        status: FluxRunStatus,
-        scheduled_for: Time,
-        started_at: Option<Time>,
-        finished_at: Option<Time>,
-        requested_at: Option<Time>,
-        log: Option<Vec<FluxLog>>,
-    }
-    FluxRuns { links: BTreeMap<String, String>, runs: Vec<FluxRun>, }
     NewFluxRun {
         /// Now, if it is left out.
         scheduled_for: Option<Time>,
     }
-}
 
-/// An alert as Prometheus sends it.
-#[derive(JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub struct PrometheusAlert {
-    pub labels: BTreeMap<String, String>,
-    pub annotations: Option<BTreeMap<String, String>>,
-    pub starts_at: Option<Time>,
-    pub ends_at: Option<Time>,
-    #[schemars(rename = "generatorURL")]
-    pub generator_url: Option<String>,
-}
-
-#[derive(JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub struct AlertmanagerSilence {
-    pub id: Option<String>,
-    pub matchers: Vec<AlertmanagerMatcher>,
-    pub starts_at: Option<Time>,
-    pub ends_at: Time,
-    pub created_by: Option<String>,
-    pub comment: Option<String>,
-}
-
-#[derive(JsonSchema)]
-#[schemars(rename_all = "camelCase")]
-pub struct AlertmanagerMatcher {
-    pub name: String,
-    pub value: String,
-    pub is_regex: Option<bool>,
-    pub is_equal: Option<bool>,
-}
-
-#[derive(JsonSchema)]
-pub struct SilenceId {
-    #[schemars(rename = "silenceID")]
-    pub id: String,
+    /// An alert as Prometheus sends it.
+    PrometheusAlert {
+        labels: BTreeMap<String, String>,
+        annotations: Option<BTreeMap<String, String>>,
+        starts_at: Option<Time>,
+        ends_at: Option<Time>,
+        #[schemars(rename = "generatorURL")]
+        generator_url: Option<String>,
+    }
+    AlertmanagerSilence {
+        id: Option<String>,
+        matchers: Vec<AlertmanagerMatcher>,
+        starts_at: Option<Time>,
+        ends_at: Time,
+        created_by: Option<String>,
+        comment: Option<String>,
+    }
+    AlertmanagerMatcher { name: String, value: String, is_regex: Option<bool>, is_equal: Option<bool>, }
+    SilenceId {
+        #[schemars(rename = "silenceID")]
+        id: String,
+    }
 }

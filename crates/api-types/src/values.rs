@@ -1,9 +1,34 @@
-//! Schemas of times, enumerations and partial objects.
+//! Ordered maps, and schemas of times, enumerations and partial objects.
 
 use schemars::generate::SchemaGenerator;
 use schemars::{JsonSchema, Schema, json_schema};
+use serde::{Deserialize, Serialize, Serializer};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
+
+/// A JSON object that is written in the order of its entries, and sorted by key when it is read.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(from = "BTreeMap<String, V>")]
+pub struct Entries<V>(pub Vec<(String, V)>);
+
+impl<V> Entries<V> {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl<V> From<BTreeMap<String, V>> for Entries<V> {
+    fn from(map: BTreeMap<String, V>) -> Self {
+        Entries(map.into_iter().collect())
+    }
+}
+
+impl<V: Serialize> Serialize for Entries<V> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(key, value)| (key, value)))
+    }
+}
 
 /// Objects with only those members that a request asked for.
 pub struct Partial<T>(PhantomData<T>);

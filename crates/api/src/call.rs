@@ -50,6 +50,11 @@ impl Call {
     }
 }
 
+/// The name at the end of a path, which must not be empty. `what` describes it in the error.
+pub fn named<'n>(name: &'n str, what: &str) -> Result<&'n str, Reply> {
+    if name.is_empty() { Err(Reply::bad_request(&format!("must specify {what} on path"))) } else { Ok(name) }
+}
+
 /// A parameter that must be one of a few words; empty counts as the first.
 pub fn one_of<'w>(call: &Call, key: &str, words: &[&'w str]) -> Result<&'w str, Reply> {
     let given = call.param(key);

@@ -2,15 +2,17 @@
 
 pub mod pieces;
 
+use api_types::Link;
 use bytes::Bytes;
 use pieces::{Frame, pieces};
-use serde_json::{Number, Value};
+use serde::Serialize;
+use serde_json::{Number, Value, json};
 use template::number::{format_int, format_time_rfc3339nano, json_float};
 
 const INDENT: usize = 4;
 
 /// Go's text for a time that was never set.
-const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
+pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
 /// Indented, without a newline at the end.
 pub fn pretty(value: &Value) -> Vec<u8> {
@@ -20,12 +22,12 @@ pub fn pretty(value: &Value) -> Vec<u8> {
 }
 
 /// An object with a list as its last member, in pieces.
-pub fn pretty_list<I: Iterator<Item = Value> + Send + 'static>(
+pub fn pretty_list<I: Iterator<Item: Serialize> + Send + 'static>(
     members: &Value,
     name: &str,
     items: I,
 ) -> impl Iterator<Item = Bytes> + Send + 'static + use<I> {
-    let mut items = items.peekable();
+    let mut items = items.map(|item| json!(item)).peekable();
     let mut begin = pretty(members);
     // Removes the closing brace and its line.
     begin.truncate(begin.len() - 2);
@@ -48,17 +50,22 @@ pub fn compact(value: &Value) -> Vec<u8> {
 
 /// A time in nanoseconds since the Unix epoch; `None` is Go's zero time.
 pub fn time(nanos: Option<i64>) -> Value {
-    let mut text = String::new();
-    match nanos {
-        Some(nanos) => format_time_rfc3339nano(&mut text, nanos),
-        None => text.push_str(ZERO_TIME),
-    }
-    Value::String(text)
+    nanos.map_or_else(|| ZERO_TIME.to_owned(), rfc3339).into()
 }
 
-/// `{"rel": "self", "href": ...}`
-pub fn link(rel: &str, href: &str) -> Value {
-    serde_json::json!({"rel": rel, "href": href})
+/// Formats nanoseconds since the Unix epoch.
+pub fn rfc3339(nanos: i64) -> String {
+    let mut text = String::new();
+    format_time_rfc3339nano(&mut text, nanos);
+    text
+}
+
+pub fn link(rel: &str, href: &str) -> Link {
+    Link { rel: rel.to_owned(), href: href.to_owned() }
+}
+
+pub fn strings(names: impl IntoIterator<Item: ToString>) -> Vec<String> {
+    names.into_iter().map(|name| name.to_string()).collect()
 }
 
 /// Appends a value; `depth` is `None` to write it on one line. The recursion is bounded, because our own
@@ -129,7 +136,6 @@ fn write_number(out: &mut Vec<u8>, number: &Number) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn as_go_writes_it() {

@@ -4,7 +4,8 @@ use crate::call::{Call, number};
 use crate::glob;
 use crate::query;
 use crate::reply::Reply;
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
 
 /// The length of a list, unless the request gives another.
 const LIMIT: i64 = 100;
@@ -24,20 +25,13 @@ pub fn page<T>(
     Ok(wanted.take(usize::try_from(limit).unwrap_or(usize::MAX)))
 }
 
-/// The fields that are asked for, sorted; `id` and `link` are always there. `more` are those that a list has only when
-/// asked.
-pub fn fields(
-    call: &Call,
-    usual: &[&'static str],
-    more: &[&'static str],
-) -> Result<Vec<&'static str>, Reply> {
+/// The requested fields, sorted as Go sorts them; `id` and `link` are always there. `usual` names the default fields and
+/// `more` those that a list has only on request, with spaces between them.
+pub fn fields(call: &Call, usual: &'static str, more: &'static str) -> Result<Vec<&'static str>, Reply> {
     let asked: Vec<_> = query::all(call.query(), "fields").collect();
-    if asked.is_empty() {
-        return Ok(usual.to_vec());
-    }
-    let mut fields = vec!["id", "link"];
+    let mut fields = if asked.is_empty() { usual.split_whitespace().collect() } else { vec!["id", "link"] };
     for name in asked {
-        let known = usual.iter().chain(more).find(|field| **field == name);
+        let known = usual.split_whitespace().chain(more.split_whitespace()).find(|field| *field == name);
         let unknown = || Reply::bad_request(&format!("unsupported field {}", tick::quote(&name)));
         fields.push(known.ok_or_else(unknown)?);
     }
@@ -46,7 +40,10 @@ pub fn fields(
     Ok(fields)
 }
 
-/// An item with some of its fields.
-pub fn item(fields: &[&str], field: impl Fn(&str) -> Option<Value>) -> Value {
-    Value::Object(fields.iter().filter_map(|name| Some(((*name).to_owned(), field(name)?))).collect())
+/// Responds with the list `name`, in which each item has only `fields`, in that order.
+pub fn reply(name: &str, fields: &[&str], items: impl Iterator<Item: Serialize>) -> Reply {
+    let select = |mut item: Value| -> Map<String, Value> {
+        fields.iter().filter_map(|field| item.as_object_mut()?.swap_remove_entry(*field)).collect()
+    };
+    Reply::json(&Value::from_iter([(name, items.map(|item| select(json!(item))).collect::<Value>())]))
 }

@@ -12,6 +12,7 @@ use http::header::LOCATION;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use memory::Share;
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -137,6 +138,11 @@ impl Reply {
         Reply::new(StatusCode::OK, Content::Json, json::pretty(value))
     }
 
+    /// 200 with an API type as indented JSON.
+    pub fn object(object: impl Serialize) -> Reply {
+        Reply::json(&json!(object))
+    }
+
     /// 200 with JSON on one line.
     pub fn compact(value: &Value) -> Reply {
         Reply::new(StatusCode::OK, Content::Json, json::compact(value))
@@ -144,7 +150,7 @@ impl Reply {
 
     /// An error in JSON, its text under both names that Kapacitor uses.
     pub fn error(status: StatusCode, text: &str) -> Reply {
-        Reply::new(status, Content::Json, json::pretty(&json!({"error": text, "message": text})))
+        Reply { status, ..Reply::object(api_types::Error { error: text.into(), message: text.into() }) }
     }
 
     pub fn bad_request(text: &str) -> Reply {
@@ -216,6 +222,12 @@ impl Reply {
 
     pub fn closing(self) -> Reply {
         Reply { close: true, ..self }
+    }
+}
+
+impl From<Result<Reply, Reply>> for Reply {
+    fn from(result: Result<Reply, Reply>) -> Reply {
+        result.unwrap_or_else(|error| error)
     }
 }
 

@@ -54,9 +54,7 @@ use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 
-pub type Answer = Pin<Box<dyn Future<Output = Reply> + Send>>;
-
-pub type Handler = fn(Call) -> Answer;
+type Handler = fn(Call) -> Pin<Box<dyn Future<Output = Reply> + Send>>;
 
 struct Route {
     method: Method,
@@ -70,9 +68,14 @@ const PREVIEW: &str = "/kapacitor/v1preview";
 /// Methods that Kapacitor routes, in the order in which `/:routes` names them.
 const METHODS: [&str; 7] = ["GET", "POST", "PATCH", "PUT", "DELETE", "HEAD", "OPTIONS"];
 
+/// A handler returns `Reply` or `Result<Reply, Reply>`.
 macro_rules! route {
     ($method:ident $pattern:literal $handler:path) => {
-        Route { method: Method::$method, pattern: $pattern, handler: |call| Box::pin($handler(call)) }
+        Route {
+            method: Method::$method,
+            pattern: $pattern,
+            handler: |call| Box::pin($handler(call).map(Reply::from)),
+        }
     };
 }
 

@@ -2,7 +2,7 @@
 
 use crate::go_json::member;
 use catalog::{Var, VarKind};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tick::VarInfo;
 
@@ -133,22 +133,26 @@ fn items(list: &Value) -> Result<Vec<Value>, String> {
     let items = list.as_array().into_iter().flatten();
     let read = items.map(|item| {
         let decoded = decode(item).map_err(|_| "a list holds strings and stars only".to_owned())?;
-        together(decoded).map(|var| write_one(&var))
+        together(decoded).map(|var| json!(write_one(&var)))
     });
     read.collect()
 }
 
-pub fn write(vars: &BTreeMap<String, Var>) -> Value {
-    Value::Object(vars.iter().map(|(name, var)| (name.clone(), write_one(var))).collect::<Map<_, _>>())
+pub fn write(vars: &BTreeMap<String, Var>) -> BTreeMap<String, api_types::Var> {
+    vars.iter().map(|(name, var)| (name.clone(), write_one(var))).collect()
+}
+
+fn write_one(var: &Var) -> api_types::Var {
+    typed(var.kind.name(), var.value.clone(), &var.description)
 }
 
 /// The variables that a script declares, with their defaults. Those that need a value have null.
-pub fn declared(vars: &BTreeMap<String, VarInfo>) -> Value {
+pub fn declared(vars: &BTreeMap<String, VarInfo>) -> BTreeMap<String, api_types::Var> {
     let one = |var: &VarInfo| {
         let value = var.value.as_ref().map_or(Value::Null, default);
-        json!({"type": var.value_type.declared_name(), "value": value, "description": var.description})
+        typed(var.value_type.declared_name(), value, &var.description)
     };
-    Value::Object(vars.iter().map(|(name, var)| (name.clone(), one(var))).collect())
+    vars.iter().map(|(name, var)| (name.clone(), one(var))).collect()
 }
 
 /// The defaults that a script declares, as the variables of a task.
@@ -169,20 +173,17 @@ fn default(value: &tick::Value) -> Value {
         // Kapacitor shows the node of its syntax tree.
         tick::Value::Star => json!({"typeOf": "star"}),
         tick::Value::Lambda(expr) => json!(tick::format_expr(expr)),
-        tick::Value::List(items) => {
-            let item = |item: &tick::Value| {
-                let kind = item.value_type().declared_name();
-                json!({"type": kind, "value": default(item), "description": ""})
-            };
-            items.iter().map(item).collect()
-        }
+        tick::Value::List(items) => items
+            .iter()
+            .map(|item| json!(typed(item.value_type().declared_name(), default(item), "")))
+            .collect(),
         // No variable that a script declares has such a value.
         tick::Value::Reference(_) | tick::Value::TimeDimension { .. } | tick::Value::Object(_) => Value::Null,
     }
 }
 
-fn write_one(var: &Var) -> Value {
-    json!({"type": var.kind.name(), "value": var.value, "description": var.description})
+fn typed(kind: &str, value: Value, description: &str) -> api_types::Var {
+    api_types::Var { r#type: kind.into(), value, description: description.into() }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `kapacitor alerts -explain`: what each receiver of an alert last got, and why.
 
-use super::{not_sent, reason};
+use super::{not_sent, reason, text};
 use crate::client::BASE;
 use crate::commands::list::widest;
 use crate::go;
@@ -42,13 +42,13 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
 }
 
 fn describe_hold(hold: &Hold, zone: &TimeZone) -> String {
-    let by = reason(hold.author.as_deref().unwrap_or(""), hold.comment.as_deref().unwrap_or(""));
+    let by = reason(text(&hold.author), text(&hold.comment));
     match hold.reason.as_str() {
         "silenced" => format!("silence {} until {}{by}", hold.silence, go::rfc822_in(&hold.until, zone)),
         "inhibited" => {
-            let tags: Vec<String> =
-                hold.tags.iter().map(|(name, value)| format!(", {name}={value}")).collect();
-            format!("inhibited (category {}{})", hold.category, tags.concat())
+            let tags = hold.tags.iter().flat_map(|tags| &tags.0);
+            let tags: String = tags.map(|(name, value)| format!(", {name}={value}")).collect();
+            format!("inhibited (category {}{tags})", hold.category.as_deref().unwrap_or(""))
         }
         "stopped" => "its task is not running".to_owned(),
         other => format!("{other}{by}"),

@@ -4,17 +4,18 @@ use super::recordings::read;
 use super::tasks::failed;
 use crate::call::{Call, number};
 use crate::go_json::member;
-use crate::json::{pretty_list, time};
+use crate::json::{pretty_list, rfc3339, strings};
 use crate::query;
 use crate::reply::Reply;
 use crate::task_request::text;
 use alert::labels::Matcher;
 use alert::{Ack, Labels};
+use api_types::{Acknowledged, Suppressed};
 use bytes::Bytes;
 use catalog::{Catalog, Failing};
 use http::StatusCode;
 use model::{EventState, Level, Name, TagSet, Time};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,17 +60,17 @@ struct Shown {
     tags: TagSet,
     topics: Vec<Name>,
     silences: Vec<Name>,
-    acknowledged: Value,
+    acknowledged: Option<Acknowledged>,
     inhibited: bool,
-    suppressed: Vec<Value>,
+    suppressed: Vec<Suppressed>,
 }
 
 /// GET /alerts
-pub async fn list(call: Call) -> Reply {
+pub async fn list(call: Call) -> Result<Reply, Reply> {
     let write = |(total, alerts): (usize, Vec<Shown>)| {
-        pretty_list(&json!({ "total": total }), "alerts", alerts.into_iter().map(Shown::json))
+        pretty_list(&json!({ "total": total }), "alerts", alerts.into_iter().map(Shown::into_alert))
     };
-    long_list(call, found, write).await.unwrap_or_else(|reply| reply)
+    long_list(call, found, write).await
 }
 
 /// The number of all alerts that a request asks for, and those that it shows, with their bytes.
@@ -179,11 +180,11 @@ fn show(catalog: &Catalog, alert: &Alert<'_>, failing: &FailingAlerts<'_>, now: 
         tags: tags.clone(),
         topics: topics.iter().copied().cloned().collect(),
         silences: silences_of(catalog, alert, now).into_iter().cloned().collect(),
-        acknowledged: json!(ack.map(|ack| json!({
-            "author": ack.author,
-            "comment": ack.comment,
-            "time": time(Some(ack.time)),
-        }))),
+        acknowledged: ack.map(|ack| Acknowledged {
+            author: ack.author.clone(),
+            comment: ack.comment.clone(),
+            time: rfc3339(ack.time),
+        }),
         inhibited: is_inhibited(catalog, alert),
         suppressed: suppressed.collect(),
     }
@@ -195,23 +196,25 @@ impl Shown {
         alert_bytes(&self.state, &self.tags) + self.suppressed.len() * 2500
     }
 
-    fn json(self) -> Value {
-        let Shown { state, lasts, tags, topics, silences, acknowledged, inhibited, suppressed } = self;
-        let duration = gofmt::duration(lasts);
-        json!({
-            "id": state.id,
-            "level": state.level.name(),
-            "message": state.message,
-            "time": time(Some(state.time)),
-            "duration": duration,
-            "tags": tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect::<Map<_, _>>(),
-            "topics": topics,
-            "silences": silences,
-            "acknowledged": acknowledged,
-            "inhibited": inhibited,
-            "suppressed": suppressed,
-        })
+    fn into_alert(self) -> api_types::Alert {
+        api_types::Alert {
+            id: self.state.id.clone(),
+            level: self.state.level.name().into(),
+            message: self.state.message.clone(),
+            time: rfc3339(self.state.time),
+            duration: gofmt::duration(self.lasts),
+            tags: show_tags(&self.tags),
+            topics: strings(self.topics),
+            silences: strings(self.silences),
+            acknowledged: self.acknowledged,
+            inhibited: self.inhibited,
+            suppressed: self.suppressed,
+        }
     }
+}
+
+pub fn show_tags(tags: &TagSet) -> BTreeMap<String, String> {
+    tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 /// How long the alert has lasted, in whole seconds.
@@ -222,64 +225,56 @@ fn lasts(state: &EventState, now: Time) -> i64 {
 }
 
 /// Deliveries of an alert that were given up.
-pub fn show_lost(lost: &alert::Lost) -> Value {
-    json!({
-        "topic": &*lost.topic,
-        "reason": lost.reason.name(),
-        "error": lost.error,
-        "handlers": {&*lost.handler: lost.count},
-    })
+pub fn show_lost(lost: &alert::Lost) -> Suppressed {
+    let handlers = [(&lost.handler, &lost.count)];
+    Suppressed { error: Some(lost.error.clone()), ..suppressed(&lost.topic, lost.reason.name(), handlers) }
 }
 
 /// Deliveries of an alert that have failed and are tried again.
-fn show_failing(topic: &str, handlers: Option<&BTreeMap<&str, Failing>>) -> Vec<Value> {
-    let one = |(handler, failing): (&&str, &Failing)| {
-        json!({
-            "topic": topic,
-            "reason": "tried again",
-            "error": failing.error,
-            "handlers": {*handler: failing.count},
-        })
+fn show_failing(topic: &str, handlers: Option<&BTreeMap<&str, Failing>>) -> Vec<Suppressed> {
+    let one = |(handler, failing): (&&str, &Failing)| Suppressed {
+        error: Some(failing.error.clone()),
+        ..suppressed(topic, "tried again", [(handler, &failing.count)])
     };
     handlers.into_iter().flatten().map(one).collect()
 }
 
 /// Deliveries of an event that a silence kept from the handlers of a topic.
-fn show_silenced(catalog: &Catalog, topic: &str, (id, withheld): (&Name, &BTreeMap<Name, u64>)) -> Value {
+fn show_silenced(
+    catalog: &Catalog,
+    topic: &str,
+    (id, withheld): (&Name, &BTreeMap<Name, u64>),
+) -> Suppressed {
     let silence = catalog.silences().get(id).map(|silence| &silence.spec);
-    json!({
-        "topic": topic,
-        "reason": "silenced",
-        "silence": &**id,
-        "author": silence.map(|silence| &silence.author),
-        "comment": silence.map(|silence| &silence.comment),
-        "handlers": counts(withheld),
-    })
+    Suppressed {
+        silence: id.to_string(),
+        author: Some(silence.map(|silence| silence.author.clone())),
+        comment: Some(silence.map(|silence| silence.comment.clone())),
+        ..suppressed(topic, "silenced", withheld)
+    }
 }
 
 /// Deliveries that were not made because the event is acknowledged; `None` if there are none.
-fn show_acknowledged(topic: &str, ack: &Ack) -> Option<Value> {
-    (!ack.deliveries.is_empty()).then(|| {
-        json!({
-            "topic": topic,
-            "reason": "acknowledged",
-            "author": ack.author,
-            "comment": ack.comment,
-            "handlers": counts(&ack.deliveries),
-        })
+fn show_acknowledged(topic: &str, ack: &Ack) -> Option<Suppressed> {
+    (!ack.deliveries.is_empty()).then(|| Suppressed {
+        author: Some(Some(ack.author.clone())),
+        comment: Some(Some(ack.comment.clone())),
+        ..suppressed(topic, "acknowledged", &ack.deliveries)
     })
 }
 
-fn counts(deliveries: &BTreeMap<Name, u64>) -> Map<String, Value> {
-    deliveries.iter().map(|(id, count)| (id.to_string(), json!(count))).collect()
+/// The fields that all reasons have. `counts` are deliveries by handler.
+fn suppressed<'c, H: ToString>(
+    topic: &str,
+    reason: &str,
+    counts: impl IntoIterator<Item = (H, &'c u64)>,
+) -> Suppressed {
+    let handlers = counts.into_iter().map(|(handler, count)| (handler.to_string(), *count)).collect();
+    Suppressed { topic: topic.into(), reason: reason.into(), handlers, ..Suppressed::default() }
 }
 
 /// POST /alerts/acknowledge
-pub async fn acknowledge(call: Call) -> Reply {
-    acknowledged(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn acknowledged(mut call: Call) -> Result<Reply, Reply> {
+pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
     let body = read(&mut call).await?;
     let Selected { alerts, shown, author, comment } = select(&call, &body)?;
     let engine = &call.server.engine;

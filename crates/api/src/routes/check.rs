@@ -8,25 +8,23 @@ use crate::go_json::member;
 use crate::handler_request;
 use crate::reply::Reply;
 use crate::task_request::{Request, check as check_shape, text};
+use api_types::{Refusal, Refusals, Warning};
 use engine::{Engine, TaskError};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
-pub async fn check(call: Call) -> Reply {
-    checked(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn checked(mut call: Call) -> Result<Reply, Reply> {
+pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let body = call.read_valid_json().await?;
     check_shape(&body)?;
     let engine = &call.server.engine;
     let (mut templates, mut refused, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
     let mut note = |kind: &str, id: &str, checked: Result<Vec<String>, String>| match checked {
         Ok(found) => {
-            let found = found.iter().map(|warning| json!({"kind": kind, "id": id, "warning": warning}));
+            let found =
+                found.into_iter().map(|warning| Warning { kind: kind.into(), id: id.into(), warning });
             warnings.extend(found);
         }
-        Err(error) => refused.push(json!({"kind": kind, "id": id, "error": error})),
+        Err(error) => refused.push(Refusal { kind: kind.into(), id: id.into(), error }),
     };
     for template in list(&body, "templates")? {
         templates.insert(text(template, "id")?, text(template, "script")?);
@@ -49,7 +47,7 @@ async fn checked(mut call: Call) -> Result<Reply, Reply> {
         let checked = engine.check_script(|| check_handler(engine, handler)).await;
         note("handler", &id, checked.map_err(|error| failed(&error))?);
     }
-    Ok(Reply::json(&json!({ "refused": refused, "warnings": warnings })))
+    Ok(Reply::object(Refusals { refused, warnings }))
 }
 
 /// Returns the warnings or the mistake in a definition. The outer error is the answer of a server that is too busy to check.

@@ -4,8 +4,7 @@ mod leader;
 
 use crate::call::Call;
 use crate::go_json::member;
-use crate::json;
-use crate::reply::{Content, Reply};
+use crate::reply::Reply;
 use engine::status::ClusterVersion;
 use engine::status::{ClusterError, ClusterStatus, MemberView, ShardView};
 use http::StatusCode;
@@ -41,19 +40,22 @@ pub struct Shards {
 /// GET /cluster: gathers the status of all members.
 pub async fn show(call: Call) -> Reply {
     let engine = &call.server.engine;
-    shown(&Cluster { status: engine.cluster_status().await, cluster_version: engine.cluster_version() })
+    Reply::object(Cluster {
+        status: engine.cluster_status().await,
+        cluster_version: engine.cluster_version(),
+    })
 }
 
 /// GET /cluster/members
 pub async fn members(call: Call) -> Reply {
     let status = call.server.engine.cluster_status().await;
-    shown(&Members { members: status.members })
+    Reply::object(Members { members: status.members })
 }
 
 /// GET /cluster/shards
 pub async fn shards(call: Call) -> Reply {
     let status = call.server.engine.cluster_status().await;
-    shown(&Shards {
+    Reply::object(Shards {
         epoch: status.epoch,
         replication_factor: status.replication_factor.into(),
         shards: status.shards,
@@ -61,21 +63,16 @@ pub async fn shards(call: Call) -> Reply {
 }
 
 /// POST /cluster/members: adds the member whose RPC listens at an address.
-pub async fn add(mut call: Call) -> Reply {
-    let given = match order(&mut call).await {
-        Ok(given) => given,
-        Err(reply) => return reply,
-    };
+pub async fn add(mut call: Call) -> Result<Reply, Reply> {
+    let given = order(&mut call).await?;
     let address = member(&given, "address").and_then(Value::as_str).unwrap_or_default().trim();
     if address.is_empty() {
-        return Reply::bad_request(
+        return Err(Reply::bad_request(
             "must provide address: the host:port at which the new member's RPC listens (usually 9091)",
-        );
+        ));
     }
-    match call.server.engine.add_member(address.to_owned()).await {
-        Ok(member) => Reply { status: StatusCode::CREATED, ..shown(&member) },
-        Err(error) => refusal(&error),
-    }
+    let member = call.server.engine.add_member(address.to_owned()).await.map_err(|error| refusal(&error))?;
+    Ok(Reply { status: StatusCode::CREATED, ..Reply::object(member) })
 }
 
 /// DELETE /cluster/members/ID: removes a member, by id or name.
@@ -93,15 +90,10 @@ pub async fn recover(call: Call) -> Reply {
 }
 
 /// POST /cluster/leader: transfers leadership.
-pub async fn leader(mut call: Call) -> Reply {
-    let given = match order(&mut call).await {
-        Ok(given) => given,
-        Err(reply) => return reply,
-    };
-    match leader::Order::read(&given) {
-        Ok(order) => done(leader::carry_out(&call.server.engine, &order).await),
-        Err(text) => Reply::bad_request(&text),
-    }
+pub async fn leader(mut call: Call) -> Result<Reply, Reply> {
+    let given = order(&mut call).await?;
+    let order = leader::Order::read(&given).map_err(|text| Reply::bad_request(&text))?;
+    Ok(done(leader::carry_out(&call.server.engine, &order).await))
 }
 
 /// Reads a body that must be a JSON object.
@@ -129,15 +121,6 @@ pub fn refusal(error: &ClusterError) -> Reply {
     };
     let reply = Reply::error(status, &error.to_string());
     if status == StatusCode::SERVICE_UNAVAILABLE { reply.retry_after(1) } else { reply }
-}
-
-fn shown(data: &impl Serialize) -> Reply {
-    Reply::new(StatusCode::OK, Content::Json, json::pretty(&value(data)))
-}
-
-/// Converts plain data to JSON. Its keys are texts, so this cannot fail.
-fn value(data: &impl Serialize) -> Value {
-    serde_json::to_value(data).unwrap_or_default()
 }
 
 #[cfg(test)]

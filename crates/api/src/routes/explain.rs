@@ -2,13 +2,15 @@
 
 use super::alerts::show_lost;
 use crate::call::Call;
-use crate::json::time;
+use crate::json::{rfc3339, strings};
 use crate::reply::Reply;
 use alert::{Delivery, Hold, Role, Sent};
+use api_types::{
+    Entries, ExplainedHandler, ExplainedTopic, Explanation, PendingNotifications, SentNotification,
+};
 use catalog::Catalog;
 use catalog::explain::{Explained, Receiver, Withheld};
 use http::StatusCode;
-use serde_json::{Map, Value, json};
 
 /// GET /alerts/explain
 pub async fn show(call: Call) -> Reply {
@@ -29,101 +31,104 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
     if explained.is_empty() {
         return Reply::error(StatusCode::NOT_FOUND, &format!("no topic has the alert {id:?}"));
     }
-    let topics: Vec<Value> = explained.iter().map(|one| show_topic(catalog, id, one)).collect();
-    Reply::json(&json!({"id": id, "topics": topics}))
+    let topics = explained.iter().map(|one| show_topic(catalog, id, one)).collect();
+    Reply::object(Explanation { id: id.into(), topics })
 }
 
-fn show_topic(catalog: &Catalog, id: &str, explained: &Explained<'_>) -> Value {
+fn show_topic(catalog: &Catalog, id: &str, explained: &Explained<'_>) -> ExplainedTopic {
     let Explained { topic, level, hold, receivers } = explained;
-    json!({
-        "topic": topic,
-        "level": level.name(),
-        "hold": hold.as_ref().map(|hold| show_hold(catalog, topic, id, hold)),
-        "handlers": receivers.iter().map(show_receiver).collect::<Vec<_>>(),
-        "dropped": catalog.lost(topic, id).map(show_lost).collect::<Vec<_>>(),
-    })
-}
-
-fn show_hold(catalog: &Catalog, topic: &str, id: &str, hold: &Hold) -> Value {
-    match hold {
-        Hold::Acknowledged => {
-            let ack = catalog.topic(topic).and_then(|topic| topic.ack(id));
-            json!({
-                "reason": "acknowledged",
-                "author": ack.map(|ack| &ack.author),
-                "comment": ack.map(|ack| &ack.comment),
-            })
-        }
-        Hold::Inhibitor(inhibitor) => {
-            let tags = inhibitor.tags.iter().map(|(name, value)| (name.to_string(), json!(value)));
-            json!({"reason": "inhibited", "category": inhibitor.category, "tags": tags.collect::<Map<_, _>>()})
-        }
-        Hold::Silence(silence, until) => {
-            let spec = catalog.silences().get(silence).map(|silence| &silence.spec);
-            json!({
-                "reason": "silenced",
-                "silence": silence,
-                "until": time(Some(*until)),
-                "author": spec.map(|spec| &spec.author),
-                "comment": spec.map(|spec| &spec.comment),
-            })
-        }
-        Hold::Closed => json!({"reason": "stopped"}),
+    ExplainedTopic {
+        topic: topic.to_string(),
+        level: level.name().into(),
+        hold: hold.as_ref().map(|hold| show_hold(catalog, topic, id, hold)),
+        handlers: receivers.iter().map(show_receiver).collect(),
+        dropped: catalog.lost(topic, id).map(show_lost).collect(),
     }
 }
 
-fn show_receiver(receiver: &Receiver<'_>) -> Value {
+fn show_hold(catalog: &Catalog, topic: &str, id: &str, hold: &Hold) -> api_types::Hold {
+    let because = |reason: &str| api_types::Hold { reason: reason.into(), ..Default::default() };
+    match hold {
+        Hold::Acknowledged => {
+            let ack = catalog.topic(topic).and_then(|topic| topic.ack(id));
+            let (author, comment) = ack.map(|ack| (ack.author.clone(), ack.comment.clone())).unzip();
+            api_types::Hold { author: Some(author), comment: Some(comment), ..because("acknowledged") }
+        }
+        Hold::Inhibitor(inhibitor) => {
+            let tags = inhibitor.tags.iter().map(|(name, value)| (name.to_string(), value.to_string()));
+            let (category, tags) = (Some(inhibitor.category.to_string()), Some(Entries(tags.collect())));
+            api_types::Hold { category, tags, ..because("inhibited") }
+        }
+        Hold::Silence(silence, until) => {
+            let spec = catalog.silences().get(silence).map(|silence| &silence.spec);
+            api_types::Hold {
+                silence: silence.to_string(),
+                until: rfc3339(*until),
+                author: Some(spec.map(|spec| spec.author.clone())),
+                comment: Some(spec.map(|spec| spec.comment.clone())),
+                ..because("silenced")
+            }
+        }
+        Hold::Closed => because("stopped"),
+    }
+}
+
+fn show_receiver(receiver: &Receiver<'_>) -> ExplainedHandler {
     let Receiver { handler, sent, next, pending, withheld } = receiver;
     let targets = match &handler.role {
         Role::Aggregate(aggregate) => std::slice::from_ref(&aggregate.topic),
         role => role.topics(),
     };
-    json!({
-        "id": handler.spec.id,
-        "kind": handler.spec.kind,
-        "match": handler.spec.matching,
-        "targets": targets,
-        "sent": sent.map(show_sent),
-        "pending": next.as_ref().map(|(next, error)| show_pending(next, error, *pending)),
-        "withheld": withheld.map(|withheld| match withheld {
-            Withheld::Held => "held",
-            Withheld::Rejoining => "rejoining",
-            Withheld::QueueFull => "queue-full",
-            Withheld::Due => "due",
+    ExplainedHandler {
+        id: handler.spec.id.to_string(),
+        kind: handler.spec.kind.to_string(),
+        matching: handler.spec.matching.clone(),
+        targets: strings(targets),
+        sent: sent.map(show_sent),
+        pending: next.as_ref().map(|(next, error)| show_pending(next, error, *pending)),
+        withheld: withheld.map(|withheld| match withheld {
+            Withheld::Held => "held".into(),
+            Withheld::Rejoining => "rejoining".into(),
+            Withheld::QueueFull => "queue-full".into(),
+            Withheld::Due => "due".into(),
         }),
-    })
+    }
 }
 
-fn show_sent(sent: &Sent) -> Value {
-    json!({
-        "level": sent.level.name(),
-        "time": time(Some(sent.time)),
-        "delivered": (sent.at != 0).then(|| time(Some(sent.at))),
-        "isolated": sent.isolated,
-    })
+fn show_sent(sent: &Sent) -> SentNotification {
+    SentNotification {
+        level: sent.level.name().into(),
+        time: rfc3339(sent.time),
+        delivered: (sent.at != 0).then(|| rfc3339(sent.at)),
+        isolated: sent.isolated,
+    }
 }
 
-fn show_pending(next: &Delivery, error: &str, count: usize) -> Value {
-    json!({
-        "count": count,
-        "level": next.event.state.level.name(),
-        "queued": time(Some(next.created)),
-        "attempts": next.attempts,
-        "error": error,
-    })
+fn show_pending(next: &Delivery, error: &str, count: usize) -> PendingNotifications {
+    PendingNotifications {
+        count: count as u64,
+        level: next.event.state.level.name().into(),
+        queued: rfc3339(next.created),
+        attempts: next.attempts,
+        error: error.into(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use model::Level;
+    use serde_json::{Value, json};
 
     #[test]
     fn an_entry_from_before_the_upgrade_has_no_delivery_time() {
         let (handler, level) = ("h".into(), Level::Critical);
         let sent = Sent { handler, level, time: 0, at: 0, index: 1, member: 0, isolated: false };
-        assert_eq!(show_sent(&sent)["delivered"], Value::Null);
-        assert_eq!(show_sent(&Sent { at: 2_000_000_000, ..sent })["delivered"], "1970-01-01T00:00:02Z");
+        assert_eq!(json!(show_sent(&sent))["delivered"], Value::Null);
+        assert_eq!(
+            json!(show_sent(&Sent { at: 2_000_000_000, ..sent }))["delivered"],
+            "1970-01-01T00:00:02Z"
+        );
     }
 
     #[test]

@@ -5,8 +5,8 @@ mod runs;
 
 use crate::auth::Client;
 use crate::call::Call;
-use crate::json::{pretty, pretty_list, time};
-use crate::reply::{Content, Reply};
+use crate::json::{pretty_list, rfc3339};
+use crate::reply::Reply;
 use crate::routes::alerts::long_list;
 use catalog::FluxTask;
 use engine::TaskError;
@@ -15,6 +15,7 @@ use jobs::{FluxError, FluxView};
 use model::Time;
 use request::Place;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 const BASE: &str = "/kapacitor/v1/api/v2/tasks";
 
@@ -40,8 +41,8 @@ fn error(code: &'static str, text: &str) -> Reply {
         "request too large" => StatusCode::PAYLOAD_TOO_LARGE,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
-    let body = pretty(&json!({"code": code, "message": text}));
-    Reply::new(status, Content::Json, body).header(PLATFORM_ERROR, code)
+    let error = api_types::PlatformError { code: Some(code.into()), message: text.into() };
+    Reply { status, ..Reply::object(error) }.header(PLATFORM_ERROR, code)
 }
 
 /// `what` was to be done, such as `failed to delete task`.
@@ -63,11 +64,11 @@ fn served(call: &Call) -> Result<(), Reply> {
 }
 
 /// GET /api/v2/tasks
-pub async fn list(call: Call) -> Reply {
+pub async fn list(call: Call) -> Result<Reply, Reply> {
     let write = |(links, tasks): (Value, Vec<FluxView>)| {
         pretty_list(&json!({ "links": links }), "tasks", tasks.into_iter().map(|task| view(&task)))
     };
-    long_list(call, find, write).await.unwrap_or_else(|reply| reply)
+    long_list(call, find, write).await
 }
 
 /// The tasks that a request asks for, with the links to this and the next page, and their bytes.
@@ -112,8 +113,8 @@ fn url_query(pairs: &[(&str, &str)]) -> String {
 }
 
 /// Whole seconds, as Kapacitor shows them.
-fn seconds(nanos: Time) -> Value {
-    time(Some(nanos - nanos.rem_euclid(SECOND)))
+fn seconds(nanos: Time) -> String {
+    rfc3339(nanos - nanos.rem_euclid(SECOND))
 }
 
 /// `1h30m`, without smaller units than seconds.
@@ -129,120 +130,104 @@ fn duration(nanos: i64) -> String {
     text
 }
 
-fn view((task, runs): &FluxView) -> Value {
+fn view((task, runs): &FluxView) -> api_types::FluxTask {
     let id = format!("{:016x}", task.id);
-    let own = format!("{BASE}/{id}");
-    let mut view = json!({
-        "links": {"logs": format!("{own}/logs"), "runs": format!("{own}/runs"), "self": own},
-        "labels": null,
-        "id": id,
-        "ownerID": task.owner,
-        "orgID": "",
-        "name": task.name,
-        "description": task.description,
-        "status": if task.active { "active" } else { "inactive" },
-        "flux": task.flux,
-        "every": task.every,
-        "cron": task.cron,
-        "offset": duration(task.offset),
-        "latestCompleted": seconds(runs.completed),
-        "lastRunStatus": runs.last().map_or("", |run| run.status.name()),
-        "lastRunError": runs.last().and_then(|run| run.error()).unwrap_or_default(),
-        "createdAt": seconds(task.created),
-    });
-    if let Some(updated) = task.updated {
-        view["updatedAt"] = seconds(updated);
+    api_types::FluxTask {
+        links: links(&format!("{BASE}/{id}"), &[("logs", "/logs"), ("runs", "/runs"), ("self", "")]),
+        labels: None,
+        id,
+        owner_id: task.owner.clone(),
+        org_id: String::new(),
+        name: task.name.clone(),
+        description: task.description.clone(),
+        status: if task.active { "active" } else { "inactive" }.into(),
+        flux: task.flux.clone(),
+        every: task.every.clone(),
+        cron: task.cron.clone(),
+        offset: duration(task.offset),
+        latest_completed: seconds(runs.completed),
+        last_run_status: runs.last().map_or("", |run| run.status.name()).into(),
+        last_run_error: runs.last().and_then(|run| run.error()).unwrap_or_default().into(),
+        created_at: seconds(task.created),
+        updated_at: task.updated.map(seconds),
     }
-    if let Some(members) = view.as_object_mut() {
-        members.retain(|name, value| *value != json!("") || matches!(&**name, "ownerID" | "orgID"));
-    }
-    view
+}
+
+/// Links by name, each to a path below `base`.
+fn links(base: &str, paths: &[(&str, &str)]) -> BTreeMap<String, String> {
+    paths.iter().map(|(name, path)| (name.to_string(), format!("{base}{path}"))).collect()
 }
 
 fn one(status: StatusCode, task: &FluxView) -> Reply {
-    Reply { status, ..Reply::json(&view(task)) }
+    Reply { status, ..Reply::object(view(task)) }
 }
 
 /// POST /api/v2/tasks
-pub async fn create(mut call: Call) -> Reply {
-    let created = async {
-        served(&call)?;
-        let owner =
-            call.parts.extensions.get::<Client>().and_then(Client::user_name).unwrap_or_default().to_owned();
-        let new = request::new_task(&mut call, owner).await?;
-        // The text of the error says what is wrong with the script.
-        let created = call.server.jobs.create_flux_task(new).await.map_err(|why| match &why {
-            FluxError::Invalid(text) => error(INVALID, text),
-            _ => failed("failed to create task", &why),
-        })?;
-        Ok::<_, Reply>(one(StatusCode::CREATED, &created))
-    };
-    created.await.unwrap_or_else(|reply| reply)
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
+    served(&call)?;
+    let owner =
+        call.parts.extensions.get::<Client>().and_then(Client::user_name).unwrap_or_default().to_owned();
+    let new = request::new_task(&mut call, owner).await?;
+    // The text of the error says what is wrong with the script.
+    let created = call.server.jobs.create_flux_task(new).await.map_err(|why| match &why {
+        FluxError::Invalid(text) => error(INVALID, text),
+        _ => failed("failed to create task", &why),
+    })?;
+    Ok(one(StatusCode::CREATED, &created))
 }
 
 /// GET below /api/v2/tasks/
-pub async fn show(call: Call) -> Reply {
-    let asked = served(&call).and_then(|()| Ok((Place::of(&call)?, runs::filter(&call))));
+pub async fn show(call: Call) -> Result<Reply, Reply> {
+    served(&call)?;
     let (jobs, nowhere) = (call.server.jobs.clone(), request::no_url(&call));
-    let shown = async {
-        let (place, filter) = asked?;
-        match place {
-            Place::Task(id) => {
-                let task = jobs.flux_task(id).await.map_err(|why| failed("failed to find task", &why))?;
-                Ok(one(StatusCode::OK, &task))
-            }
-            Place::Runs(id) => runs::list(&jobs, id, filter?).await,
-            Place::Logs(id) => runs::logs(&jobs, id).await,
-            Place::Run(id, run) => runs::show(&jobs, id, run).await,
-            Place::RunLogs(id, run) => runs::logs_of(&jobs, id, run).await,
-            Place::Retry(..) => Err(nowhere),
+    let (place, filter) = (Place::of(&call)?, runs::filter(&call));
+    match place {
+        Place::Task(id) => {
+            let task = jobs.flux_task(id).await.map_err(|why| failed("failed to find task", &why))?;
+            Ok(one(StatusCode::OK, &task))
         }
-    };
-    shown.await.unwrap_or_else(|reply| reply)
+        Place::Runs(id) => runs::list(&jobs, id, filter?).await,
+        Place::Logs(id) => runs::logs(&jobs, id).await,
+        Place::Run(id, run) => runs::show(&jobs, id, run).await,
+        Place::RunLogs(id, run) => runs::logs_of(&jobs, id, run).await,
+        Place::Retry(..) => Err(nowhere),
+    }
 }
 
 /// POST below /api/v2/tasks/: runs a task, or a run again.
-pub async fn run(mut call: Call) -> Reply {
-    let begun = async {
-        served(&call)?;
-        let (place, jobs) = (Place::of(&call)?, call.server.jobs.clone());
-        match place {
-            Place::Runs(id) => runs::begin(&mut call, id).await,
-            Place::Retry(id, run) => runs::retry(&jobs, id, run).await,
-            _ => Err(request::no_url(&call)),
-        }
-    };
-    begun.await.unwrap_or_else(|reply: Reply| reply)
+pub async fn run(mut call: Call) -> Result<Reply, Reply> {
+    served(&call)?;
+    let (place, jobs) = (Place::of(&call)?, call.server.jobs.clone());
+    match place {
+        Place::Runs(id) => runs::begin(&mut call, id).await,
+        Place::Retry(id, run) => runs::retry(&jobs, id, run).await,
+        _ => Err(request::no_url(&call)),
+    }
 }
 
 /// PATCH /api/v2/tasks/ID
-pub async fn update(mut call: Call) -> Reply {
-    let updated = async {
-        served(&call)?;
-        let Place::Task(id) = Place::of(&call)? else { return Err(request::no_url(&call)) };
-        let change = request::change(&mut call).await?;
-        let updated = call.server.jobs.update_flux_task(id, change).await;
-        updated.map(|task| one(StatusCode::OK, &task)).map_err(|why| failed("failed to update task", &why))
-    };
-    updated.await.unwrap_or_else(|reply| reply)
+pub async fn update(mut call: Call) -> Result<Reply, Reply> {
+    served(&call)?;
+    let Place::Task(id) = Place::of(&call)? else { return Err(request::no_url(&call)) };
+    let change = request::change(&mut call).await?;
+    let updated = call.server.jobs.update_flux_task(id, change).await;
+    updated.map(|task| one(StatusCode::OK, &task)).map_err(|why| failed("failed to update task", &why))
 }
 
 /// DELETE below /api/v2/tasks/: deletes a task, or ends a run.
-pub async fn delete(call: Call) -> Reply {
-    let place = served(&call).and_then(|()| Place::of(&call));
-    let (jobs, nowhere) = (call.server.jobs.clone(), request::no_url(&call));
-    let deleted = async {
-        match place? {
-            Place::Task(id) => {
-                jobs.delete_flux_task(id).await.map_err(|why| failed("failed to delete task", &why))
-            }
-            Place::Run(id, run) => {
-                jobs.cancel_flux_run(id, run).await.map_err(|why| failed("failed to cancel run", &why))
-            }
-            _ => Err(nowhere),
+pub async fn delete(call: Call) -> Result<Reply, Reply> {
+    served(&call)?;
+    let (place, jobs) = (Place::of(&call)?, &call.server.jobs);
+    match place {
+        Place::Task(id) => {
+            jobs.delete_flux_task(id).await.map_err(|why| failed("failed to delete task", &why))?
         }
-    };
-    deleted.await.map_or_else(|reply| reply, |()| Reply::no_content())
+        Place::Run(id, run) => {
+            jobs.cancel_flux_run(id, run).await.map_err(|why| failed("failed to cancel run", &why))?
+        }
+        _ => return Err(request::no_url(&call)),
+    }
+    Ok(Reply::no_content())
 }
 
 #[cfg(test)]

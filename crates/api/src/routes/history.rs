@@ -1,26 +1,26 @@
 //! Shows the changes of alert levels.
 
-use super::alerts::{limit, long_list, matchers, show_lost};
+use super::alerts::{limit, long_list, matchers, show_lost, show_tags};
 use super::recordings::{moment, span};
 use crate::call::{Call, number};
-use crate::json::{pretty_list, time};
+use crate::json::{pretty_list, rfc3339, strings};
 use crate::query;
 use crate::reply::Reply;
 use alert::{Change, Labels, Lost};
 use model::{Name, Time};
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use std::sync::Arc;
 
 /// A change, and its deliveries that were given up.
 type Shown = (Arc<Change>, Vec<Lost>);
 
 /// GET /alerts/history
-pub async fn list(call: Call) -> Reply {
+pub async fn list(call: Call) -> Result<Reply, Reply> {
     let write = |(total, changes): (usize, Vec<Shown>)| {
         let changes = changes.into_iter().map(|(change, lost)| show(&change, &lost));
         pretty_list(&json!({ "total": total }), "changes", changes)
     };
-    long_list(call, found, write).await.unwrap_or_else(|reply| reply)
+    long_list(call, found, write).await
 }
 
 /// The number of all changes that a request asks for, and those that it shows, with their bytes.
@@ -51,20 +51,19 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     Ok((bytes.sum(), (total, shown)))
 }
 
-fn show(change: &Change, lost: &[Lost]) -> Value {
-    let duration = gofmt::duration(change.duration);
-    json!({
-        "id": &*change.id,
-        "time": time(Some(change.time)),
-        "previous-level": change.previous_level.name(),
-        "level": change.level.name(),
-        "duration": duration,
-        "message": change.message,
-        "topics": change.topics,
-        "task": &*change.task,
-        "tags": change.tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect::<Map<_, _>>(),
-        "silence": &*change.silence,
-        "inhibited": change.inhibited,
-        "suppressed": lost.iter().map(show_lost).collect::<Vec<_>>(),
-    })
+fn show(change: &Change, lost: &[Lost]) -> api_types::Change {
+    api_types::Change {
+        id: change.id.to_string(),
+        time: rfc3339(change.time),
+        previous_level: change.previous_level.name().into(),
+        level: change.level.name().into(),
+        duration: gofmt::duration(change.duration),
+        message: change.message.clone(),
+        topics: strings(&change.topics),
+        task: change.task.to_string(),
+        tags: show_tags(&change.tags),
+        silence: change.silence.to_string(),
+        inhibited: change.inhibited,
+        suppressed: lost.iter().map(show_lost).collect(),
+    }
 }

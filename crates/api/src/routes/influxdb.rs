@@ -17,13 +17,10 @@ pub async fn ping(_: Call) -> Reply {
 }
 
 /// GET, POST /query: accepts what creates databases and retention policies, which need no creation here.
-pub async fn query(mut call: Call) -> Reply {
+pub async fn query(mut call: Call) -> Result<Reply, Reply> {
     let mut text = call.param("q").into_owned();
     if text.is_empty() && call.header(CONTENT_TYPE).starts_with("application/x-www-form-urlencoded") {
-        let form = match call.read_body(QUERY_BYTES_MAX).await {
-            Ok(form) => form,
-            Err(reply) => return reply,
-        };
+        let form = call.read_body(QUERY_BYTES_MAX).await?;
         text = query::get(&String::from_utf8_lossy(&form), "q").unwrap_or_default().into_owned();
     }
     let (status, answer) = match influxql::count_creations(&text) {
@@ -34,7 +31,7 @@ pub async fn query(mut call: Call) -> Reply {
         }
         None => (StatusCode::BAD_REQUEST, json!({ "error": NO_INFLUXDB })),
     };
-    Reply::new(status, Content::InfluxDb, [json::compact(&answer), b"\n".to_vec()].concat())
+    Ok(Reply::new(status, Content::InfluxDb, [json::compact(&answer), b"\n".to_vec()].concat()))
 }
 
 const NO_INFLUXDB: &str = "this is Kapacitor (Farad), not InfluxDB: it accepts points but does not store them; send queries to the InfluxDB that has the data";

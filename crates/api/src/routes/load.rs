@@ -3,7 +3,6 @@
 use crate::call::Call;
 use crate::reply::Reply;
 use http::StatusCode;
-use serde_json::json;
 
 pub async fn reload(call: Call) -> Reply {
     let Some(load_dir) = call.server.settings.load_dir.clone() else {
@@ -13,7 +12,7 @@ pub async fn reload(call: Call) -> Reply {
     let jobs = call.server.jobs.clone();
     // It is carried out to its end, even when the client does not wait for it.
     match tokio::spawn(async move { load_dir.load(&jobs, true).await }).await {
-        Ok(report) => Reply::json(&json!(report)),
+        Ok(report) => Reply::object(report),
         Err(_) => {
             let text = "the load failed: the server's log has the details";
             Reply::error(StatusCode::INTERNAL_SERVER_ERROR, text)

@@ -66,11 +66,7 @@ pub async fn symbol(call: Call) -> Reply {
 }
 
 /// GET /debug/pprof/profile
-pub async fn profile(call: Call) -> Reply {
-    profiled(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn profiled(call: Call) -> Result<Reply, Reply> {
+pub async fn profile(call: Call) -> Result<Reply, Reply> {
     // As in Go, what is no number counts as missing.
     let seconds = call.param("seconds").parse().ok().filter(|seconds| *seconds > 0).unwrap_or(SECONDS);
     if seconds > SECONDS_MAX {

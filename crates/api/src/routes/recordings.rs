@@ -1,42 +1,31 @@
 //! Makes, lists, shows and deletes recordings.
 
-use super::tasks::{detached, failed};
+use super::tasks::detached;
 use crate::call::Call;
-use crate::json::{link, time};
+use crate::json::{link, rfc3339};
 use crate::listing;
 use crate::path::BASE;
 use crate::reply::Reply;
 use crate::task_request::{check, text};
+use api_types::Recording;
 use catalog::{JobStatus, TaskKind};
-use engine::TaskError;
 use http::StatusCode;
 use jobs::RecordingView;
 use model::Time;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::time::Duration;
 use tick::duration::parse_influx;
 
 const PREFIX: &str = "/kapacitor/v1/recordings/";
 
-/// In the order of the answer for one recording. Lists have them sorted.
-const FIELDS: [&str; 8] = ["link", "id", "type", "size", "date", "error", "status", "progress"];
+/// The fields of lists.
+const FIELDS: &str = "link id type size date error status progress";
 
 /// GET /recordings
-pub async fn list(call: Call) -> Reply {
-    let recordings = call.server.jobs.recordings().await;
-    listed(&call, recordings).unwrap_or_else(|reply| reply)
-}
-
-fn listed(call: &Call, recordings: Vec<RecordingView>) -> Result<Reply, Reply> {
-    let recordings = listing::page(call, recordings, |view| &view.recording.id)?;
-    let fields = sorted(listing::fields(call, &FIELDS, &[])?);
-    let item = |view: RecordingView| listing::item(&fields, |name| field(&view, name));
-    Ok(Reply::json(&json!({"recordings": recordings.map(item).collect::<Vec<_>>()})))
-}
-
-pub(super) fn sorted(mut fields: Vec<&'static str>) -> Vec<&'static str> {
-    fields.sort_unstable();
-    fields
+pub async fn list(call: Call) -> Result<Reply, Reply> {
+    let views = call.server.jobs.recordings().await;
+    let recordings = listing::page(&call, views, |view| &view.recording.id)?.map(|view| recording(&view));
+    Ok(listing::reply("recordings", &listing::fields(&call, FIELDS, "")?, recordings))
 }
 
 /// GET /recordings/ID
@@ -53,27 +42,26 @@ pub(super) fn status(status: JobStatus) -> StatusCode {
 }
 
 /// From 0 to 1, with three digits.
-pub(super) fn progress(done: f64) -> Value {
-    json!((done * 1000.0).round() / 1000.0)
+pub(super) fn progress(done: f64) -> f64 {
+    (done * 1000.0).round() / 1000.0
 }
 
 fn whole(view: &RecordingView, status: StatusCode) -> Reply {
-    Reply { status, ..Reply::json(&listing::item(&FIELDS, |name| field(view, name))) }
+    Reply { status, ..Reply::object(recording(view)) }
 }
 
-fn field(view: &RecordingView, name: &str) -> Option<Value> {
+fn recording(view: &RecordingView) -> Recording {
     let recording = &view.recording;
-    Some(match name {
-        "link" => link("self", &format!("{BASE}/recordings/{}", recording.id)),
-        "id" => json!(&*recording.id),
-        "type" => json!(recording.kind.name()),
-        "size" => json!(view.progress.bytes),
-        "date" => time(Some(recording.date)),
-        "error" => json!(view.error),
-        "status" => json!(recording.status.name()),
-        "progress" => progress(view.progress.done),
-        _ => return None,
-    })
+    Recording {
+        link: link("self", &format!("{BASE}/recordings/{}", recording.id)),
+        id: recording.id.to_string(),
+        r#type: recording.kind.name().into(),
+        size: view.progress.bytes,
+        date: rfc3339(recording.date),
+        error: view.error.clone(),
+        status: recording.status.name().into(),
+        progress: progress(view.progress.done),
+    }
 }
 
 /// The time of which a stream recording has the points.
@@ -83,21 +71,15 @@ enum StreamTime {
 }
 
 /// POST /recordings/stream
-pub async fn stream(mut call: Call) -> Reply {
-    let read = async {
-        let body = read(&mut call).await?;
-        let time = match (instant(&body, "stop")?, span(&text(&body, "past")?, "past")?) {
-            (Some(stop), None) => StreamTime::Until(stop),
-            (None, Some(past)) => StreamTime::Past(Duration::from_nanos(past.unsigned_abs())),
-            (None, None) => return Err(missing("stop")),
-            _ => return Err(Reply::bad_request("cannot set both stop and past")),
-        };
-        Ok((text(&body, "id")?, needed(&body, "task")?, time))
+pub async fn stream(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await?;
+    let time = match (instant(&body, "stop")?, span(&text(&body, "past")?, "past")?) {
+        (Some(stop), None) => StreamTime::Until(stop),
+        (None, Some(past)) => StreamTime::Past(Duration::from_nanos(past.unsigned_abs())),
+        (None, None) => return Err(missing("stop")),
+        _ => return Err(Reply::bad_request("cannot set both stop and past")),
     };
-    let (id, task, time) = match read.await {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+    let (id, task) = (text(&body, "id")?, needed(&body, "task")?);
     let jobs = call.server.jobs.clone();
     let recorded = async move {
         match time {
@@ -105,64 +87,41 @@ pub async fn stream(mut call: Call) -> Reply {
             StreamTime::Past(past) => jobs.record_past(id, &task, past).await,
         }
     };
-    begun(detached(&call.server.engine, recorded).await)
+    Ok(whole(&detached(&call.server.engine, recorded).await?, StatusCode::CREATED))
 }
 
 /// POST /recordings/batch
-pub async fn batch(mut call: Call) -> Reply {
-    let read = async {
-        let body = read(&mut call).await?;
-        let (start, stop) = range(&body)?;
-        Ok((text(&body, "id")?, needed(&body, "task")?, start, stop))
-    };
-    let (id, task, start, stop) = match read.await {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await?;
+    let (start, stop) = range(&body)?;
+    let (id, task) = (text(&body, "id")?, needed(&body, "task")?);
     let jobs = call.server.jobs.clone();
-    begun(
-        detached(&call.server.engine, async move { jobs.record_batches(id, &task, start, stop).await }).await,
-    )
+    let recorded = async move { jobs.record_batches(id, &task, start, stop).await };
+    Ok(whole(&detached(&call.server.engine, recorded).await?, StatusCode::CREATED))
 }
 
 /// POST /recordings/query
-pub async fn query(mut call: Call) -> Reply {
-    let read = async {
-        let body = read(&mut call).await?;
-        let kind = match needed(&body, "type")?.as_str() {
-            "stream" => TaskKind::Stream,
-            "batch" => TaskKind::Batch,
-            other => {
-                let text = format!("invalid type {}: expected stream or batch", tick::quote(other));
-                return Err(Reply::bad_request(&text));
-            }
-        };
-        Ok((text(&body, "id")?, needed(&body, "query")?, text(&body, "cluster")?, kind))
+pub async fn query(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await?;
+    let kind = match needed(&body, "type")?.as_str() {
+        "stream" => TaskKind::Stream,
+        "batch" => TaskKind::Batch,
+        other => {
+            let text = format!("invalid type {}: expected stream or batch", tick::quote(other));
+            return Err(Reply::bad_request(&text));
+        }
     };
-    let (id, query, cluster, kind) = match read.await {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+    let (id, query, cluster) = (text(&body, "id")?, needed(&body, "query")?, text(&body, "cluster")?);
     let jobs = call.server.jobs.clone();
-    begun(
-        detached(&call.server.engine, async move { jobs.record_query(id, query, cluster, kind).await }).await,
-    )
-}
-
-fn begun(result: Result<RecordingView, TaskError>) -> Reply {
-    match result {
-        Ok(view) => whole(&view, StatusCode::CREATED),
-        Err(error) => failed(&error),
-    }
+    let recorded = async move { jobs.record_query(id, query, cluster, kind).await };
+    Ok(whole(&detached(&call.server.engine, recorded).await?, StatusCode::CREATED))
 }
 
 /// DELETE /recordings/ID
-pub async fn delete(call: Call) -> Reply {
+pub async fn delete(call: Call) -> Result<Reply, Reply> {
     let (jobs, id) = (call.server.jobs.clone(), call.rest(PREFIX).to_owned());
-    match detached(&call.server.engine, async move { jobs.delete_recording(&id).await }).await {
-        Ok(()) => Reply::no_content(),
-        Err(error) => failed(&error),
-    }
+    detached(&call.server.engine, async move { jobs.delete_recording(&id).await }).await?;
+    Ok(Reply::no_content())
 }
 
 pub(super) async fn read(call: &mut Call) -> Result<Value, Reply> {

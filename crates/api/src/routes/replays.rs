@@ -1,51 +1,30 @@
 //! Begins, lists, shows and deletes replays.
 
-use super::recordings::{needed, progress, range, read, sorted, status};
-use super::tasks::{detached, failed};
+use super::recordings::{needed, progress, range, read, status};
+use super::tasks::detached;
 use crate::call::Call;
 use crate::go_json::member;
-use crate::json::{link, time};
+use crate::json::{link, rfc3339};
 use crate::listing;
 use crate::path::BASE;
 use crate::reply::Reply;
 use crate::task_request::text;
+use api_types::{Effect, Effects, Entries, Replay, TaskStats};
 use engine::TaskError;
 use http::StatusCode;
-use jobs::ReplayView;
-use jobs::{Effect, NewReplay, Outcome, ReplayData, Report};
-
-use serde_json::{Map, Value, json};
+use jobs::{NewReplay, Outcome, ReplayData, ReplayView, Report};
+use serde_json::{Value, json};
 
 const PREFIX: &str = "/kapacitor/v1/replays/";
 
-const FIELDS: [&str; 11] = [
-    "link",
-    "id",
-    "task",
-    "recording",
-    "recording-time",
-    "clock",
-    "execute",
-    "date",
-    "error",
-    "status",
-    "progress",
-];
-
-/// Fields that only the answer for one replay has.
-const RESULTS: [&str; 2] = ["stats", "effects"];
+/// The fields of lists.
+const FIELDS: &str = "link id task recording recording-time clock execute date error status progress";
 
 /// GET /replays
-pub async fn list(call: Call) -> Reply {
-    let replays = call.server.jobs.replays().await;
-    listed(&call, replays).unwrap_or_else(|reply| reply)
-}
-
-fn listed(call: &Call, replays: Vec<ReplayView>) -> Result<Reply, Reply> {
-    let replays = listing::page(call, replays, |view| &view.replay.id)?;
-    let fields = sorted(listing::fields(call, &FIELDS, &[])?);
-    let item = |view: ReplayView| listing::item(&fields, |name| field(&view, name));
-    Ok(Reply::json(&json!({"replays": replays.map(item).collect::<Vec<_>>()})))
+pub async fn list(call: Call) -> Result<Reply, Reply> {
+    let views = call.server.jobs.replays().await;
+    let replays = listing::page(&call, views, |view| &view.replay.id)?.map(|view| listed(&view));
+    Ok(listing::reply("replays", &listing::fields(&call, FIELDS, "")?, replays))
 }
 
 /// GET /replays/ID
@@ -58,108 +37,76 @@ pub async fn show(call: Call) -> Reply {
 
 fn whole(view: &ReplayView, status: StatusCode) -> Reply {
     let outcome = view.outcome().unwrap_or_default();
-    let value = |name: &str| match name {
-        "stats" => Some(stats(&outcome)),
-        "effects" => Some(effects(&outcome.report)),
-        _ => field(view, name),
-    };
-    let names: Vec<&str> = FIELDS.into_iter().chain(RESULTS).collect();
-    Reply { status, ..Reply::json(&listing::item(&names, value)) }
+    let (stats, effects) = (Some(stats(&outcome)), Some(effects(outcome.report)));
+    Reply { status, ..Reply::object(Replay { stats, effects, ..listed(view) }) }
 }
 
-fn field(view: &ReplayView, name: &str) -> Option<Value> {
+/// A replay without its results.
+fn listed(view: &ReplayView) -> Replay {
     let replay = &view.replay;
-    Some(match name {
-        "link" => link("self", &format!("{BASE}/replays/{}", replay.id)),
-        "id" => json!(&*replay.id),
-        "recording" => json!(&*replay.recording),
-        "task" => json!(&*replay.task),
-        "recording-time" => json!(replay.recording_time),
-        "clock" => json!(if replay.real_clock { "real" } else { "fast" }),
-        "execute" => json!(replay.executes),
-        "date" => time(Some(replay.date)),
-        "error" => json!(view.error),
-        "status" => json!(replay.status.name()),
-        "progress" => progress(view.progress.done),
-        _ => return None,
-    })
+    Replay {
+        link: link("self", &format!("{BASE}/replays/{}", replay.id)),
+        id: replay.id.to_string(),
+        task: replay.task.to_string(),
+        recording: replay.recording.to_string(),
+        recording_time: replay.recording_time,
+        clock: if replay.real_clock { "real" } else { "fast" }.into(),
+        execute: replay.executes,
+        date: rfc3339(replay.date),
+        error: view.error.clone(),
+        status: replay.status.name().into(),
+        progress: progress(view.progress.done),
+        ..Replay::default()
+    }
 }
 
 /// Kapacitor's statistics of the task. There are none before the end.
-fn stats(outcome: &Outcome) -> Value {
+fn stats(outcome: &Outcome) -> TaskStats {
     if outcome.nodes.is_empty() {
-        return json!({});
+        return TaskStats::default();
     }
-    json!({"task-stats": {"throughput": 0}, "node-stats": outcome.nodes})
+    TaskStats { task_stats: json!({"throughput": 0}), node_stats: json!(outcome.nodes) }
 }
 
 /// What the task has sent, or would have sent.
-fn effects(report: &Report) -> Value {
-    let counts: Map<String, Value> =
-        report.counts.iter().map(|(kind, count)| (kind.name().to_owned(), json!(count))).collect();
-    json!({
-        "counts": counts,
-        "failures": report.failures,
-        "list": report.effects.iter().map(effect).collect::<Vec<_>>(),
-    })
-}
-
-fn effect(effect: &Effect) -> Value {
-    let mut shown =
-        json!({"time": time(Some(effect.time)), "kind": effect.kind.name(), "node": &*effect.node});
-    for (name, text) in [("level", &effect.level), ("id", &effect.id)] {
-        if !text.is_empty() {
-            shown[name] = json!(text);
-        }
-    }
-    shown["to"] = json!(effect.to);
-    shown["text"] = json!(effect.text);
-    shown
+fn effects(report: Report) -> Effects {
+    let counts = report.counts.iter().map(|(kind, count)| (kind.name().to_owned(), *count));
+    let list = report.effects.into_iter().map(|jobs::Effect { kind, time, node, level, id, to, text }| {
+        Effect { time: rfc3339(time), kind: kind.name().into(), node: node.to_string(), level, id, to, text }
+    });
+    Effects { counts: Entries(counts.collect()), failures: report.failures, list: list.collect() }
 }
 
 /// POST /replays
-pub async fn create(mut call: Call) -> Reply {
-    let read = async {
-        let body = read(&mut call).await?;
-        request(&body, ReplayData::Recording(needed(&body, "recording")?))
-    };
-    let new = read.await;
-    begin(call, new).await
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await?;
+    begin(call, request(&body, ReplayData::Recording(needed(&body, "recording")?))?).await
 }
 
 /// POST /replays/batch
-pub async fn batch(mut call: Call) -> Reply {
-    let read = async {
-        let body = read(&mut call).await?;
-        let (start, stop) = range(&body)?;
-        request(&body, ReplayData::Past { start, stop })
-    };
-    let new = read.await;
-    begin(call, new).await
+pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await?;
+    let (start, stop) = range(&body)?;
+    begin(call, request(&body, ReplayData::Past { start, stop })?).await
 }
 
 /// POST /replays/query
-pub async fn query(mut call: Call) -> Reply {
-    let read = async {
-        let body = read(&mut call).await?;
-        let (text, cluster) = (needed(&body, "query")?, text(&body, "cluster")?);
-        request(&body, ReplayData::Query { text, cluster })
-    };
-    let new = read.await;
-    begin(call, new).await
+pub async fn query(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await?;
+    let (text, cluster) = (needed(&body, "query")?, text(&body, "cluster")?);
+    begin(call, request(&body, ReplayData::Query { text, cluster })?).await
 }
 
-async fn begin(call: Call, new: Result<NewReplay, Reply>) -> Reply {
-    let new = match new {
-        Ok(new) => new,
-        Err(reply) => return reply,
-    };
+async fn begin(call: Call, new: NewReplay) -> Result<Reply, Reply> {
     let jobs = call.server.jobs.clone();
-    match detached(&call.server.engine, async move { jobs.replay(new).await }).await {
-        Ok(view) => whole(&view, StatusCode::CREATED),
-        Err(TaskError::NoTask) => Reply::error(StatusCode::NOT_FOUND, "task load: no task exists"),
-        Err(error) => failed(&error),
-    }
+    let begun = async move {
+        match jobs.replay(new).await {
+            Err(TaskError::NoTask) => Ok(None),
+            begun => begun.map(Some),
+        }
+    };
+    let no_task = || Reply::error(StatusCode::NOT_FOUND, "task load: no task exists");
+    Ok(whole(&detached(&call.server.engine, begun).await?.ok_or_else(no_task)?, StatusCode::CREATED))
 }
 
 /// What all requests for a replay have in common.
@@ -191,10 +138,8 @@ fn flag(body: &Value, name: &str) -> Result<bool, Reply> {
 }
 
 /// DELETE /replays/ID
-pub async fn delete(call: Call) -> Reply {
+pub async fn delete(call: Call) -> Result<Reply, Reply> {
     let (jobs, id) = (call.server.jobs.clone(), call.rest(PREFIX).to_owned());
-    match detached(&call.server.engine, async move { jobs.delete_replay(&id).await }).await {
-        Ok(()) => Reply::no_content(),
-        Err(error) => failed(&error),
-    }
+    detached(&call.server.engine, async move { jobs.delete_replay(&id).await }).await?;
+    Ok(Reply::no_content())
 }

@@ -8,11 +8,7 @@ use crate::reply::Reply;
 use serde_json::json;
 
 /// POST /alerts/resolve
-pub async fn resolve(call: Call) -> Reply {
-    resolved(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn resolved(mut call: Call) -> Result<Reply, Reply> {
+pub async fn resolve(mut call: Call) -> Result<Reply, Reply> {
     let body = read(&mut call).await?;
     let Selected { alerts, shown, author, comment } = select(&call, &body)?;
     call.server.engine.resolve(alerts, author, comment).await.map_err(|error| failed(&error))?;

@@ -4,7 +4,7 @@ use super::alerts::{count, long_list, texts};
 use super::recordings::{instant, read, span};
 use super::tasks::failed;
 use crate::call::Call;
-use crate::json::{link, pretty_list, time};
+use crate::json::{link, pretty_list, rfc3339};
 use crate::path::BASE;
 use crate::reply::Reply;
 use crate::task_request::text;
@@ -18,7 +18,7 @@ use tick::duration::format_influx;
 const PREFIX: &str = "/kapacitor/v1/alerts/silences/";
 
 /// GET /alerts/silences
-pub async fn list(call: Call) -> Reply {
+pub async fn list(call: Call) -> Result<Reply, Reply> {
     let now = engine::clock::wall();
     let write = move |silences: Vec<Arc<Silence>>| {
         let members = json!({"link": link("self", &format!("{BASE}/alerts/silences"))});
@@ -31,7 +31,7 @@ pub async fn list(call: Call) -> Reply {
         let bytes: usize = silences.iter().map(|silence| silence.spec.bytes()).sum();
         Ok::<_, Reply>((bytes, silences))
     };
-    long_list(call, all, write).await.unwrap_or_else(|reply| reply)
+    long_list(call, all, write).await
 }
 
 /// GET /alerts/silences/ID
@@ -47,48 +47,35 @@ fn whole(call: &Call, id: &str) -> Reply {
         let text = format!("unknown silence: {}", tick::quote(id));
         return Reply::error(StatusCode::NOT_FOUND, &text);
     };
-    let mut view = view(&silence.spec, engine::clock::wall());
-    view["alerts"] = json!(count(&catalog, silence));
-    Reply::json(&view)
+    let alerts = Some(count(&catalog, silence) as u64);
+    Reply::object(api_types::Silence { alerts, ..view(&silence.spec, engine::clock::wall()) })
 }
 
 /// Of a repeated silence, start and end are those of its next window.
-fn view(spec: &SilenceSpec, now: Time) -> Value {
+fn view(spec: &SilenceSpec, now: Time) -> api_types::Silence {
     let (start, end) = spec.window(now);
-    let mut view = json!({
-        "link": link("self", &format!("{BASE}/alerts/silences/{}", spec.id)),
-        "id": &*spec.id,
-        "state": spec.state(now).name(),
-        "matchers": spec.matchers,
-        "start": time(Some(start)),
-        "end": time(Some(end)),
-        "author": spec.author,
-        "comment": spec.comment,
-    });
-    if spec.every > 0 {
-        view["every"] = json!(format_influx(spec.every));
+    api_types::Silence {
+        link: link("self", &format!("{BASE}/alerts/silences/{}", spec.id)),
+        id: spec.id.to_string(),
+        state: spec.state(now).name().into(),
+        matchers: spec.matchers.clone(),
+        start: rfc3339(start),
+        end: rfc3339(end),
+        author: spec.author.clone(),
+        comment: spec.comment.clone(),
+        every: if spec.every > 0 { format_influx(spec.every) } else { String::new() },
+        until: if spec.until < Time::MAX { rfc3339(spec.until) } else { String::new() },
+        alerts: None,
     }
-    if spec.until < Time::MAX {
-        view["until"] = time(Some(spec.until));
-    }
-    view
 }
 
 /// POST /alerts/silences
-pub async fn create(mut call: Call) -> Reply {
-    let defined = async {
-        let spec = spec(&read(&mut call).await?)?;
-        let id = spec.id.clone();
-        call.server.engine.put_silence(spec).await.map_err(|error| failed(&error))?;
-        Ok::<_, Reply>(id)
-    };
-    match defined.await {
-        Ok(id) => {
-            let permit = call.server.cpu.acquire().await;
-            permit.run(|| whole(&call, &id))
-        }
-        Err(reply) => reply,
-    }
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
+    let spec = spec(&read(&mut call).await?)?;
+    let id = spec.id.clone();
+    call.server.engine.put_silence(spec).await.map_err(|error| failed(&error))?;
+    let permit = call.server.cpu.acquire().await;
+    Ok(permit.run(|| whole(&call, &id)))
 }
 
 pub fn new_id() -> String {
@@ -124,9 +111,7 @@ fn duration(body: &Value, name: &str) -> Result<Option<i64>, Reply> {
 }
 
 /// DELETE /alerts/silences/ID
-pub async fn delete(call: Call) -> Reply {
-    match call.server.engine.end_silence(call.rest(PREFIX)).await {
-        Ok(()) => Reply::no_content(),
-        Err(error) => failed(&error),
-    }
+pub async fn delete(call: Call) -> Result<Reply, Reply> {
+    call.server.engine.end_silence(call.rest(PREFIX)).await.map_err(|error| failed(&error))?;
+    Ok(Reply::no_content())
 }

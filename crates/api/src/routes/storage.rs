@@ -6,8 +6,9 @@ use crate::go_json::member;
 use crate::json::link;
 use crate::path::BASE;
 use crate::reply::Reply;
+use api_types::{Store, Stores};
 use http::StatusCode;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const PREFIX: &str = "/kapacitor/v1/storage/stores/";
 
@@ -16,27 +17,24 @@ const STORES: [&str; 7] =
 
 /// GET /storage/stores
 pub async fn list(_: Call) -> Reply {
-    let store = |name: &str| json!({"link": link("self", &format!("{PREFIX}{name}")), "name": name});
-    let stores: Vec<Value> = STORES.into_iter().map(store).collect();
-    Reply::json(&json!({"link": link("self", &format!("{BASE}/storage/stores")), "storage": stores}))
+    let store = |name: &str| Store { link: link("self", &format!("{PREFIX}{name}")), name: name.into() };
+    let storage = STORES.map(store).into();
+    Reply::object(Stores { link: link("self", &format!("{BASE}/storage/stores")), storage })
 }
 
 /// POST /storage/stores/NAME
-pub async fn act(mut call: Call) -> Reply {
-    let given = match call.read_json().await {
-        Ok(Ok(given)) => given,
-        Ok(Err(error)) => return Reply::bad_request(&format!("failed to unmarshal storage action {error}")),
-        Err(reply) => return reply,
-    };
+pub async fn act(mut call: Call) -> Result<Reply, Reply> {
+    let invalid = |error| Reply::bad_request(&format!("failed to unmarshal storage action {error}"));
+    let given = call.read_json().await?.map_err(invalid)?;
     let name = call.rest(PREFIX);
     if !STORES.contains(&name) {
-        return Reply::error(StatusCode::NOT_FOUND, &format!("unknown storage {}", tick::quote(name)));
+        return Err(Reply::error(StatusCode::NOT_FOUND, &format!("unknown storage {}", tick::quote(name))));
     }
     match member(&given, "action").and_then(Value::as_str) {
-        Some("rebuild") => Reply::no_content(),
-        other => Reply::bad_request(&format!(
+        Some("rebuild") => Ok(Reply::no_content()),
+        other => Err(Reply::bad_request(&format!(
             "unknown storage action {}: expected rebuild",
             tick::quote(other.unwrap_or_default())
-        )),
+        ))),
     }
 }

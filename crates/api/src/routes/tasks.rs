@@ -1,38 +1,35 @@
 //! Defines, lists, shows, changes and deletes tasks, and shows their endpoints.
 
-use crate::call::{Call, one_of};
+use crate::call::{Call, named, one_of};
 use crate::json::pieces::{Frame, pieces};
+use crate::json::strings;
 use crate::listing;
 use crate::reply::Reply;
 use crate::state::Server;
-use crate::task_json::{FIELDS, Format, NODE_ERRORS, PLACEMENT, field, whole};
+use crate::task_json::{EXTRA_FIELDS, FIELDS, Format, listed, whole};
 use crate::task_request::Request;
 use bytes::Bytes;
 use catalog::{Dbrp, Status, TaskKind};
 use engine::task_stats::Ingress;
 use engine::{Engine, Reloaded, TaskError, TaskView};
 use http::StatusCode;
-use model::{Name, Row};
+use model::Row;
 use pipeline::graph::DotView;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 const PREFIX: &str = "/kapacitor/v1/tasks/";
 
 /// GET /tasks
-pub async fn list(call: Call) -> Reply {
-    let engine = call.server.engine.clone();
-    let views = engine.task_views().await;
+pub async fn list(call: Call) -> Result<Reply, Reply> {
+    let views = call.server.engine.task_views().await;
     let permit = call.server.cpu.acquire().await;
-    permit.run(|| listed(&call, views)).unwrap_or_else(|reply| reply)
-}
-
-fn listed(call: &Call, views: Vec<TaskView>) -> Result<Reply, Reply> {
-    let format = format(call)?;
-    let tasks = listing::page(call, views, |view| &view.task.id)?;
-    let fields = listing::fields(call, &FIELDS, &[PLACEMENT, NODE_ERRORS])?;
-    let item = |view: TaskView| listing::item(&fields, |name| field(&view, name, format));
-    Ok(Reply::json(&json!({"tasks": tasks.map(item).collect::<Vec<_>>()})))
+    let format = format(&call)?;
+    permit.run(|| {
+        let views = listing::page(&call, views, |view| &view.task.id)?;
+        let fields = listing::fields(&call, FIELDS, EXTRA_FIELDS)?;
+        let tasks = views.map(|view| listed(&view, format, |name| fields.contains(&name)));
+        Ok(listing::reply("tasks", &fields, tasks))
+    })
 }
 
 fn format(call: &Call) -> Result<Format, Reply> {
@@ -45,40 +42,27 @@ fn format(call: &Call) -> Result<Format, Reply> {
 }
 
 /// GET /tasks/ID and /tasks/ID/ENDPOINT
-pub async fn show(call: Call) -> Reply {
+pub async fn show(call: Call) -> Result<Reply, Reply> {
     let rest = call.rest(PREFIX).to_owned();
-    match rest.split_once('/') {
-        Some((id, endpoint)) => show_endpoint(call, id, endpoint).await.unwrap_or_else(|reply| reply),
-        None => {
-            let (engine, replay) = (call.server.engine.clone(), call.param("replay-id"));
-            let view = match find(&call.server.jobs, &rest, &replay).await {
-                Ok(view) => view,
-                Err(reply) => return reply,
-            };
-            let warning = other_policy(&engine, idle_places(&view)).await;
-            let permit = call.server.cpu.acquire().await;
-            permit.run(|| show_one(&call, view, warning)).unwrap_or_else(|reply| reply)
-        }
+    if let Some((id, endpoint)) = rest.split_once('/') {
+        return show_endpoint(call, id, endpoint).await;
     }
+    let (engine, replay) = (call.server.engine.clone(), call.param("replay-id"));
+    let view = find(&call.server.jobs, &rest, &replay).await?;
+    let warning = other_policy(&engine, idle_places(&view)).await;
+    let permit = call.server.cpu.acquire().await;
+    let format = format(&call)?;
+    Ok(permit.run(|| Reply::object(whole(&engine, &view, format, warning))).missing(&view.missing))
 }
 
 /// A task, or the same as a replay runs it.
 async fn find(jobs: &jobs::Jobs, id: &str, replay: &str) -> Result<TaskView, Reply> {
-    if id.is_empty() {
-        return Err(no_id());
-    }
-    let view = jobs.engine.task(id).await.ok_or_else(no_task)?;
+    let view = jobs.engine.task(named(id, "task id")?).await.ok_or_else(no_task)?;
     if replay.is_empty() {
         return Ok(view);
     }
     let view = jobs.replayed_task(id, replay).await.map_err(|error| failed(&error))?;
     view.ok_or_else(|| Reply::bad_request(&format!("no running replay with ID: {replay}")))
-}
-
-fn show_one(call: &Call, view: TaskView, warning: Option<String>) -> Result<Reply, Reply> {
-    let format = format(call)?;
-    let reply = Reply::json(&whole(&call.server.engine, &view, format, warning));
-    Ok(reply.missing(&view.missing))
 }
 
 /// The databases and retention policies of a running stream task that gets no points. Empty for other tasks.
@@ -128,110 +112,78 @@ fn series(rows: Vec<Option<Arc<Row>>>) -> impl Iterator<Item = Bytes> + Send + '
 }
 
 /// POST /tasks
-pub async fn create(mut call: Call) -> Reply {
-    let request = match read(&mut call).await {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
+    let request = Request::read(&call.read_valid_json().await?)?;
     let (server, engine) = (call.server.clone(), call.server.engine.clone());
     let created = async move {
         let _reservation = call.memory;
         let task = engine.create_task(request.into_new()).await?;
         Ok(engine.task(&task.id).await)
     };
-    defined(&server, detached(&server.engine, created).await).await
+    defined(&server, detached(&server.engine, created).await?).await
 }
 
 /// PATCH /tasks/ID
-pub async fn update(mut call: Call) -> Reply {
-    let id = call.rest(PREFIX).to_owned();
-    if id.is_empty() {
-        return no_id();
-    }
-    let request = match read(&mut call).await {
-        Ok(request) => request,
-        Err(reply) => return reply,
-    };
+pub async fn update(mut call: Call) -> Result<Reply, Reply> {
+    let id = named(call.rest(PREFIX), "task id")?.to_owned();
+    let request = Request::read(&call.read_valid_json().await?)?;
     let (server, engine) = (call.server.clone(), call.server.engine.clone());
     if engine.catalog().task(&id).is_none() {
-        return Reply::error(StatusCode::NOT_FOUND, "task does not exist, cannot update");
+        return Err(Reply::error(StatusCode::NOT_FOUND, "task does not exist, cannot update"));
     }
     if !request.id.is_empty() && request.id != id && engine.catalog().task(&request.id).is_some() {
         let text = "failed to create new task during ID change: object already exists";
-        return Reply::bad_request(text);
+        return Err(Reply::bad_request(text));
     }
     let updated = async move {
         let _reservation = call.memory;
         let task = engine.update_task(&id, request.into_change()).await?;
         Ok(engine.task(&task.id).await)
     };
-    defined(&server, detached(&server.engine, updated).await).await
+    defined(&server, detached(&server.engine, updated).await?).await
 }
 
 /// POST /tasks/ID/reload: has a task run as it is now defined. Nodes that are unchanged keep their state.
-pub async fn reload(call: Call) -> Reply {
-    let Some(id) = call.rest(PREFIX).strip_suffix("/reload").map(str::to_owned) else {
-        return Reply::not_found();
-    };
-    let reset = match one_of(&call, "reset", &["false", "true"]) {
-        Ok(reset) => reset == "true",
-        Err(reply) => return reply,
-    };
+pub async fn reload(call: Call) -> Result<Reply, Reply> {
+    let id = call.rest(PREFIX).strip_suffix("/reload").ok_or_else(Reply::not_found)?.to_owned();
+    let reset = one_of(&call, "reset", &["false", "true"])? == "true";
     let engine = call.server.engine.clone();
-    match detached(&call.server.engine, async move { engine.reload_task(&id, reset).await }).await {
-        Ok(reloaded) => Reply::json(&show_reloaded(&reloaded)),
-        Err(error) => failed(&error),
-    }
+    let reloaded = detached(&call.server.engine, async move { engine.reload_task(&id, reset).await }).await?;
+    Ok(Reply::object(show_reloaded(&reloaded)))
 }
 
-pub(super) fn show_reloaded(reloaded: &Reloaded) -> Value {
-    let names = |nodes: &[Name]| -> Vec<String> { nodes.iter().map(|node| node.to_string()).collect() };
-    json!(api_types::Reloaded { kept: names(&reloaded.kept), new: names(&reloaded.anew) })
+pub(super) fn show_reloaded(reloaded: &Reloaded) -> api_types::Reloaded {
+    api_types::Reloaded { kept: strings(&reloaded.kept), new: strings(&reloaded.anew) }
 }
 
 /// DELETE /tasks/ID
-pub async fn delete(call: Call) -> Reply {
-    let id = call.rest(PREFIX).to_owned();
-    if id.is_empty() {
-        return no_id();
-    }
+pub async fn delete(call: Call) -> Result<Reply, Reply> {
+    let id = named(call.rest(PREFIX), "task id")?.to_owned();
     let engine = call.server.engine.clone();
-    match detached(&call.server.engine, async move { engine.delete_task(&id).await }).await {
-        Ok(()) => Reply::no_content(),
-        Err(error) => failed(&error),
-    }
-}
-
-async fn read(call: &mut Call) -> Result<Request, Reply> {
-    let body = call.read_valid_json().await?;
-    Request::read(&body)
+    detached(&call.server.engine, async move { engine.delete_task(&id).await }).await?;
+    Ok(Reply::no_content())
 }
 
 /// Carries out a change when it is the client's turn, and to its end even when the client does not wait for it.
 pub(super) async fn detached<T: Send + 'static>(
     engine: &Engine,
     change: impl Future<Output = Result<T, TaskError>> + Send + 'static,
-) -> Result<T, TaskError> {
-    let permit = engine.begin_change().await?;
+) -> Result<T, Reply> {
+    let permit = engine.begin_change().await.map_err(|error| failed(&error))?;
     let change = async move {
         let _permit = permit;
         change.await
     };
-    tokio::spawn(change).await.unwrap_or_else(|_| {
-        Err(TaskError::Unavailable("the change failed: the server's log has the details".into()))
-    })
+    let panicked =
+        |_| Err(TaskError::Unavailable("the change failed: the server's log has the details".into()));
+    tokio::spawn(change).await.unwrap_or_else(panicked).map_err(|error| failed(&error))
 }
 
-async fn defined(server: &Server, result: Result<Option<TaskView>, TaskError>) -> Reply {
-    match result {
-        Ok(Some(view)) => {
-            let format = Format { raw: false, dot: DotView::Attributes };
-            server.cpu.acquire().await.run(|| Reply::json(&whole(&server.engine, &view, format, None)))
-        }
-        // Somebody deleted it meanwhile.
-        Ok(None) => no_task(),
-        Err(error) => failed(&error),
-    }
+/// `view` is `None` if the task was deleted in the meantime.
+async fn defined(server: &Server, view: Option<TaskView>) -> Result<Reply, Reply> {
+    let view = view.ok_or_else(no_task)?;
+    let format = Format { raw: false, dot: DotView::Attributes };
+    Ok(server.cpu.acquire().await.run(|| Reply::object(whole(&server.engine, &view, format, None))))
 }
 
 pub(super) fn failed(error: &TaskError) -> Reply {
@@ -248,10 +200,6 @@ pub(super) fn failed(error: &TaskError) -> Reply {
 
 pub(super) fn no_task() -> Reply {
     Reply::error(StatusCode::NOT_FOUND, "no task exists")
-}
-
-fn no_id() -> Reply {
-    Reply::bad_request("must specify task id on path")
 }
 
 #[cfg(test)]

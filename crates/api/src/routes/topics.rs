@@ -6,11 +6,11 @@ pub mod handlers;
 use crate::call::{Call, number};
 use crate::glob;
 use crate::handler_request::specs;
-use crate::json::{link, pretty_list, time};
+use crate::json::{link, pretty_list, rfc3339};
 use crate::path::{self, BASE};
 use crate::reply::Reply;
-use crate::task_json::with_warnings;
 use alert::{HandlerSpec, Topic};
+use api_types::{Event, Handler, Handlers, Topics};
 use catalog::Catalog;
 use engine::Engine;
 use http::StatusCode;
@@ -24,12 +24,8 @@ const PREFIX: &str = "/kapacitor/v1/alerts/topics/";
 const EVENTS_MAX: usize = 100_000;
 
 /// GET /alerts/topics
-pub async fn list(call: Call) -> Reply {
-    listed(&call).unwrap_or_else(|reply| reply)
-}
-
-fn listed(call: &Call) -> Result<Reply, Reply> {
-    let min_level = min_level(call)?;
+pub async fn list(call: Call) -> Result<Reply, Reply> {
+    let min_level = min_level(&call)?;
     let pattern = call.param("pattern");
     let mut topics = Vec::new();
     for (name, topic) in call.server.engine.catalog().topics() {
@@ -39,35 +35,34 @@ fn listed(call: &Call) -> Result<Reply, Reply> {
     }
     // An invalid pattern is an error even when there is nothing to compare it with.
     matches(&pattern, "")?;
-    Ok(Reply::json(&json!({"link": link("self", &own_url(call)), "topics": topics})))
+    Ok(Reply::object(Topics { link: link("self", &own_url(&call)), topics }))
 }
 
 /// GET below /alerts/topics/
-pub async fn show(call: Call) -> Reply {
+pub async fn show(call: Call) -> Result<Reply, Reply> {
     let rest = call.rest(PREFIX);
     let (topic, below) = rest.split_once('/').unwrap_or((rest, ""));
     let (kind, id) = below.split_once('/').unwrap_or((below, ""));
     if (kind, id) == ("events", "") {
         let topic = topic.to_owned();
-        return list_events(call, topic).await.unwrap_or_else(|reply| reply);
+        return list_events(call, topic).await;
     }
     let catalog = call.server.engine.catalog();
-    let shown = match (kind, id) {
+    match (kind, id) {
         ("events", id) => event(&catalog, topic, id),
         ("handlers", "") => list_handlers(&call, &catalog, topic),
         ("handlers", id) => handler(&call.server.engine, &catalog, topic, id),
         // As in Kapacitor, anything else below the topic is ignored.
         _ => one(&catalog, topic),
-    };
-    shown.unwrap_or_else(|reply| reply)
+    }
 }
 
 /// POST /alerts/topics/T/events and /alerts/topics/T/handlers
-pub async fn create(call: Call) -> Reply {
+pub async fn create(call: Call) -> Result<Reply, Reply> {
     match call.rest(PREFIX).split_once('/') {
         Some((topic, "events")) => {
             let topic = topic.to_owned();
-            events::restore(call, &topic).await.unwrap_or_else(|reply| reply)
+            events::restore(call, &topic).await
         }
         _ => handlers::create(call).await,
     }
@@ -91,7 +86,7 @@ pub async fn delete(call: Call) -> Reply {
 fn one(catalog: &Catalog, name: &str) -> Result<Reply, Reply> {
     let unknown = || not_found(format!("unknown topic: {}", tick::quote(name)));
     let topic = open(catalog, name).ok_or_else(unknown)?;
-    Ok(Reply::json(&show_topic(name, topic)))
+    Ok(Reply::object(show_topic(name, topic)))
 }
 
 async fn list_events(call: Call, topic: String) -> Result<Reply, Reply> {
@@ -133,7 +128,7 @@ fn event_bytes(state: &EventState) -> usize {
 fn event(catalog: &Catalog, name: &str, id: &str) -> Result<Reply, Reply> {
     let unknown = || not_found(format!("unknown event {} in topic {}", tick::quote(id), tick::quote(name)));
     let state = open(catalog, name).and_then(|topic| topic.event(id)).ok_or_else(unknown)?;
-    Ok(Reply::json(&show_event(name, state)))
+    Ok(Reply::object(show_event(name, state)))
 }
 
 fn list_handlers(call: &Call, catalog: &Catalog, name: &str) -> Result<Reply, Reply> {
@@ -141,21 +136,17 @@ fn list_handlers(call: &Call, catalog: &Catalog, name: &str) -> Result<Reply, Re
     let mut handlers = Vec::new();
     for spec in specs(catalog, name) {
         if matches(&pattern, &spec.id)? {
-            handlers.push(show_handler(name, spec));
+            handlers.push(show_handler(name, spec, Vec::new()));
         }
     }
     matches(&pattern, "")?;
-    Ok(Reply::json(&json!({"link": link("self", &own_url(call)), "topic": name, "handlers": handlers})))
+    let link = link("self", &own_url(call));
+    Ok(Reply::object(Handlers { link, topic: name.into(), handlers: Some(handlers) }))
 }
 
 fn handler(engine: &Engine, catalog: &Catalog, name: &str, id: &str) -> Result<Reply, Reply> {
-    let found = specs(catalog, name).find(|spec| *spec.id == *id);
-    Ok(whole_handler(engine, name, found.ok_or_else(|| unknown_handler(id))?))
-}
-
-/// A handler, with what keeps it from sending anything.
-fn whole_handler(engine: &Engine, topic: &str, spec: &HandlerSpec) -> Reply {
-    Reply::json(&with_warnings(show_handler(topic, spec), engine.handler_warnings(spec)))
+    let spec = specs(catalog, name).find(|spec| *spec.id == *id).ok_or_else(|| unknown_handler(id))?;
+    Ok(Reply::object(show_handler(name, spec, engine.handler_warnings(spec))))
 }
 
 fn unknown_handler(id: &str) -> Reply {
@@ -167,16 +158,16 @@ fn open<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Topic> {
     catalog.topic(name).filter(|topic| topic.is_open())
 }
 
-fn show_topic(name: &str, topic: &Topic) -> Value {
+fn show_topic(name: &str, topic: &Topic) -> api_types::Topic {
     let href = format!("{PREFIX}{name}");
-    json!({
-        "link": link("self", &href),
-        "id": name,
-        "level": topic.level().name(),
-        "collected": topic.collected(),
-        "events-link": link("events", &format!("{href}/events")),
-        "handlers-link": link("handlers", &format!("{href}/handlers")),
-    })
+    api_types::Topic {
+        link: link("self", &href),
+        id: name.into(),
+        level: topic.level().name().into(),
+        collected: topic.collected(),
+        events_link: link("events", &format!("{href}/events")),
+        handlers_link: link("handlers", &format!("{href}/handlers")),
+    }
 }
 
 /// A path cannot end with an id such as `..`, which stands for another path.
@@ -188,42 +179,31 @@ fn event_path(topic: &str, id: &str) -> String {
     format!("{PREFIX}{topic}/events?id={}", gofmt::url::escape_except(id, ""))
 }
 
-fn show_event(topic: &str, state: &EventState) -> Value {
-    let duration = gofmt::duration(state.duration);
-    json!({
-        "link": link("self", &event_path(topic, &state.id)),
-        "id": state.id,
-        "state": {
-            "message": state.message,
-            "details": state.details,
-            "time": time(Some(state.time)),
-            "duration": duration,
-            "level": state.level.name(),
+fn show_event(topic: &str, state: &EventState) -> Event {
+    Event {
+        link: link("self", &event_path(topic, &state.id)),
+        id: state.id.clone(),
+        state: api_types::EventState {
+            message: state.message.clone(),
+            details: state.details.clone(),
+            time: rfc3339(state.time),
+            duration: gofmt::duration(state.duration),
+            level: state.level.name().into(),
         },
-    })
+    }
 }
 
-fn show_handler(topic: &str, spec: &HandlerSpec) -> Value {
-    json!({
-        "link": link("self", &format!("{PREFIX}{topic}/handlers/{}", spec.id)),
-        "id": &*spec.id,
-        "kind": &*spec.kind,
-        "options": sorted(&Value::Object(handler::shown_options(spec))),
-        "match": spec.matching,
-    })
-}
-
-/// Go writes maps sorted by key.
-fn sorted(value: &Value) -> Value {
-    match value {
-        Value::Object(members) => {
-            let mut members: Vec<(String, Value)> =
-                members.iter().map(|(key, value)| (key.clone(), sorted(value))).collect();
-            members.sort_by(|a, b| a.0.cmp(&b.0));
-            Value::Object(members.into_iter().collect())
-        }
-        Value::Array(items) => Value::Array(items.iter().map(sorted).collect()),
-        plain => plain.clone(),
+fn show_handler(topic: &str, spec: &HandlerSpec, warnings: Vec<String>) -> Handler {
+    let mut options = Value::Object(handler::shown_options(spec));
+    // Go writes maps sorted by key.
+    options.sort_all_objects();
+    Handler {
+        link: link("self", &format!("{PREFIX}{topic}/handlers/{}", spec.id)),
+        id: spec.id.to_string(),
+        kind: spec.kind.to_string(),
+        options,
+        matching: spec.matching.clone(),
+        warnings,
     }
 }
 

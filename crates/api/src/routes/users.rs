@@ -3,9 +3,9 @@
 use super::recordings::read;
 use super::tasks::failed;
 use crate::auth::PASSWORD_BYTES_MAX;
-use crate::call::Call;
+use crate::call::{Call, named};
 use crate::go_json::member;
-use crate::json::link;
+use crate::json::{link, strings};
 use crate::listing;
 use crate::path::BASE;
 use crate::reply::Reply;
@@ -13,14 +13,14 @@ use crate::state::Server;
 use crate::task_request::text;
 use catalog::{Permission, User, UserPatch};
 use http::StatusCode;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const PREFIX: &str = "/kapacitor/v1/users/";
 
-/// The fields of lists, in the order in which Go sorts them.
-const FIELDS: [&str; 4] = ["link", "name", "permissions", "type"];
+/// The fields of lists.
+const FIELDS: &str = "link name permissions type";
 
 /// The names of permissions.
 const PERMISSIONS: [(&str, Permission); 4] = [
@@ -36,19 +36,15 @@ const ALL: [Permission; 3] = [Permission::Api, Permission::ConfigApi, Permission
 const NAME_BYTES_MAX: usize = 256;
 
 /// GET /users
-pub async fn list(call: Call) -> Reply {
-    let listed = || {
-        let users: Vec<Arc<User>> = users(&call)?.users().cloned().collect();
-        let users = listing::page(&call, users, |user| &user.name)?;
-        let mut fields = listing::fields(&call, &FIELDS, &[])?;
-        if !fields.contains(&"name") {
-            fields.push("name");
-            fields.sort_unstable();
-        }
-        let users = users.map(|user| listing::item(&fields, |name| field(&user, name)));
-        Ok::<_, Reply>(Reply::json(&json!({"users": users.collect::<Vec<_>>()})))
-    };
-    listed().unwrap_or_else(|reply| reply)
+pub async fn list(call: Call) -> Result<Reply, Reply> {
+    let users: Vec<Arc<User>> = users(&call)?.users().cloned().collect();
+    let users = listing::page(&call, users, |user| &user.name)?;
+    let mut fields = listing::fields(&call, FIELDS, "")?;
+    if !fields.contains(&"name") {
+        fields.push("name");
+        fields.sort_unstable();
+    }
+    Ok(listing::reply("users", &fields, users.map(|user| view(&user))))
 }
 
 /// The catalog. Without `[auth] enabled` there are no routes for users.
@@ -57,92 +53,83 @@ fn users(call: &Call) -> Result<impl std::ops::Deref<Target = catalog::Catalog> 
 }
 
 /// GET /users/NAME
-pub async fn show(call: Call) -> Reply {
-    named(&call).and_then(|name| shown(&call, name)).unwrap_or_else(|reply| reply)
+pub async fn show(call: Call) -> Result<Reply, Reply> {
+    shown(&call, named(call.rest(PREFIX), "username")?)
 }
 
 fn shown(call: &Call, name: &str) -> Result<Reply, Reply> {
     let user = users(call)?.user(name).cloned().ok_or_else(no_user)?;
-    Ok(Reply::json(&listing::item(&["link", "name", "type", "permissions"], |name| field(&user, name))))
+    Ok(Reply::object(view(&user)))
 }
 
-fn field(user: &User, name: &str) -> Option<Value> {
-    Some(match name {
-        "link" => link("self", &format!("{BASE}/users/{}", user.name)),
-        "name" => json!(&*user.name),
-        "type" => json!(if user.admin { "admin" } else { "normal" }),
-        "permissions" if ALL.iter().all(|permission| user.permissions.contains(permission)) => json!(["all"]),
-        "permissions" => {
-            let names = PERMISSIONS.iter().filter(|(_, permission)| user.permissions.contains(permission));
-            json!(names.map(|(name, _)| *name).collect::<Vec<_>>())
-        }
-        _ => return None,
-    })
+fn view(user: &User) -> api_types::User {
+    let has = |permission| user.permissions.contains(permission);
+    let names = PERMISSIONS.iter().filter(|(_, permission)| user.permissions.contains(permission));
+    api_types::User {
+        link: link("self", &format!("{BASE}/users/{}", user.name)),
+        name: user.name.to_string(),
+        r#type: if user.admin { "admin" } else { "normal" }.into(),
+        permissions: if ALL.iter().all(has) {
+            strings(["all"])
+        } else {
+            strings(names.map(|(name, _)| name))
+        },
+    }
 }
 
 /// POST /users
-pub async fn create(mut call: Call) -> Reply {
-    let created = async {
-        users(&call).map(drop)?;
-        let body = read(&mut call).await?;
-        let name = text(&body, "name")?;
-        if name.is_empty() {
-            return Err(Reply::bad_request("username is required"));
-        }
-        // A path cannot name these.
-        if matches!(&*name, "." | "..") || name.len() > NAME_BYTES_MAX {
-            return Err(Reply::bad_request(&format!(
-                "a username has up to {NAME_BYTES_MAX} letters, and not only dots"
-            )));
-        }
-        if !name.chars().all(|c| c.is_alphabetic() || c.is_ascii_digit() || "-._@".contains(c)) {
-            return Err(Reply::bad_request(&format!(
-                "username must contain only letters, numbers, '-', '.', '@' and '_'. {}",
-                tick::quote(&name)
-            )));
-        }
-        let Some(hash) = hash(&call.server, &body).await? else {
-            return Err(Reply::bad_request("password is required"));
-        };
-        let admin = is_admin(&body)?.unwrap_or(false);
-        let permissions = permissions(&body)?.unwrap_or_default();
-        let user = User { name: name.as_str().into(), hash, admin, permissions };
-        call.server.engine.create_user(user).await.map_err(|error| failed(&error))?;
-        shown(&call, &name)
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
+    users(&call).map(drop)?;
+    let body = read(&mut call).await?;
+    let name = text(&body, "name")?;
+    if name.is_empty() {
+        return Err(Reply::bad_request("username is required"));
+    }
+    // A path cannot name these.
+    if matches!(&*name, "." | "..") || name.len() > NAME_BYTES_MAX {
+        return Err(Reply::bad_request(&format!(
+            "a username has up to {NAME_BYTES_MAX} letters, and not only dots"
+        )));
+    }
+    if !name.chars().all(|c| c.is_alphabetic() || c.is_ascii_digit() || "-._@".contains(c)) {
+        return Err(Reply::bad_request(&format!(
+            "username must contain only letters, numbers, '-', '.', '@' and '_'. {}",
+            tick::quote(&name)
+        )));
+    }
+    let Some(hash) = hash(&call.server, &body).await? else {
+        return Err(Reply::bad_request("password is required"));
     };
-    created.await.unwrap_or_else(|reply| reply)
+    let admin = is_admin(&body)?.unwrap_or(false);
+    let permissions = permissions(&body)?.unwrap_or_default();
+    let user = User { name: name.as_str().into(), hash, admin, permissions };
+    call.server.engine.create_user(user).await.map_err(|error| failed(&error))?;
+    shown(&call, &name)
 }
 
 /// PATCH /users/NAME
-pub async fn update(mut call: Call) -> Reply {
-    let updated = async {
-        let name = named(&call)?.to_owned();
-        if users(&call)?.user(&name).is_none() {
-            return Err(no_user());
-        }
-        let body = read(&mut call).await?;
-        let admin = is_admin(&body)?;
-        if admin == Some(false) {
-            keep_one_admin(&call, &name)?;
-        }
-        let hash = hash(&call.server, &body).await?;
-        let patch = UserPatch { hash, admin, permissions: permissions(&body)? };
-        call.server.engine.update_user(&name, patch).await.map_err(|error| failed(&error))?;
-        shown(&call, &name)
-    };
-    updated.await.unwrap_or_else(|reply| reply)
+pub async fn update(mut call: Call) -> Result<Reply, Reply> {
+    let name = named(call.rest(PREFIX), "username")?.to_owned();
+    if users(&call)?.user(&name).is_none() {
+        return Err(no_user());
+    }
+    let body = read(&mut call).await?;
+    let admin = is_admin(&body)?;
+    if admin == Some(false) {
+        keep_one_admin(&call, &name)?;
+    }
+    let hash = hash(&call.server, &body).await?;
+    let patch = UserPatch { hash, admin, permissions: permissions(&body)? };
+    call.server.engine.update_user(&name, patch).await.map_err(|error| failed(&error))?;
+    shown(&call, &name)
 }
 
 /// DELETE /users/NAME
-pub async fn delete(call: Call) -> Reply {
-    let name = match named(&call).and_then(|name| keep_one_admin(&call, name).map(|()| name.to_owned())) {
-        Ok(name) => name,
-        Err(reply) => return reply,
-    };
-    match call.server.engine.delete_user(&name).await {
-        Ok(()) => Reply::no_content(),
-        Err(error) => failed(&error),
-    }
+pub async fn delete(call: Call) -> Result<Reply, Reply> {
+    let name = named(call.rest(PREFIX), "username")?;
+    keep_one_admin(&call, name)?;
+    call.server.engine.delete_user(name).await.map_err(|error| failed(&error))?;
+    Ok(Reply::no_content())
 }
 
 /// Refuses to take its rights from the only administrator: nobody could give them back.
@@ -157,11 +144,6 @@ fn keep_one_admin(call: &Call, name: &str) -> Result<(), Reply> {
     }
 }
 
-fn named(call: &Call) -> Result<&str, Reply> {
-    let name = call.rest(PREFIX);
-    if name.is_empty() { Err(Reply::bad_request("must specify username on path")) } else { Ok(name) }
-}
-
 fn no_user() -> Reply {
     Reply::error(StatusCode::NOT_FOUND, "no user exists")
 }
@@ -172,11 +154,7 @@ async fn hash(server: &Server, body: &Value) -> Result<Option<String>, Reply> {
     if password.len() > PASSWORD_BYTES_MAX {
         return Err(Reply::bad_request(&format!("the password is longer than {PASSWORD_BYTES_MAX} bytes")));
     }
-    let given = Some(password).filter(|password| !password.is_empty());
-    match given {
-        Some(password) => Ok(Some(server.passwords.hash(&password).await)),
-        None => Ok(None),
-    }
+    Ok(if password.is_empty() { None } else { Some(server.passwords.hash(&password).await) })
 }
 
 fn is_admin(body: &Value) -> Result<Option<bool>, Reply> {

@@ -80,27 +80,24 @@ fn view(silence: &Silence, now: Time) -> Value {
 }
 
 /// POST /api/v2/silences: defines a silence, or changes the one whose id is given.
-pub async fn create(mut call: Call) -> Reply {
-    let defined = async {
-        let body = read(&mut call).await.map_err(refused)?;
-        let spec = spec(&body)?;
-        let engine = &call.server.engine;
-        let id = match &*spec.id {
-            "" => new_id().into(),
-            known if engine.catalog().silences().get(known).is_some() => spec.id.clone(),
-            other => return Err(unknown(other)),
-        };
-        let matchers = stored_matchers(&engine.catalog(), &spec);
-        let spec = SilenceSpec { id: id.clone(), matchers, ..spec };
-        engine.put_silence(spec).await.map_err(|error| refused(failed(&error)))?;
-        let reply = Reply::json(&json!({"silenceID": &*id}));
-        if member(&body, "annotations").and_then(Value::as_object).is_some_and(|given| !given.is_empty()) {
-            tracing::warn!(silence = &*id, "{ANNOTATIONS_IGNORED}");
-            return Ok(reply.warning(ANNOTATIONS_IGNORED));
-        }
-        Ok(reply)
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
+    let body = read(&mut call).await.map_err(refused)?;
+    let spec = spec(&body)?;
+    let engine = &call.server.engine;
+    let id = match &*spec.id {
+        "" => new_id().into(),
+        known if engine.catalog().silences().get(known).is_some() => spec.id.clone(),
+        other => return Err(unknown(other)),
     };
-    defined.await.unwrap_or_else(|reply| reply)
+    let matchers = stored_matchers(&engine.catalog(), &spec);
+    let spec = SilenceSpec { id: id.clone(), matchers, ..spec };
+    engine.put_silence(spec).await.map_err(|error| refused(failed(&error)))?;
+    let reply = Reply::json(&json!({"silenceID": &*id}));
+    if member(&body, "annotations").and_then(Value::as_object).is_some_and(|given| !given.is_empty()) {
+        tracing::warn!(silence = &*id, "{ANNOTATIONS_IGNORED}");
+        return Ok(reply.warning(ANNOTATIONS_IGNORED));
+    }
+    Ok(reply)
 }
 
 /// The matchers of a posted silence as they are stored. Those that an update leaves unchanged keep their meaning.

@@ -28,11 +28,7 @@ use std::collections::BTreeMap;
 const FORM_BYTES_MAX: usize = 4 << 20;
 
 /// POST below /console
-pub async fn act(mut call: Call) -> Reply {
-    acted(&mut call).await.unwrap_or_else(|refusal| refusal)
-}
-
-async fn acted(call: &mut Call) -> Result<Reply, Reply> {
+pub async fn act(mut call: Call) -> Result<Reply, Reply> {
     let text = call.read_body(FORM_BYTES_MAX).await?;
     let text = String::from_utf8_lossy(&text);
     if call.path == CHECK {
@@ -51,10 +47,10 @@ async fn acted(call: &mut Call) -> Result<Reply, Reply> {
     let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
     let sent = Sent {
         server: call.server.clone(),
-        asked: Asked::of(call),
+        asked: Asked::of(&call),
         form: Query(form.collect()),
         client: call.address(),
-        is_secure: is_secure(call),
+        is_secure: is_secure(&call),
     };
     sent.carry_out().await
 }
@@ -69,7 +65,7 @@ impl Sent {
             ["silence"] => self.silence().await,
             ["end-silence"] => {
                 let path = format!("/kapacitor/v1/alerts/silences/{}", self.form.get("id"));
-                self.ask(Method::DELETE, &path, Value::Null, |call| Box::pin(silences::delete(call))).await?;
+                self.ask(Method::DELETE, &path, Value::Null, silences::delete).await?;
                 Ok(Reply::see_other("/console/silences"))
             }
             ["tasks", id] => self.change_task(id).await,
@@ -87,23 +83,23 @@ impl Sent {
         let definition = Definition::read(&task)?.into_new();
         let checked = self.server.engine.check_task(definition, &BTreeMap::new()).await;
         checked.map_err(|error| api_tasks::failed(&error))?;
-        self.ask(Method::POST, path, task, |call| Box::pin(api_tasks::create(call))).await
+        self.ask(Method::POST, path, task, api_tasks::create).await
     }
 
     async fn delete(&self, id: &str) -> Result<Reply, Reply> {
         let path = format!("/kapacitor/v1/tasks/{id}");
-        self.ask(Method::DELETE, &path, Value::Null, |call| Box::pin(api_tasks::delete(call))).await?;
+        self.ask(Method::DELETE, &path, Value::Null, api_tasks::delete).await?;
         Ok(Reply::see_other("/console/tasks"))
     }
 
     async fn change(&self, id: &str, change: Value) -> Result<(), Reply> {
         let path = format!("/kapacitor/v1/tasks/{id}");
-        self.ask(Method::PATCH, &path, change, |call| Box::pin(api_tasks::update(call))).await
+        self.ask(Method::PATCH, &path, change, api_tasks::update).await
     }
 
     async fn reload(&self, id: &str) -> Result<(), Reply> {
         let path = format!("/kapacitor/v1/tasks/{id}/reload");
-        self.ask(Method::POST, &path, Value::Null, |call| Box::pin(api_tasks::reload(call))).await
+        self.ask(Method::POST, &path, Value::Null, api_tasks::reload).await
     }
 
     async fn log_in(&self) -> Result<Reply, Reply> {
@@ -140,7 +136,7 @@ impl Sent {
             "author": self.asked.user_name(),
         });
         let path = "/kapacitor/v1/alerts/acknowledge";
-        self.ask(Method::POST, path, body, |call| Box::pin(alerts::acknowledge(call))).await?;
+        self.ask(Method::POST, path, body, alerts::acknowledge).await?;
         Ok(Reply::see_other(back(&self.form)))
     }
 
@@ -148,7 +144,7 @@ impl Sent {
         let matchers: Vec<&str> = self.form.all("match").collect();
         let body = json!({"matchers": matchers, "author": self.asked.user_name()});
         let path = "/kapacitor/v1/alerts/resolve";
-        self.ask(Method::POST, path, body, |call| Box::pin(resolve::resolve(call))).await?;
+        self.ask(Method::POST, path, body, resolve::resolve).await?;
         Ok(Reply::see_other(back(&self.form)))
     }
 
@@ -162,7 +158,7 @@ impl Sent {
             "author": self.asked.user_name(),
         });
         let path = "/kapacitor/v1/alerts/silences";
-        match self.ask(Method::POST, path, body, |call| Box::pin(silences::create(call))).await {
+        match self.ask(Method::POST, path, body, silences::create).await {
             Ok(()) => {
                 let made: Vec<(&str, &str)> = matchers.iter().map(|matcher| ("made", *matcher)).collect();
                 Ok(Reply::see_other(&page(&["silences"], &made)))

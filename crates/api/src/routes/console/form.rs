@@ -5,7 +5,6 @@ use crate::call::Call;
 use crate::guard::may_call;
 use crate::json::compact;
 use crate::reply::Reply;
-use crate::routes::Answer;
 use crate::state::Server;
 use axum::body::Body;
 use console::url::Query;
@@ -25,12 +24,12 @@ pub struct Sent {
 
 impl Sent {
     /// Has the API answer a call, with the permission that the user needs for it. An error of the API is one here.
-    pub async fn ask(
+    pub async fn ask<F: Future<Output = Result<Reply, Reply>>>(
         &self,
         method: Method,
         path: &str,
         body: Value,
-        handler: fn(Call) -> Answer,
+        handler: fn(Call) -> F,
     ) -> Result<(), Reply> {
         may_call(&self.server, self.asked.user.as_deref(), &method, path)?;
         let (mut parts, ()) = Request::new(()).into_parts();
@@ -42,7 +41,7 @@ impl Sent {
             body: Body::from(compact(&body)),
             memory: self.server.body_memory.reserve(),
         });
-        let reply = answer.await;
+        let reply = answer.await?;
         if reply.status.is_success() { Ok(()) } else { Err(reply) }
     }
 }

@@ -130,7 +130,7 @@ impl Sent {
             return Err(changed_meanwhile("template"));
         }
         let path = format!("/kapacitor/v1/templates/{}", template.id);
-        let saved = self.ask(Method::PATCH, &path, json!({"script": script}), |call| Box::pin(update(call)));
+        let saved = self.ask(Method::PATCH, &path, json!({"script": script}), update);
         saved.await.map_err(|refusal| format!("Not saved: {}", refusal.error_text()))
     }
 

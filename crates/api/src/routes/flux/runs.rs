@@ -1,47 +1,43 @@
 //! Runs of Flux tasks and their logs.
 
-use super::{BASE, failed, request};
+use super::{BASE, failed, links, request};
 use crate::call::Call;
-use crate::json::time;
+use crate::json::rfc3339;
 use crate::reply::Reply;
+use api_types::{FluxLog, FluxLogs, FluxRuns};
 use catalog::FluxRun;
 use http::StatusCode;
 use jobs::FluxFilter;
 use jobs::Jobs;
-use serde_json::{Value, json};
 
 /// What is missing when InfluxDB does not answer.
 const HISTORY: &str = "the history of runs in InfluxDB";
 
-fn log(run: &FluxRun) -> impl Iterator<Item = Value> {
+fn log(run: &FluxRun) -> impl Iterator<Item = FluxLog> {
     let id = format!("{:016x}", run.id);
-    run.log.iter().map(move |log| json!({"runID": id, "time": time(Some(log.time)), "message": log.message}))
+    run.log.iter().map(move |log| FluxLog {
+        run_id: id.clone(),
+        time: rfc3339(log.time),
+        message: log.message.clone(),
+    })
 }
 
-fn view(task: u64, run: &FluxRun) -> Value {
-    let (task, id) = (format!("{task:016x}"), format!("{:016x}", run.id));
-    let own = format!("{BASE}/{task}/runs/{id}");
-    let links = json!({
-        "logs": format!("{own}/logs"),
-        "retry": format!("{own}/retry"),
-        "self": own,
-        "task": format!("{BASE}/{task}"),
-    });
-    let mut view = json!({
-        "links": links,
-        "id": id,
-        "taskID": task,
-        "status": run.status.name(),
-        "scheduledFor": time(Some(run.scheduled_for)),
-    });
-    let times = [("startedAt", run.started), ("finishedAt", run.finished), ("requestedAt", run.requested)];
-    for (name, at) in times.into_iter().filter(|(_, at)| at.is_some()) {
-        view[name] = time(at);
+fn view(task: u64, run: &FluxRun) -> api_types::FluxRun {
+    let (task_id, id) = (format!("{task:016x}"), format!("{:016x}", run.id));
+    let own = format!("{BASE}/{task_id}/runs/{id}");
+    let mut links = links(&own, &[("logs", "/logs"), ("retry", "/retry"), ("self", "")]);
+    links.insert("task".into(), format!("{BASE}/{task_id}"));
+    api_types::FluxRun {
+        links,
+        id,
+        task_id,
+        status: run.status.name().into(),
+        scheduled_for: rfc3339(run.scheduled_for),
+        started_at: run.started.map(rfc3339),
+        finished_at: run.finished.map(rfc3339),
+        requested_at: run.requested.map(rfc3339),
+        log: log(run).collect(),
     }
-    if !run.log.is_empty() {
-        view["log"] = log(run).collect();
-    }
-    view
 }
 
 /// The latest runs, and whether the history could not be read.
@@ -73,17 +69,16 @@ pub fn filter(call: &Call) -> Result<FluxFilter, Reply> {
 /// GET /api/v2/tasks/ID/runs
 pub async fn list(jobs: &Jobs, task: u64, filter: FluxFilter) -> Result<Reply, Reply> {
     let (runs, missing) = find(jobs, task, filter).await?;
-    let own = format!("{BASE}/{task:016x}");
-    let links = json!({"self": format!("{own}/runs"), "task": own});
-    let runs: Vec<Value> = runs.iter().map(|run| view(task, run)).collect();
-    Ok(Reply::json(&json!({"links": links, "runs": runs})).missing(&missing))
+    let links = links(&format!("{BASE}/{task:016x}"), &[("self", "/runs"), ("task", "")]);
+    let runs = runs.iter().map(|run| view(task, run)).collect();
+    Ok(Reply::object(FluxRuns { links, runs }).missing(&missing))
 }
 
 /// GET /api/v2/tasks/ID/logs
 pub async fn logs(jobs: &Jobs, task: u64) -> Result<Reply, Reply> {
     let filter = FluxFilter { limit: super::LIMIT, ..FluxFilter::default() };
     let (runs, missing) = find(jobs, task, filter).await?;
-    Ok(Reply::json(&json!({"events": runs.iter().flat_map(log).collect::<Value>()})).missing(&missing))
+    Ok(Reply::object(FluxLogs { events: runs.iter().flat_map(log).collect() }).missing(&missing))
 }
 
 async fn find_one(jobs: &Jobs, task: u64, run: u64) -> Result<FluxRun, Reply> {
@@ -93,13 +88,13 @@ async fn find_one(jobs: &Jobs, task: u64, run: u64) -> Result<FluxRun, Reply> {
 
 /// GET /api/v2/tasks/ID/runs/RUN
 pub async fn show(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
-    Ok(Reply::json(&view(task, &find_one(jobs, task, run).await?)))
+    Ok(Reply::object(view(task, &find_one(jobs, task, run).await?)))
 }
 
 /// GET /api/v2/tasks/ID/runs/RUN/logs
 pub async fn logs_of(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
     let run = find_one(jobs, task, run).await?;
-    Ok(Reply::json(&json!({"events": log(&run).collect::<Value>()})))
+    Ok(Reply::object(FluxLogs { events: log(&run).collect() }))
 }
 
 /// POST /api/v2/tasks/ID/runs
@@ -109,12 +104,12 @@ pub async fn begin(call: &mut Call, task: u64) -> Result<Reply, Reply> {
     let jobs = call.server.jobs.clone();
     let begun = jobs.run_flux_task(task, at.unwrap_or_else(engine::clock::wall)).await;
     let run = begun.map_err(|why| failed("failed to force run", &why))?;
-    Ok(Reply { status: StatusCode::CREATED, ..Reply::json(&view(task, &run)) })
+    Ok(Reply { status: StatusCode::CREATED, ..Reply::object(view(task, &run)) })
 }
 
 /// POST /api/v2/tasks/ID/runs/RUN/retry
 pub async fn retry(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
     let begun = jobs.retry_flux_run(task, run).await;
     let run = begun.map_err(|why| failed("failed to retry run", &why))?;
-    Ok(Reply::json(&view(task, &run)))
+    Ok(Reply::object(view(task, &run)))
 }

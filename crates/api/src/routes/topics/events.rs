@@ -7,7 +7,6 @@ use http::StatusCode;
 use jiff::Timestamp;
 use model::{EventState, Level};
 use serde::Deserialize;
-use serde_json::json;
 
 #[derive(Deserialize)]
 struct Given {
@@ -57,7 +56,7 @@ pub async fn restore(mut call: Call, topic: &str) -> Result<Reply, Reply> {
     let events = given.map_err(|error| invalid(error.to_string()))?.events;
     let states = events.into_iter().map(Event::read).collect::<Result<_, _>>().map_err(invalid)?;
     match call.server.engine.restore_events(topic, states).await {
-        Ok(restored) => Ok(Reply::json(&json!({ "restored": restored }))),
+        Ok(restored) => Ok(Reply::object(api_types::Restored { restored })),
         Err(TaskError::Invalid(why)) => Err(Reply::bad_request(&why)),
         Err(error) => Err(Reply::error(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()).retry_after(1)),
     }

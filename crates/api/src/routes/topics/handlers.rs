@@ -6,18 +6,13 @@ use crate::go_json;
 use crate::handler_request::{Asked, check_names, read, specs};
 use crate::json_patch::Patch;
 use crate::reply::Reply;
-use crate::task_json::with_warnings;
 use alert::HandlerSpec;
 use engine::{Engine, TaskError};
 use http::StatusCode;
 use serde_json::json;
 
 /// POST /alerts/topics/T/handlers
-pub async fn create(call: Call) -> Reply {
-    created(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn created(mut call: Call) -> Result<Reply, Reply> {
+pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let (topic, _) = names(&call);
     let body = call.read_bytes().await?;
     let invalid = |why: String| Reply::bad_request(&format!("invalid handler json: {why}"));
@@ -29,11 +24,7 @@ async fn created(mut call: Call) -> Result<Reply, Reply> {
 }
 
 /// PUT /alerts/topics/T/handlers/H
-pub async fn replace(call: Call) -> Reply {
-    replaced(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn replaced(mut call: Call) -> Result<Reply, Reply> {
+pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
     let (topic, id) = names(&call);
     let before = known(&call.server.engine, &topic, &id)?;
     let body = call.read_bytes().await?;
@@ -44,11 +35,7 @@ async fn replaced(mut call: Call) -> Result<Reply, Reply> {
 }
 
 /// PATCH /alerts/topics/T/handlers/H
-pub async fn patch(call: Call) -> Reply {
-    patched(call).await.unwrap_or_else(|reply| reply)
-}
-
-async fn patched(mut call: Call) -> Result<Reply, Reply> {
+pub async fn patch(mut call: Call) -> Result<Reply, Reply> {
     let (topic, id) = names(&call);
     let before = known(&call.server.engine, &topic, &id)?;
     let body = call.read_bytes().await?;
@@ -89,7 +76,7 @@ fn accepted(engine: &Engine, topic: &str, Asked { spec, ignored, .. }: Asked) ->
     for warning in &warnings {
         tracing::warn!(topic, handler = &*spec.id, warning, "a handler may not work as intended");
     }
-    Reply::json(&with_warnings(show_handler(topic, &spec), warnings))
+    Reply::object(show_handler(topic, &spec, warnings))
 }
 
 /// The topic and the handler in a path; empty when missing.
