@@ -3,7 +3,7 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::outbox::{Dropped, New, OutboxLimits};
-use crate::{Catalog, MemberId, Outcome, Published, Task};
+use crate::{Catalog, MemberId, MemberStatus, Outcome, Published, Task};
 use alert::{
     AlertKey, DeliveryId, DropReason, HandlerSpec, Known, NO_SHARD, Offer, Sent, UnsettledAlerts, Verdict,
     Wake,
@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Alerts that one command reconciles.
 const RECONCILED_MAX: usize = 1000;
 
-/// The cluster ends a rejoin that makes no progress for so long.
+/// The cluster ends the rejoin of a member that is down once it has made no progress for so long.
 pub const REJOIN_MAX: Time = 600 * 1_000_000_000;
 
 impl Catalog {
@@ -26,7 +26,8 @@ impl Catalog {
     pub fn needs_reconciling(&self, now: Time, limits: &OutboxLimits) -> bool {
         let has_room = |topic: &Name, handler: &Name| self.outbox.has_room(topic, handler, limits);
         self.topics.due(now, has_room).next().is_some()
-            || self.topics.rejoining.values().any(|until| until.is_none_or(|until| until <= now))
+            || self.topics.rejoining.values().any(Option::is_none)
+            || self.abandoned_rejoin(now).is_some()
             || self.topics.resumable(now).next().is_some()
     }
 
@@ -36,13 +37,23 @@ impl Catalog {
         rejoining.chain(self.topics.unsettled.next()).chain(self.topics.v2.suppressed.next()).min()
     }
 
+    /// A live member ends its own rejoin, however long that takes or the clocks jump. Events from its points must not follow
+    /// the corrections, because receivers may ignore them as duplicates of its notifications.
+    fn abandoned_rejoin(&self, now: Time) -> Option<MemberId> {
+        let is_live =
+            |id: MemberId| self.member(id).is_some_and(|member| member.status == MemberStatus::Alive);
+        let mut rejoining = self.topics.rejoining.iter();
+        rejoining
+            .find(|(id, until)| until.is_some_and(|until| until <= now) && !is_live(**id))
+            .map(|(id, _)| *id)
+    }
+
     pub(crate) fn reconcile_due(&mut self, terms: Terms<'_>) -> Outcome {
         for until in self.topics.rejoining.values_mut().filter(|until| until.is_none()) {
             *until = Some(terms.0.saturating_add(REJOIN_MAX));
             self.dirty.insert(Key::Rejoining);
         }
-        let lost = self.topics.rejoining.iter().find(|(_, until)| **until <= Some(terms.0));
-        if let Some((&member, _)) = lost {
+        if let Some(member) = self.abandoned_rejoin(terms.0) {
             return self.end_rejoin(member, terms);
         }
         let has_room = |topic: &Name, handler: &Name| self.outbox.has_room(topic, handler, terms.1);

@@ -71,7 +71,14 @@ impl Engine {
                 );
             }
             Some(_) => self.membership.set_isolated(true),
-            None if fork::exists(&self.data_dir.alone_dir()) && self.is_caught_up().await => {
+            None if !fork::exists(&self.data_dir.alone_dir()) => {
+                // The data from an isolation was deleted during the rejoin, which nothing else would end.
+                let is_rejoining = self.catalog().is_rejoining(self.host.replicated.me);
+                if is_rejoining && self.is_caught_up().await {
+                    self.correct().await?;
+                }
+            }
+            None if self.is_caught_up().await => {
                 let isolated = match isolated {
                     Some(isolated) => isolated,
                     // Left over from before a restart.

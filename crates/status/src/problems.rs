@@ -1,7 +1,7 @@
 //! Rules that find problems in the status of a cluster, and advise operators how to solve them.
 
 pub mod access;
-mod format;
+pub mod format;
 mod groups;
 mod influxdb;
 mod isolation;

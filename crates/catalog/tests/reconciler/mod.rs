@@ -261,6 +261,36 @@ fn a_rejoin_without_progress_ends_by_the_clock_of_the_reconciler() {
 }
 
 #[test]
+fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
+    let mut side = World::new(OutboxLimits::default()).cluster;
+    let member = catalog::Member {
+        id: 2,
+        uuid: "2".into(),
+        name: "m2".into(),
+        gossip: String::new(),
+        rpc: String::new(),
+        api: String::new(),
+        roles: Vec::new(),
+        version: catalog::version::advertise("test"),
+        joined: 0,
+        status: catalog::MemberStatus::Alive,
+        status_since: 0,
+    };
+    side.apply(catalog::Command::Found { cluster: "c".into(), shards: 1, replication: 1, member, now: 0 });
+    side.apply(catalog::Command::Merge { member: 2, fork: 0, alerts: Vec::new() });
+    side.run_timers(HOUR);
+    side.run_timers(2 * HOUR);
+    assert!(side.member.catalog.is_rejoining(2));
+    side.apply(catalog::Command::SetMemberStatus {
+        id: 2,
+        status: catalog::MemberStatus::Down,
+        now: 2 * HOUR,
+    });
+    side.run_timers(2 * HOUR);
+    assert!(!side.member.catalog.is_rejoining(2));
+}
+
+#[test]
 fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_another_level() {
     let mut side = play(OutboxLimits::default(), &[point(Critical)]).cluster;
     let (fork, topic) = (side.member.catalog.applied(), model::Name::from("cpu"));

@@ -115,7 +115,7 @@ impl Engine {
     }
 
     /// Has the cluster send corrections for alerts that differ from what receivers were notified of. Returns their number.
-    async fn correct(&self) -> Result<u64, Failure> {
+    pub(super) async fn correct(&self) -> Result<u64, Failure> {
         let me = self.host.replicated.me;
         for _ in 0..DIFFERENCE_CHECKS {
             if !self.wait_until_published().await {
