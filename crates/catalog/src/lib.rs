@@ -52,7 +52,7 @@ pub use error::{Error, Rejection};
 pub use flux::{FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask};
 pub use load_dir::{Definition, Freshness, LoadDir, LoadedFile};
 pub use lost::Failing;
-pub use members::{Cluster, Member, MemberId, MemberStatus, Removed, WITNESS};
+pub use members::{CONTROL_VOTERS_MAX, Cluster, Member, MemberId, MemberStatus, Removed, WITNESS};
 pub use notifications::REJOIN_MAX;
 pub use outbox::{Dropped, LaneState, OutboxLimits};
 pub use placement::ShardPlace;

@@ -41,6 +41,9 @@ pub enum MemberStatus {
     Leaving,
 }
 
+/// More control group voters would slow every change and add little safety.
+pub const CONTROL_VOTERS_MAX: usize = 5;
+
 /// The role of a member that votes and keeps logs, but runs no tasks.
 pub const WITNESS: &str = "witness";
 

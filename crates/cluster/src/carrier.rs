@@ -16,6 +16,10 @@ pub struct Topic {
     pub group: u64,
 }
 
+impl Topic {
+    pub const PING: Topic = Topic { kind: kind::PING, group: 0 };
+}
+
 /// Kinds of message. The numbers are part of the wire format and must never be reused.
 pub mod kind {
     /// Raft: a stream of AppendEntries.
@@ -44,6 +48,16 @@ pub mod kind {
     pub const ORDER: u32 = 22;
     /// An order to the member that has the file of a recording.
     pub const RECORDING: u32 = 23;
+    /// An empty request. Any response, even the refusal of an older build, shows that the member runs.
+    pub const PING: u32 = 24;
+    /// A request in an envelope, to or from a relay.
+    pub const RELAY: u32 = 25;
+    /// Asks which shards a member accepts points for, and whether it is fit to lead.
+    pub const HEALTH: u32 = 26;
+    /// Asks what a member has of a shard's log.
+    pub const REPLICA: u32 = 27;
+    /// Makes a member the only voter of a lost shard.
+    pub const FORCE_VOTER: u32 = 28;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
@@ -59,6 +73,13 @@ pub enum CarryError {
     Refused(String),
     #[error("{member} did not respond within {limit:?}")]
     Timeout { member: String, limit: std::time::Duration },
+}
+
+impl CarryError {
+    /// True if no response arrived, not even a refusal.
+    pub fn is_silence(&self) -> bool {
+        matches!(self, CarryError::Unreachable { .. } | CarryError::Timeout { .. })
+    }
 }
 
 /// Frames in order. The stream ends after the first error.

@@ -12,6 +12,7 @@ mod apply;
 mod codec;
 mod entries;
 mod error;
+mod failover;
 mod follow;
 #[cfg(test)]
 mod golden;
@@ -47,5 +48,5 @@ pub use ids::{Committed, Content, EntryId, Membership, Position, Proposal};
 pub use local::{LOCAL_TERM, LocalEntry, append_local, append_voter, begin_local, local_position};
 pub use machine::{Machine, SnapshotSource};
 pub use read::read_committed;
-pub use settle::{adopt, forget};
+pub use settle::{adopt, force_voter, forget};
 pub use status::{Changes, Role, Status};

@@ -2,9 +2,11 @@
 //! `kapacitorctl` show. Members are named by their UUID in text form, as in the data directory.
 
 pub mod gather;
+mod health;
 pub mod problems;
 mod version;
 
+pub use health::{Details, Health, RecoverySource, ShardRecovery, StopCheck};
 pub use version::{ClusterVersion, MemberVersion};
 
 use schemars::JsonSchema;
@@ -45,6 +47,9 @@ pub struct ClusterStatus {
     pub gossip: Option<GossipView>,
     /// Peer traffic of the reporting member; `None` when it opens no peer port.
     pub rpc: Option<RpcView>,
+    /// Not serialized, because the encoding of this type between members is released. Clients see the resulting problems.
+    #[serde(skip)]
+    pub details: Details,
 }
 
 /// The reporting member's progress towards a cluster.

@@ -7,10 +7,13 @@ mod influxdb;
 mod isolation;
 mod members;
 pub mod services;
+mod tolerance;
 mod traffic;
 
 #[cfg(test)]
 mod tests;
+
+pub use format::{list, shard_list};
 
 use crate::{ClusterStatus, Problem, Severity, ShardView, State};
 
@@ -22,12 +25,15 @@ const RULES: &[Rule] = &[
     members::uninitialized,
     isolation::alone,
     groups::control_without_leader,
+    groups::lost_shards,
     groups::shards_without_leader,
     groups::stopped,
-    groups::under_replicated,
+    tolerance::shards,
     members::missing,
     members::silent,
-    groups::no_failure_tolerance,
+    members::disks,
+    tolerance::control,
+    members::relays,
     members::joining,
     members::too_few,
     groups::even,

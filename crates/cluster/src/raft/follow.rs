@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use tokio::io::AsyncWriteExt;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use super::apply::{SnapshotData, meta_of};
@@ -18,6 +19,19 @@ use crate::carrier::{Frames, MemberId};
 
 /// An error is a text that the other member logs.
 type Answer<T> = Result<T, String>;
+
+/// Checks the leader when its stream is dropped, whichever side has ended it.
+struct EndWatcher {
+    group: Group,
+    leader: MemberId,
+    runtime: Handle,
+}
+
+impl Drop for EndWatcher {
+    fn drop(&mut self) {
+        self.runtime.spawn(self.group.clone().replace_if_gone(self.leader));
+    }
+}
 
 impl Group {
     pub(crate) async fn on_vote(&self, from: MemberId, body: Bytes) -> Answer<Bytes> {
@@ -69,7 +83,11 @@ impl Group {
                 }
             }
         };
-        let requests = tokio_stream::StreamExt::map_while(received, read);
+        let watcher = EndWatcher { group: self.clone(), leader: from, runtime: Handle::current() };
+        let requests = tokio_stream::StreamExt::map_while(received, move |frame| {
+            let _ = &watcher;
+            read(frame)
+        });
         let results = self.raft().stream_append(requests);
         let answers = tokio_stream::StreamExt::map_while(results, move |result| {
             let answer = numbered.try_recv().ok().zip(result.ok());

@@ -88,6 +88,7 @@ pub struct Group {
 struct Inner {
     options: Options,
     raft: Raft,
+    carrier: Arc<dyn Carrier>,
     entries: Entries,
     applied: watch::Receiver<Option<u64>>,
     spool: Spool,
@@ -131,7 +132,7 @@ impl Group {
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
         let committed_before = entries.committed().max(position);
         let network = Network {
-            carrier,
+            carrier: carrier.clone(),
             me: options.me,
             group,
             spool: spool.clone(),
@@ -148,6 +149,7 @@ impl Group {
         let inner = Inner {
             options,
             raft,
+            carrier,
             entries,
             applied,
             spool,
@@ -349,6 +351,10 @@ impl Group {
 
     pub(crate) fn raft(&self) -> &Raft {
         &self.inner.raft
+    }
+
+    pub(crate) fn carrier(&self) -> &dyn Carrier {
+        &*self.inner.carrier
     }
 
     pub(crate) fn spool(&self) -> &Spool {

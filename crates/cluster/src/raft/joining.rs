@@ -19,12 +19,17 @@ impl Joining {
 
     /// Returns true if the replica takes part in elections, having applied so much.
     pub(crate) fn is_done(&self, applied: Option<u64>) -> bool {
-        !self.joins || self.goal.borrow().is_some_and(|goal| applied >= Some(goal))
+        !self.joins || self.has_caught_up(applied)
+    }
+
+    /// Returns true if the replica has applied what was committed when it first heard a leader.
+    pub(crate) fn has_caught_up(&self, applied: Option<u64>) -> bool {
+        self.goal.borrow().is_some_and(|goal| applied >= Some(goal))
     }
 
     /// Notes what a leader has committed.
     pub(crate) fn hear(&self, committed: Option<u64>) {
-        if self.joins && committed.is_some() && self.goal.borrow().is_none() {
+        if committed.is_some() && self.goal.borrow().is_none() {
             self.goal.send_replace(committed);
         }
     }

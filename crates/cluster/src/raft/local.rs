@@ -43,13 +43,12 @@ pub fn append_local(log: &Log, entries: &[LocalEntry<'_>]) -> store::Result<stor
 
 /// The position of a saved state whose group had other voters, and now has only `me`.
 pub fn local_position(me: MemberId, index: u64) -> Position {
-    Position { id: EntryId { term: LOCAL_TERM, index }, membership: alone(me, 0).encode() }
+    Position { id: EntryId { term: LOCAL_TERM, index }, membership: alone(me, EntryId { term: LOCAL_TERM, index: 0 }).encode() }
 }
 
-/// The only voter is `me`, from the entry `index` on.
-fn alone(me: MemberId, index: u64) -> Membership {
-    let id = Some(EntryId { term: LOCAL_TERM, index });
-    Membership { id, voters: vec![BTreeSet::from([me])], learners: BTreeSet::new() }
+/// The only voter is `me`, from the entry `id` on.
+fn alone(me: MemberId, id: EntryId) -> Membership {
+    Membership { id: Some(id), voters: vec![BTreeSet::from([me])], learners: BTreeSet::new() }
 }
 
 /// Writes the first entry of a group, which names `me` as its only voter. Returns the index of the next entry. A log
@@ -65,10 +64,13 @@ pub fn begin_local(log: &Log, group: u64, me: MemberId) -> store::Result<u64> {
 
 /// Makes `me` the only voter of a group from the entry `index` on, which is the next of its log.
 pub fn append_voter(log: &Log, group: u64, index: u64, me: MemberId) -> store::Result<()> {
-    let membership = alone(me, index);
+    append_voter_at(log, group, EntryId { term: LOCAL_TERM, index }, me).map(drop)
+}
+
+pub(super) fn append_voter_at(log: &Log, group: u64, id: EntryId, me: MemberId) -> store::Result<store::Position> {
     let mut body = Vec::new();
-    membership.put(&mut body);
-    let header = record::header(record::MEMBERSHIP, 0, LOCAL_TERM);
+    alone(me, id).put(&mut body);
+    let header = record::header(record::MEMBERSHIP, 0, id.term);
     let kind = record::RECORD_KIND | record::MEMBERSHIP;
-    log.append(&[Record { group, index, kind, parts: &[&header, &body] }]).map(drop)
+    log.append(&[Record { group, index: id.index, kind, parts: &[&header, &body] }])
 }

@@ -2,12 +2,14 @@
 //! leave each of the three at another point in time.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use store::{Log, State};
 
 use super::entries::id_at;
 use super::error::Error;
 use super::ids::{EntryId, Membership, Position};
+use super::local::append_voter_at;
 use super::marks::{self, Marks};
 use super::types::Vote;
 use crate::carrier::MemberId;
@@ -42,6 +44,19 @@ pub fn forget(log: &Log, state: &State, group: u64) -> Result<(), Error> {
     marks::save_left(state, group)?;
     log.forget(group)?;
     marks::forget(state, group)
+}
+
+/// Makes `me` the only voter of a group that has lost its quorum permanently. The whole local log counts as committed. The
+/// group must be stopped, `term` must be higher than that of any remaining replica, and the lost voters must never return.
+pub fn force_voter(log: &Log, state: &Arc<State>, group: u64, me: MemberId, term: u64) -> Result<(), Error> {
+    let marks = Marks::new(state.clone(), group);
+    let term = term.max(marks.vote()?.map_or(0, |vote| vote.leader_id.term + 1));
+    // The vote comes first: no entry may have a higher term.
+    marks.save_vote(&Vote::new(term, me))?;
+    marks.save_caught_up()?;
+    let bounds = log.bounds(group);
+    let index = bounds.last.max(bounds.purged).map_or(0, |last| last + 1);
+    Ok(log.wait_durable(append_voter_at(log, group, EntryId { term, index }, me)?)?)
 }
 
 /// Reconciles the log and its marks with the saved state. Blocks for flushes if there is something to repair.

@@ -59,6 +59,8 @@ pub struct Status {
     /// The voters are being changed. Until that is complete, the group also needs a majority of the old ones. If the
     /// leader was lost meanwhile, the next one must complete it: see [`Group::set_voters`].
     pub is_changing: bool,
+    /// This replica leads, or has applied what was committed when it first heard a leader.
+    pub has_caught_up: bool,
     pub learners: BTreeSet<MemberId>,
     pub last_index: Option<u64>,
     pub commit_index: Option<u64>,
@@ -134,6 +136,7 @@ impl Group {
             leader: server.current_leader,
             voters,
             is_changing: membership.get_joint_config().len() > 1,
+            has_caught_up: server.state == ServerState::Leader || self.joining().has_caught_up(self.applied()),
             learners: membership.learner_ids().collect(),
             last_index: metrics.last_log_index,
             commit_index: index(metrics.local_committed),
@@ -147,6 +150,11 @@ impl Group {
             stalled: self.stalled(),
             fatal,
         }
+    }
+
+    /// The sets of voters of which a decision needs a majority: one, or two while they are being changed.
+    pub fn electorates(&self) -> Vec<BTreeSet<MemberId>> {
+        self.raft().server_metrics().borrow_watched().membership_config.membership().get_joint_config().clone()
     }
 
     /// Watches for changes of term, role, leader or membership, and for the end of the group.

@@ -312,7 +312,7 @@ async fn upload(target: Arc<Target>, request: Request<Sent>) -> Result<Response<
 fn lane(topic: Topic) -> Lane {
     match topic {
         Topic { kind: kind::INGEST, .. } => Lane::Bulk,
-        Topic { kind: kind::APPEND, group } if group != 0 => Lane::Bulk,
+        Topic { kind: kind::APPEND | kind::RELAY, group } if group != 0 => Lane::Bulk,
         _ => Lane::Control,
     }
 }

@@ -33,6 +33,12 @@ pub fn list<S: AsRef<str>>(names: &[S], and: &str) -> String {
     }
 }
 
+/// `shard 3` or `shards 0, 3 and 7`.
+pub fn shard_list(shards: &[u32]) -> String {
+    let numbers: Vec<String> = shards.iter().map(u32::to_string).collect();
+    format!("{} {}", if shards.len() == 1 { "shard" } else { "shards" }, list(&numbers, "and"))
+}
+
 /// `1 shard`, `2 shards`.
 pub fn count(number: usize, word: &str) -> String {
     if number == 1 { format!("1 {word}") } else { format!("{number} {word}s") }

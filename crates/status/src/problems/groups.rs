@@ -1,6 +1,6 @@
 //! Rules about Raft groups: leaders, quorum, replicas and lag.
 
-use super::format::{are, count, critical, is_available, list, span, warning};
+use super::format::{are, count, critical, is_available, list, shard_list, span, warning};
 use crate::{ClusterStatus, GroupView, Problem, ShardView, State};
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ const BEHIND_MAX: u64 = 10_000;
 const CHECKPOINT_AGE_MAX: u64 = 900;
 
 /// Names of the unavailable voters.
-fn missing<'s>(status: &'s ClusterStatus, group: &'s GroupView) -> Vec<&'s str> {
+pub(super) fn missing<'s>(status: &'s ClusterStatus, group: &'s GroupView) -> Vec<&'s str> {
     let gone = |id: &&String| !status.members.iter().any(|member| member.id == **id && is_available(member));
     group.voters.iter().filter(gone).map(|id| status.name(id)).collect()
 }
@@ -87,13 +87,33 @@ fn any_isolated(status: &ClusterStatus) -> bool {
     status.members.iter().any(|member| member.alone.as_ref().is_some_and(|alone| alone.until.is_none()))
 }
 
+pub(super) fn lost_shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    let lost: Vec<u32> = status.details.lost_shards.iter().copied().collect();
+    if !lost.is_empty() {
+        found.push(critical(
+            format!(
+                "{} {} lost: too many replicas were on members that were replaced or removed; writes to {} fail",
+                shard_list(&lost),
+                are(lost.len()),
+                them(lost.len())
+            ),
+            recovery_command(lost),
+        ));
+    }
+}
+
+fn recovery_command(shards: impl IntoIterator<Item = u32>) -> String {
+    shards.into_iter().fold("kapacitorctl shard recover".to_owned(), |text, shard| format!("{text} {shard}"))
+}
+
 pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if any_isolated(status) {
         return;
     }
     // Shards that lack the same members are reported together.
     let mut causes: BTreeMap<(usize, Vec<&str>), Vec<&ShardView>> = BTreeMap::new();
-    for shard in status.shards.iter().filter(|shard| shard.group.leader.is_none()) {
+    let is_lost = |shard: &ShardView| status.details.lost_shards.contains(&shard.shard);
+    for shard in status.shards.iter().filter(|shard| shard.group.leader.is_none() && !is_lost(shard)) {
         let missing = missing(status, &shard.group);
         let needed = if shard.group.voters.is_empty() { 0 } else { needed(&shard.group, missing.len()) };
         let key = if needed == 0 { (0, Vec::new()) } else { (needed, missing) };
@@ -106,10 +126,12 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
             found.push(critical(what, advice));
         } else {
             let missed = list(&missing, "and");
-            found.push(critical(
-                format!("{what}; too many of their members are missing: {missed}"),
-                restart_advice(needed, &missing),
-            ));
+            let mut advice = restart_advice(needed, &missing);
+            if status.control.leader.is_some() {
+                let command = recovery_command(shards.iter().map(|shard| shard.shard));
+                advice += &format!("; if their data is lost: {command}");
+            }
+            found.push(critical(format!("{what}; too many of their members are missing: {missed}"), advice));
         }
     }
 }
@@ -127,25 +149,6 @@ pub(super) fn stopped(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
 }
 
-/// The cluster is sized to tolerate a failure, but would not survive another one.
-pub(super) fn no_failure_tolerance(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    let control = &status.control;
-    let missing = missing(status, control);
-    let available = control.voters.len() - missing.len();
-    if control.leader.is_some() && control.voters.len() > 2 && available == control.quorum() {
-        found.push(critical(
-            format!(
-                "the control group cannot tolerate another failure: {available} of {} voters are up",
-                control.voters.len()
-            ),
-            format!(
-                "start {} again, or replace what is lost: kapacitorctl member add HOST:9091, then kapacitorctl member remove ID",
-                list(&missing, "and")
-            ),
-        ));
-    }
-}
-
 pub(super) fn even(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let voters = status.control.voters.len();
     if voters > 2 && voters.is_multiple_of(2) {
@@ -157,35 +160,15 @@ pub(super) fn even(status: &ClusterStatus, found: &mut Vec<Problem>) {
 }
 
 /// A new shard starts on one member. Until it is replicated, losing that member loses the shard.
-fn is_under_replicated(status: &ClusterStatus, shard: &ShardView) -> bool {
+pub(super) fn is_unreplicated(status: &ClusterStatus, shard: &ShardView) -> bool {
     let voters = shard.group.voters.len();
     (1..3).contains(&voters) && voters < status.members.len().min(status.replication_factor as usize)
-}
-
-pub(super) fn under_replicated(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    if status.state == State::Initialized && status.shards.is_empty() {
-        found.push(critical(
-            "the cluster is new, and has no shards yet",
-            "wait a few seconds and check again",
-        ));
-    }
-    let few: Vec<&ShardView> =
-        status.shards.iter().filter(|shard| is_under_replicated(status, shard)).collect();
-    if !few.is_empty() {
-        found.push(critical(
-            format!(
-                "{} would not survive the loss of a member: replication is still in progress",
-                numbered(&few)
-            ),
-            "leave all members running until kapacitorctl status reports no problems",
-        ));
-    }
 }
 
 /// Shards whose replicas do not match the placement.
 pub(super) fn moving(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let elsewhere = |shard: &&ShardView| {
-        if is_under_replicated(status, shard) {
+        if is_unreplicated(status, shard) || status.details.lost_shards.contains(&shard.shard) {
             return false;
         }
         let group = &shard.group;
@@ -260,10 +243,8 @@ pub(super) fn old_checkpoints(status: &ClusterStatus, found: &mut Vec<Problem>) 
     }
 }
 
-/// `shard 3` or `shards 0, 3 and 7`.
-fn numbered(shards: &[&ShardView]) -> String {
-    let numbers: Vec<String> = shards.iter().map(|shard| shard.shard.to_string()).collect();
-    format!("{} {}", if shards.len() == 1 { "shard" } else { "shards" }, list(&numbers, "and"))
+pub(super) fn numbered(shards: &[&ShardView]) -> String {
+    shard_list(&shards.iter().map(|shard| shard.shard).collect::<Vec<_>>())
 }
 
 fn them(number: usize) -> &'static str {

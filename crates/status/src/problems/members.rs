@@ -81,6 +81,25 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
     ));
 }
 
+pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    for (id, error) in &status.details.disk_failures {
+        found.push(warning(
+            format!("{} cannot write to its disk: {error}", status.name(id)),
+            "free space in its data directory; it resumes by itself",
+        ));
+    }
+}
+
+pub(super) fn relays(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    for ((one, other), via) in &status.details.relays {
+        let (one, other, via) = (status.name(one), status.name(other), status.name(via));
+        found.push(warning(
+            format!("the link between {one} and {other} is down: {via} relays their traffic"),
+            format!("check the network and the firewalls between their peer ports, and keep {via} running"),
+        ));
+    }
+}
+
 pub(super) fn joining(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let joining = status.members.iter().filter(|member| member.status == MemberStatus::Joining);
     for member in joining {

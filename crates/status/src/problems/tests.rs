@@ -183,7 +183,10 @@ const ROWS: &[Row] = &[
     (
         &["a", "b", "c", "d", "e"],
         |status| down(status, "c"),
-        &[(true, "k-c has been down", "start it again with its data directory")],
+        &[
+            (true, "k-c has been down", "start it again with its data directory"),
+            (true, "tolerates only 1 more failure: 4 of 5 voters are up", "start k-c again"),
+        ],
     ),
     (
         THREE,
@@ -192,7 +195,43 @@ const ROWS: &[Row] = &[
             status.members[2].since = 0;
             status.control.voters = ids(&["a", "b"]);
         },
-        &[(false, "k-c has been stopped; it votes", "member remove c")],
+        &[
+            (true, "cannot tolerate another failure: 2 of 2 voters are up", "leave all members running"),
+            (false, "k-c has been stopped; it votes", "member remove c"),
+        ],
+    ),
+    (
+        // The replacement of a member has joined the control group, but not yet this shard.
+        THREE,
+        |status| status.shards[2].group.voters = ids(&["a", "b", "replaced"]),
+        &[
+            (true, "shard 2 would not survive the loss of a member", "leave all members running"),
+            (false, "replicas of shard 2 are being moved", ""),
+        ],
+    ),
+    (
+        THREE,
+        |status| {
+            for shard in [1, 3] {
+                status.details.lost_shards.insert(shard);
+                status.shards[shard as usize].group.leader = None;
+                status.shards[shard as usize].group.voters = ids(&["a", "x", "y"]);
+            }
+        },
+        &[(true, "shards 1 and 3 are lost", "kapacitorctl shard recover 1 3")],
+    ),
+    (
+        THREE,
+        |status| status.details.disk_failures = [("b".to_owned(), "no space left".to_owned())].into(),
+        &[
+            (true, "cannot tolerate another failure: 2 of 3 voters are up", ""),
+            (false, "k-b cannot write to its disk: no space left", "free space"),
+        ],
+    ),
+    (
+        THREE,
+        |status| status.details.relays = [(("a".to_owned(), "c".to_owned()), "b".to_owned())].into(),
+        &[(false, "the link between k-a and k-c is down: k-b relays", "keep k-b running")],
     ),
     (
         THREE,

@@ -1,0 +1,64 @@
+//! Whether a member accepts writes, whether it can be stopped, and how a lost shard is recovered.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A member's ability to accept writes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Health {
+    /// Why it accepts no write at all.
+    pub failures: Vec<String>,
+    /// Why some writes may fail or wait.
+    pub warnings: Vec<String>,
+}
+
+/// Further inputs of the rules in [`crate::problems`]. Members are named by their UUID.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Details {
+    /// Shards that cannot regain quorum, because too many of their voters are no longer members.
+    pub lost_shards: BTreeSet<u32>,
+    /// The error of each member that cannot write to its disk.
+    pub disk_failures: BTreeMap<String, String>,
+    /// For each pair of members without a direct link, in sorted order, their relay.
+    pub relays: BTreeMap<(String, String), String>,
+}
+
+/// Whether stopping a member now keeps quorum and every shard, even if its data never returns.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct StopCheck {
+    /// The member's name.
+    pub member: String,
+    pub can_stop: bool,
+    /// Why not.
+    pub reasons: Vec<String>,
+}
+
+/// The plan for recovering a shard that has lost its quorum.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct ShardRecovery {
+    pub shard: u32,
+    /// The name of the member that restarts the shard.
+    pub member: String,
+    pub source: RecoverySource,
+    /// What the recovery loses, as a sentence.
+    pub loses: String,
+    /// The names of the shard's voters that are down. They are removed from the cluster permanently.
+    pub removes: Vec<String>,
+    /// False if this is only the plan.
+    pub recovered: bool,
+}
+
+/// The best remaining replica of a shard.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecoverySource {
+    /// It lacks at most the last entries.
+    Voter,
+    /// It had not caught up.
+    Partial,
+    #[default]
+    Empty,
+}
