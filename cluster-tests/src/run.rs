@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 pub const REQUIRE_GOALS: &str = "FARAD_REQUIRE_GOALS";
 
 /// Longest time without an acknowledged write after a leader's sudden death.
-pub const SUDDEN: Option<Duration> = Some(Duration::from_secs(3));
+pub const SUDDEN: Option<Duration> = Some(Duration::from_secs(1));
 
 /// The same after a graceful stop.
 pub const GRACEFUL: Option<Duration> = Some(Duration::from_millis(200));

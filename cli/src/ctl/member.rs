@@ -1,4 +1,4 @@
-//! `kapacitorctl member`: lists, adds and removes members.
+//! `kapacitorctl member`: lists, adds and removes members, and checks whether one can be stopped.
 
 use super::session::{BASE, Failure, Session};
 use super::shapes::{Cluster, Member};
@@ -57,6 +57,35 @@ pub(super) const REMOVE: Command = Command {
     flags: &[],
     run: remove,
 };
+
+pub(super) const CAN_STOP: Command = Command {
+    name: "member can-stop",
+    arguments: "ID",
+    summary: "Check whether a member can be stopped now.",
+    more: "
+	ID is the member's id or name. The answer is yes if the cluster keeps its quorum and every shard
+	without the member, even if its data never returns. Ask before each restart or replacement.
+
+	Exit code: 0 yes; 2 no, with the reasons; 1 the cluster could not be asked.
+",
+    flags: &[],
+    run: can_stop,
+};
+
+fn can_stop(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+    let id = given.only("the id or name of the member")?;
+    let value: Value = session.client.get(&format!("{BASE}/members/{}/can-stop", escape(id)), &[])?;
+    let check: status::StopCheck = decode(value.clone())?;
+    if session.json {
+        session.print(&value)?;
+    } else if check.can_stop {
+        writeln!(session.out, "Yes: {} can be stopped.", check.member)?;
+    } else {
+        writeln!(session.out, "No: {} cannot be stopped now.", check.member)?;
+        check.reasons.iter().try_for_each(|reason| writeln!(session.out, "  {reason}"))?;
+    }
+    if check.can_stop { Ok(()) } else { Err(Failure::Unhealthy) }
+}
 
 fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     given.nothing()?;

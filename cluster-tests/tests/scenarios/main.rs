@@ -28,7 +28,7 @@ use cluster_tests::runner::{self, Scenario};
 use std::process::ExitCode;
 
 /// In the order in which they are run.
-const SCENARIOS: [Scenario; 40] = [
+const SCENARIOS: [Scenario; 43] = [
     Scenario::new("alone_killed_and_stopped", alone::killed_and_stopped),
     Scenario::new("alone_with_a_full_disk", alone::with_a_full_disk),
     Scenario::new("alone_with_clock_jumps", clocks::jumps_alone),
@@ -62,10 +62,13 @@ const SCENARIOS: [Scenario; 40] = [
     Scenario::new("apart_data_on_both_sides", apart::data_on_both_sides),
     Scenario::new("partition_leader", network::leader),
     Scenario::new("partition_two_of_three", network::two_of_three),
+    Scenario::new("partition_followers", network::followers),
     Scenario::new("partition_one_way", network::one_way),
     Scenario::new("clock_jumps", clocks::jumps),
     Scenario::new("disk_full", disks::full),
     Scenario::new("wipe", membership::wipe),
+    Scenario::new("replaced_when_ready", membership::replaced_when_ready),
+    Scenario::new("replaced_when_healthy", membership::replaced_when_healthy),
     Scenario::new("grow_and_shrink", membership::grow_and_shrink),
     Scenario::new("removed_while_it_copies", membership::removed_while_it_copies),
     Scenario { deadline: soak::deadline, on_request: true, ..Scenario::new("soak", soak::soak) },

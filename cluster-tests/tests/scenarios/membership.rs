@@ -1,6 +1,7 @@
 //! Members that join, leave, or lose their data.
 
 use cluster_tests::cluster::Cluster;
+use cluster_tests::member::Member;
 use cluster_tests::run::{Run, Stage};
 use cluster_tests::{Failure, Outcome, wait};
 use std::time::Duration;
@@ -32,6 +33,37 @@ pub fn wipe(stage: &Stage) -> Outcome {
         }
     })?;
     run.step("it is taken in as another member, and keeps shards");
+    run.goes_on(100)?;
+    run.verify()
+}
+
+/// All members are replaced by empty ones, each as soon as `/ready` of the last one is 200.
+pub fn replaced_when_ready(stage: &Stage) -> Outcome {
+    replace_in_turn(stage, |member| member.json("/ready").map(drop))
+}
+
+/// The same, paced by the status of the cluster.
+pub fn replaced_when_healthy(stage: &Stage) -> Outcome {
+    replace_in_turn(stage, |member| match member.json("/kapacitor/v1/cluster")? {
+        status if status["healthy"] == true => Ok(()),
+        status => Err(status["problems"].to_string()),
+    })
+}
+
+fn replace_in_turn(stage: &Stage, gate: fn(&Member) -> Result<(), String>) -> Outcome {
+    let mut run = Run::start(stage, 3)?;
+    run.define_bulk()?;
+    run.write_bulk(0, 10)?;
+    for who in 0..3 {
+        let name = run.cluster.member(who)?.name();
+        run.act(&format!("{name} is replaced by an empty member"), None, |cluster| {
+            cluster.shut_down(who)?;
+            cluster.member(who)?.wipe()?;
+            cluster.start_member(who)?;
+            let member = cluster.member(who)?;
+            wait::until("the replacement to report that it is complete", CHANGE, || gate(member))
+        })?;
+    }
     run.goes_on(100)?;
     run.verify()
 }

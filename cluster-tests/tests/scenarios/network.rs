@@ -10,6 +10,9 @@ use std::time::Duration;
 /// Longest wait until a member is missed.
 const MISSED: Duration = Duration::from_secs(30);
 
+/// The goal for the pause in writes while a relay is found.
+const RELAYED: Option<Duration> = Some(Duration::from_secs(5));
+
 /// The rules themselves: packets are lost only where they are cut.
 pub fn rules(stage: &Stage) -> Outcome {
     let network = Network::open()?;
@@ -63,15 +66,39 @@ pub fn leader(stage: &Stage) -> Outcome {
     run.verify()
 }
 
-/// Two that do not reach each other, while the third reaches both.
+/// The link between the control group's leader and a follower fails, while the third member reaches both.
 pub fn two_of_three(stage: &Stage) -> Outcome {
+    broken_link(stage, |leader, followers| [leader, followers[0]])
+}
+
+/// The link between the control group's followers fails.
+pub fn followers(stage: &Stage) -> Outcome {
+    broken_link(stage, |_, followers| [followers[0], followers[1]])
+}
+
+fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outcome {
     let network = Network::open()?;
     let mut run = Run::start(stage, 3)?;
-    let who = run.cluster.control_leader()?;
-    let other = run.cluster.follower()?;
-    let (one, two) = (run.cluster.member(who)?.ip(), run.cluster.member(other)?.ip());
-    run.act(&format!("{one} and {two} do not reach each other"), None, |_| network.cut(one, two))?;
-    run.goes_on(200)?;
+    let leader = run.cluster.control_leader()?;
+    let [one, two] = choose(leader, &Vec::from_iter(others(run.cluster.running(), leader)));
+    let (one, two) = (run.cluster.member(one)?.ip(), run.cluster.member(two)?.ip());
+    run.act(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
+    for target in run.cluster.targets() {
+        run.feeder.aim(vec![target]);
+        run.goes_on(60)?;
+    }
+    run.feeder.aim(run.cluster.targets());
+    wait::until("every member to be healthy, and to name the link", MISSED, || {
+        run.cluster.running_members().try_for_each(|member| {
+            let (health, status) = (member.json("/health")?, member.json("/kapacitor/v1/cluster")?);
+            let is_named = status["problems"].to_string().contains("relays their traffic");
+            if health["status"] == "pass" && is_named {
+                Ok(())
+            } else {
+                Err(format!("{health} {}", status["problems"]))
+            }
+        })
+    })?;
     run.act("everybody reaches everybody again", None, |_| network.heal())?;
     run.goes_on(100)?;
     run.verify()

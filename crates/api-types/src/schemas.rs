@@ -205,6 +205,12 @@ objects! {
     ConfigChange { set: Option<Map<String, Value>>, delete: Option<Vec<String>>, add: Option<Map<String, Value>>, remove: Option<Vec<String>>, }
     StoreAction { action: Rebuild, }
 
+    LostShard {
+        shard: u32,
+        /// Without it the response is only the plan.
+        confirm: Option<bool>,
+    }
+
     NewMember {
         /// host:port of its RPC.
         address: String,

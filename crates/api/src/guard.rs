@@ -90,7 +90,10 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     let path = parts.uri.path();
     let credentials = match credentials::of(parts) {
         Ok(credentials) => credentials,
-        Err(_) if matches!(path, "/health" | "/-/healthy" | "/-/ready") || is_open_profile(server, path) => {
+        Err(_)
+            if matches!(path, "/health" | "/ready" | "/-/healthy" | "/-/ready")
+                || is_open_profile(server, path) =>
+        {
             return Ok(None);
         }
         Err(error) => return Err(unauthorized(&error)),

@@ -163,7 +163,9 @@ static ROUTES: &[Route] = &[
     route!(GET "/kapacitor/v1/cluster/members" cluster::members),
     route!(POST "/kapacitor/v1/cluster/members" cluster::add),
     route!(DELETE "/kapacitor/v1/cluster/members/" cluster::remove),
+    route!(GET "/kapacitor/v1/cluster/members/" cluster::can_stop),
     route!(GET "/kapacitor/v1/cluster/shards" cluster::shards),
+    route!(POST "/kapacitor/v1/cluster/shards/recover" cluster::recover_shard),
     route!(POST "/kapacitor/v1/cluster/leader" cluster::leader),
     route!(POST "/kapacitor/v1/cluster/recover" cluster::recover),
     route!(GET "/-/healthy" alertmanager::healthy),
@@ -181,6 +183,7 @@ static ROUTES: &[Route] = &[
     route!(POST "/api/v1/prom/write" inputs::prometheus),
     route!(POST "/v1/metrics" inputs::otlp),
     route!(GET "/health" admin::health),
+    route!(GET "/ready" admin::ready),
     route!(GET "/metrics" metrics::show),
 ];
 

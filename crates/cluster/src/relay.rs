@@ -131,7 +131,10 @@ impl Relay {
         let via = routes.borrow().get(&to).copied();
         let rerouted = async move {
             let _ = routes.wait_for(|routes| routes.get(&to).copied() != via).await;
-            CarryError::Unreachable { member: format!("member {to}"), why: "its route has changed".to_owned() }
+            CarryError::Unreachable {
+                member: format!("member {to}"),
+                why: "its route has changed".to_owned(),
+            }
         };
         let Some(via) = via else { return ((to, topic, sent), rerouted.boxed()) };
         let envelope = Envelope { from: self.me, to, kind: topic.kind, millis: 0 };

@@ -14,6 +14,7 @@ mod error;
 mod far_ahead;
 #[cfg(test)]
 mod golden;
+mod health;
 pub mod inputs;
 mod isolation;
 mod load_dir;

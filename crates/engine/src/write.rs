@@ -71,6 +71,7 @@ impl Engine {
     /// Waits for queue capacity, then logs the builder's points.
     async fn admit(&self, builder: &mut Builder, key: Option<Key>) -> Result<Option<Position>, WriteError> {
         let (limit, backlog) = (self.host.options.write_timeout, &self.host.backlog);
+        let deadline = tokio::time::Instant::now() + limit;
         let room = async {
             // Loopback writes drain the queue, so waiting here would deadlock.
             if !matches!(key, Some(Key::Loopback(_))) {
@@ -81,7 +82,7 @@ impl Engine {
         if self.host.is_stopping() {
             return Err(WriteError::Stopping);
         }
-        if tokio::time::timeout(limit, room).await.is_err() {
+        if tokio::time::timeout_at(deadline, room).await.is_err() {
             builder.clear();
             self.refused.fetch_add(1, Relaxed);
             return Err(WriteError::Busy(limit, backlog.bytes()));
@@ -101,7 +102,7 @@ impl Engine {
             Key::Name(name) => (name, 1),
             Key::Loopback(identity) => identity,
         });
-        let written = self.membership.write(lanes, identity).await?;
+        let written = self.membership.write(lanes, identity, deadline).await?;
         self.host.record(recorded).await;
         Ok(written)
     }

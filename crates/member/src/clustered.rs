@@ -4,7 +4,7 @@
 //! [`leadership`] supervises each, and [`checkpoint`] replicates their checkpoints. A [`sender`] forwards points to the
 //! shard leader; [`backfill`] sends those accepted while isolated. [`bootstrap`] and [`join`] form the cluster,
 //! [`placement`] assigns replicas, and [`admin`] serves operators. [`serve`] handles peer requests; [`gather`] queries
-//! peers.
+//! peers. [`peers`] probes them and finds relays, [`health`] draws conclusions, and [`recovery`] restarts a lost shard.
 
 mod admin;
 mod backfill;
@@ -15,12 +15,15 @@ mod checkpoint_tests;
 pub mod gather;
 #[cfg(test)]
 pub(crate) mod golden;
+mod health;
 mod join;
 mod leadership;
 mod machine;
 mod membership;
+pub(crate) mod peers;
 mod placement;
 mod propose;
+pub(crate) mod recovery;
 mod refusals;
 pub mod replica;
 mod sender;
@@ -40,6 +43,7 @@ use bootstrap::Promise;
 use cluster::gossip::{self, Gossip};
 use cluster::network::{Network, Sockets};
 use cluster::raft::{self, Group, Groups};
+use cluster::relay::Relay;
 use cluster::rpc::{Identity, Link, LinkOptions, Names, Security};
 use cluster::{Carrier, MemberId, Topic};
 use limits::Failure;
@@ -73,7 +77,8 @@ pub struct Member {
     identity: Identity,
     promise: Promise,
     network: Arc<dyn Network>,
-    carrier: Arc<dyn Carrier>,
+    carrier: Arc<Relay>,
+    observations: Mutex<health::Observations>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
     senders: Vec<Arc<Sender>>,
     /// Whether the local catalog is up to date.
@@ -136,7 +141,7 @@ impl Member {
             Some(network) => network.clone(),
             None => open_sockets(&options, &identity, &uuid, &cluster)?,
         };
-        let carrier = network.carrier();
+        let carrier = Arc::new(Relay::new(me, network.carrier()));
         let group = raft::Options {
             me,
             group: 0,
@@ -169,6 +174,7 @@ impl Member {
             promise,
             network,
             carrier,
+            observations: Mutex::default(),
             replicas: RwLock::default(),
             current: watch::Sender::new(false),
             caught_up: AtomicBool::new(false),
@@ -186,9 +192,15 @@ impl Member {
 
     async fn listen(self: &Arc<Self>) -> Result<(), Error> {
         gather::serve(self);
+        recovery::serve(self);
+        self.host.calls.serve(self, |member, peers::GetReport| async move { member.report() });
         let names = Arc::downgrade(self);
         let names = Names::new(move |id| names.upgrade().and_then(|member| member.host_of(id)));
-        let receiver = Arc::new(serve::Service(Arc::downgrade(self)));
+        let member = Arc::downgrade(self);
+        let receiver = self.carrier.serve(Arc::new(serve::Service(member.clone())), move |id| {
+            let topic = Topic { kind: cluster::carrier::kind::RELAY, group: 0 };
+            member.upgrade().is_some_and(|member| member.check_membership(id, topic).is_ok())
+        });
         self.network.listen(receiver, names).await.map_err(Error::cluster)
     }
 
@@ -292,8 +304,8 @@ impl Member {
         }
         let behind = |id: &MemberId| std::cmp::Reverse(status.followers.get(id).copied().flatten());
         let can_lead = |id: &MemberId| {
-            let catalog = self.catalog();
-            *id != self.me() && self.is_seen(*id) && catalog.member(*id).is_none_or(|one| !one.is_witness())
+            let is_witness = self.catalog().member(*id).is_some_and(catalog::Member::is_witness);
+            *id != self.me() && self.is_seen(*id) && !is_witness && self.is_fit_to_lead(*id)
         };
         let mut others: Vec<MemberId> = status.voters.iter().copied().filter(can_lead).collect();
         others.sort_by_key(behind);

@@ -55,6 +55,10 @@ pub enum WriteError {
         "timeout: the cluster did not confirm the write within {0:?}: {1}; it may have been accepted, so retrying it may count points twice"
     )]
     Unconfirmed(Duration, String),
+    #[error(
+        "shard {0} is lost, and its points were not accepted; those of other shards were, so retrying may count them twice; see kapacitorctl status"
+    )]
+    Lost(u32),
     /// The member cannot route writes now.
     #[error("{0}; nothing was accepted, retry on another member or later")]
     NotReady(String),

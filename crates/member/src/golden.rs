@@ -2,6 +2,8 @@
 
 use crate::calls::{self, Call};
 use crate::clustered::gather::{GetCrashes, GetStatus, SaveShards};
+use crate::clustered::peers::GetReport;
+use crate::clustered::recovery::{ForceVoter, GetReplica};
 use crate::host::queries::*;
 use crate::wire::{self, Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
 use golden::{Hint, Samples};
@@ -52,6 +54,9 @@ fn calls(samples: &mut Samples) {
     call::<GetRecent>(samples, "GetRecent");
     call::<GetArrivals>(samples, "GetArrivals");
     call::<SaveShards>(samples, "SaveShards");
+    call::<GetReport>(samples, "GetReport");
+    call::<GetReplica>(samples, "GetReplica");
+    call::<ForceVoter>(samples, "ForceVoter");
 }
 
 fn stored(samples: &mut Samples) {

@@ -65,6 +65,7 @@ pub trait Membership: Send + Sync + 'static {
         &self,
         lanes: Lanes,
         identity: Option<(u64, u64)>,
+        deadline: tokio::time::Instant,
     ) -> BoxFuture<'_, Result<Option<Position>, WriteError>>;
 
     /// Fails if the shard logs have no space for a task start or stop.

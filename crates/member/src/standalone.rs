@@ -344,6 +344,7 @@ impl Membership for Standalone {
         &self,
         lanes: Lanes,
         identity: Option<(u64, u64)>,
+        _deadline: tokio::time::Instant,
     ) -> BoxFuture<'_, Result<Option<Position>, WriteError>> {
         let logged = self.log_write(lanes, identity).map(|(position, shards)| {
             let workers = self.host.workers.len();

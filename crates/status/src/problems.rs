@@ -13,8 +13,6 @@ mod traffic;
 #[cfg(test)]
 mod tests;
 
-pub use format::{list, shard_list};
-
 use crate::{ClusterStatus, Problem, Severity, ShardView, State};
 
 /// A rule: adds the problems that it finds.

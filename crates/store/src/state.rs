@@ -126,6 +126,11 @@ impl State {
         Ok(())
     }
 
+    /// Whether the last write failed for lack of disk space.
+    pub fn is_full(&self) -> bool {
+        self.full.load(Ordering::SeqCst) || self.simulated.is_full.load(Ordering::Relaxed)
+    }
+
     /// The value of a key.
     ///
     /// # Errors

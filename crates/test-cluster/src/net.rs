@@ -36,6 +36,8 @@ struct State {
     /// Number of times that the connections between two members were broken.
     breaks: HashMap<(MemberId, MemberId), u64>,
     cut: HashSet<(MemberId, MemberId)>,
+    /// Members that refuse the streams of a Raft group.
+    blocked: HashSet<(MemberId, u64)>,
     /// Longest additional delay of a message.
     slow: HashMap<(MemberId, MemberId), Duration>,
 }
@@ -90,8 +92,19 @@ impl Net {
         });
     }
 
+    /// Keeps members from replicating some Raft groups, as if copying them took very long.
+    pub fn block_groups(
+        &self,
+        groups: std::ops::RangeInclusive<u64>,
+        members: impl IntoIterator<Item = MemberId>,
+    ) {
+        let pairs = members.into_iter().flat_map(|member| groups.clone().map(move |group| (member, group)));
+        self.change(|state| state.blocked.extend(pairs));
+    }
+
     pub fn heal(&self) {
         self.change(|state| {
+            state.blocked.clear();
             state.cut.clear();
             state.slow.clear();
         });
@@ -220,6 +233,9 @@ impl Carrier for SimCarrier {
         let opened = async move {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;
+            if net.inner.state.lock().blocked.contains(&(to, topic.group)) {
+                return Err(unreachable(to));
+            }
             let received = net.carry((me, to), token, sent);
             let answers = net.receiver(to)?.stream(me, topic, received).await;
             let back = net.token(to, me);

@@ -6,7 +6,7 @@ use crate::call::Call;
 use crate::go_json::member;
 use crate::json;
 use crate::reply::{Content, Reply};
-use engine::status::InfluxView;
+use engine::status::{Health, InfluxView};
 use http::StatusCode;
 use serde_json::{Value, json};
 
@@ -20,20 +20,31 @@ pub async fn routes(_: Call) -> Reply {
     Reply::json(&listing())
 }
 
-/// GET /health: for load balancers and operators.
+/// GET /health: whether this member accepts writes now.
 pub async fn health(call: Call) -> Reply {
+    let engine = &call.server.engine;
+    let mut health = engine.health();
+    // A member whose own log fails can still forward writes to the others.
+    let forwards = engine.options().cluster.is_some() && !engine.is_isolated();
+    let local = if forwards { &mut health.warnings } else { &mut health.failures };
+    local.splice(0..0, call.server.health.reasons());
+    respond(&call, health)
+}
+
+/// GET /ready: whether this member should get traffic, and a rollout may continue with the next one.
+pub async fn ready(call: Call) -> Reply {
+    respond(&call, Health { failures: call.server.engine.unready(), warnings: Vec::new() })
+}
+
+fn respond(call: &Call, Health { failures, warnings }: Health) -> Reply {
     let is_known = !call.server.settings.auth.required
         || call.parts.extensions.get::<Client>().is_some_and(|client| client.user().is_some());
-    let mut reasons = call.server.health.reasons();
-    // A member alone takes points and tells of alerts: whoever sends them must not be led away from it.
-    let is_alone = call.server.engine.is_isolated();
-    let is_well = reasons.is_empty() && (is_alone || call.server.engine.no_quorum().is_none());
-    reasons.extend(call.server.engine.no_quorum());
-    let (status, word) = match is_well {
-        true if is_alone => (StatusCode::OK, "warn"),
-        true => (StatusCode::OK, "pass"),
-        false => (StatusCode::SERVICE_UNAVAILABLE, "fail"),
+    let (status, word) = match (failures.is_empty(), warnings.is_empty()) {
+        (true, true) => (StatusCode::OK, "pass"),
+        (true, false) => (StatusCode::OK, "warn"),
+        (false, _) => (StatusCode::SERVICE_UNAVAILABLE, "fail"),
     };
+    let reasons = [failures, warnings].concat();
     let version = &call.server.settings.version;
     let influxdb: Vec<Value> = call.server.engine.influx_views().iter().map(influxdb).collect();
     let state = match is_known {

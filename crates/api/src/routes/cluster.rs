@@ -84,6 +84,23 @@ pub async fn remove(call: Call) -> Reply {
     done(call.server.engine.remove_member(id.to_owned()).await)
 }
 
+/// GET /cluster/members/ID/can-stop
+pub async fn can_stop(call: Call) -> Result<Reply, Reply> {
+    let id = call.rest(MEMBERS).strip_suffix("/can-stop").ok_or_else(Reply::not_found)?;
+    call.server.engine.can_stop(id).await.map(Reply::object).map_err(|error| refusal(&error))
+}
+
+/// POST /cluster/shards/recover: returns the plan, and with `confirm` carries it out.
+pub async fn recover_shard(mut call: Call) -> Result<Reply, Reply> {
+    let given = order(&mut call).await?;
+    let shard = member(&given, "shard").and_then(Value::as_u64).and_then(|shard| u32::try_from(shard).ok());
+    let shard =
+        shard.ok_or_else(|| Reply::bad_request("must provide shard: the number of the lost shard"))?;
+    let confirmed = member(&given, "confirm") == Some(&Value::Bool(true));
+    let recovery = call.server.engine.recover_shard(shard, confirmed).await;
+    recovery.map(Reply::object).map_err(|error| refusal(&error))
+}
+
 /// POST /cluster/recover: makes what this member has alone the beginning of a new cluster.
 pub async fn recover(call: Call) -> Reply {
     done(call.server.engine.recover().await)

@@ -369,7 +369,8 @@ impl Group {
         self.inner.fault.text()
     }
 
-    pub(crate) fn stalled(&self) -> Option<String> {
+    /// Set while this member waits for space on the disk.
+    pub fn stalled(&self) -> Option<String> {
         self.inner.fault.stalled()
     }
 

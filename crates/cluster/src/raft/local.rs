@@ -43,7 +43,10 @@ pub fn append_local(log: &Log, entries: &[LocalEntry<'_>]) -> store::Result<stor
 
 /// The position of a saved state whose group had other voters, and now has only `me`.
 pub fn local_position(me: MemberId, index: u64) -> Position {
-    Position { id: EntryId { term: LOCAL_TERM, index }, membership: alone(me, EntryId { term: LOCAL_TERM, index: 0 }).encode() }
+    Position {
+        id: EntryId { term: LOCAL_TERM, index },
+        membership: alone(me, EntryId { term: LOCAL_TERM, index: 0 }).encode(),
+    }
 }
 
 /// The only voter is `me`, from the entry `id` on.
@@ -67,7 +70,12 @@ pub fn append_voter(log: &Log, group: u64, index: u64, me: MemberId) -> store::R
     append_voter_at(log, group, EntryId { term: LOCAL_TERM, index }, me).map(drop)
 }
 
-pub(super) fn append_voter_at(log: &Log, group: u64, id: EntryId, me: MemberId) -> store::Result<store::Position> {
+pub(super) fn append_voter_at(
+    log: &Log,
+    group: u64,
+    id: EntryId,
+    me: MemberId,
+) -> store::Result<store::Position> {
     let mut body = Vec::new();
     alone(me, id).put(&mut body);
     let header = record::header(record::MEMBERSHIP, 0, id.term);

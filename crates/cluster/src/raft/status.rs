@@ -136,7 +136,8 @@ impl Group {
             leader: server.current_leader,
             voters,
             is_changing: membership.get_joint_config().len() > 1,
-            has_caught_up: server.state == ServerState::Leader || self.joining().has_caught_up(self.applied()),
+            has_caught_up: server.state == ServerState::Leader
+                || self.joining().has_caught_up(self.applied()),
             learners: membership.learner_ids().collect(),
             last_index: metrics.last_log_index,
             commit_index: index(metrics.local_committed),
@@ -154,7 +155,13 @@ impl Group {
 
     /// The sets of voters of which a decision needs a majority: one, or two while they are being changed.
     pub fn electorates(&self) -> Vec<BTreeSet<MemberId>> {
-        self.raft().server_metrics().borrow_watched().membership_config.membership().get_joint_config().clone()
+        self.raft()
+            .server_metrics()
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .clone()
     }
 
     /// Watches for changes of term, role, leader or membership, and for the end of the group.

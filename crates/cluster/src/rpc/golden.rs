@@ -23,6 +23,10 @@ fn formats_are_unchanged() {
         // The bodies of these calls have their samples in `raft` and in the engine.
         samples.constants("kind of call", "cluster/src/carrier.rs");
         samples.bytes(
+            "relay envelope",
+            &crate::relay::Envelope { from: 1, to: 2, kind: 3, millis: 4 }.wrap(b"body"),
+        );
+        samples.bytes(
             "metadata keys",
             [metadata::KIND, metadata::GROUP, metadata::CLUSTER].join(" ").as_bytes(),
         );

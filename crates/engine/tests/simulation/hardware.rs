@@ -1,7 +1,8 @@
 //! Degraded hardware: slow and full disks, bad sectors, slow links, members that stall, and disks that are replaced.
 
-use super::member::{Member, REPLACED, name};
-use super::story::Story;
+use super::health::can_stop;
+use super::member::name;
+use super::story::{ORDER_TIMEOUT, Story};
 use std::time::Duration;
 
 /// Longest additional time for a flush or a message, in milliseconds.
@@ -54,26 +55,22 @@ impl Story {
         }
     }
 
-    /// Restarts a member with an empty disk, once all replicas are complete. Further faults follow while it catches up.
+    /// Restarts a member with an empty disk if `can-stop` allows it. Further faults follow while it catches up.
     pub async fn replace_disk(&mut self) -> Result<(), String> {
-        let is_original = |member: &Member| member.id <= self.cluster.founders;
-        if !self.members.iter().all(is_original) || self.removed.is_some() {
+        if self.members.len() as u64 > self.cluster.founders || self.removed.is_some() {
             return Ok(());
         }
-        self.renew_hardware();
-        self.restart_all().await?;
-        if !self.catch_up().await {
-            return Err("the replicas do not catch up although all members run".to_owned());
+        if self.chance.one_in(2) {
+            self.renew_hardware();
+            self.restart_all().await?;
+            self.catch_up().await;
         }
         let at = self.chance.below(self.members.len() as u64) as usize;
-        let member = &mut self.members[at];
-        self.log.note(format!("{} starts with an empty disk", name(member.id)));
-        member.kill(false).await;
-        self.cluster.cards.forget(member.id);
-        *member = Member::new(member.id + REPLACED, &self.cluster);
-        member.start().await?;
-        self.list_clients();
-        Ok(())
+        let Some(client) = self.client() else { return Ok(()) };
+        match tokio::time::timeout(ORDER_TIMEOUT, can_stop(&client, self.members[at].id)).await {
+            Ok(true) => self.wipe(at).await,
+            _ => Ok(()),
+        }
     }
 
     /// Replaces all that is slow or broken.

@@ -21,6 +21,8 @@
 //!
 //! * **Safety:** counts, windows and events equal those of a single server without faults, all catalogs are equal, and every
 //!   kind of receiver has each alert's level.
+//! * **Health:** in every fourth run the last faults stay for a while, and a member that has had no warning for 5 seconds
+//!   accepts a write. A disk is replaced as soon as `can-stop` allows it.
 //! * **Liveness:** within 30 seconds after the last fault, every member accepts writes and none is isolated.
 //!
 //! Not simulated: torn or reordered disk writes; a second power failure while a member is still catching up from the first,
@@ -37,10 +39,12 @@
 //! * A write is acknowledged before it is committed.
 //! * A member that leaves keeps its shards.
 //!
-//! [`scenes`] has faults in a fixed order, which seeds rarely meet. [`isolation`] has those that concern notifications.
+//! [`scenes`] has faults in a fixed order, which seeds rarely meet. [`isolation`] has those that concern notifications,
+//! and [`health`] those that concern availability.
 
 mod ending;
 mod hardware;
+mod health;
 mod isolation;
 mod log;
 mod member;

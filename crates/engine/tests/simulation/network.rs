@@ -70,12 +70,15 @@ impl SimNetwork {
     fn probe(&self, failures: &mut BTreeMap<MemberId, u32>) {
         let mut seen = self.seen.lock();
         let mut now = Vec::new();
-        for (id, (about, cluster)) in self.cards.0.lock().iter().filter(|(id, _)| **id != self.me) {
+        let cards = self.cards.0.lock();
+        let is_linked = |one, other| self.net.reaches(one, other) && self.net.reaches(other, one);
+        for (id, (about, cluster)) in cards.iter().filter(|(id, _)| **id != self.me) {
             if self.forgotten.lock().contains(&(*id, about.started)) {
                 continue;
             }
             let failed = failures.entry(*id).or_insert(FAILURES_MAX);
-            let reached = self.net.reaches(self.me, *id) && self.net.reaches(*id, self.me);
+            // Like gossip, it also probes through the others.
+            let reached = cards.keys().any(|via| is_linked(self.me, *via) && is_linked(*via, *id));
             *failed = if reached { 0 } else { *failed + 1 };
             let alive = *failed < FAILURES_MAX;
             let before = seen.iter().find(|seen| seen.about.id == *id);

@@ -46,7 +46,7 @@ pub fn cluster(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Clus
     }
 }
 
-async fn end(mut story: Story) {
+pub async fn end(mut story: Story) {
     let wrong = story.end(&Reference::new().await).await;
     let told = story.log.text();
     story.close().await;
@@ -207,7 +207,7 @@ async fn cluster_id(client: &Client) -> Option<String> {
 }
 
 /// Returns the member that leads the control group, or a shard.
-async fn leader(clients: &[Client], shard: Option<usize>) -> Option<Client> {
+pub async fn leader(clients: &[Client], shard: Option<usize>) -> Option<Client> {
     for client in clients {
         let status = status(client).await;
         let group = shard.map_or(&status.control, |shard| &status.shards[shard].group);

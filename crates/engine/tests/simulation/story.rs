@@ -110,6 +110,10 @@ impl Story {
     /// Defines the tasks, and lets faults happen while the writers write.
     pub async fn unfold(&mut self) -> Result<(), String> {
         self.define_tasks().await?;
+        let checks_health = !self.cluster.is_alone() && self.hardware.one_in(4);
+        if checks_health {
+            self.define_probes().await?;
+        }
         if self.cluster.alone_after.is_some() {
             self.prepare().await?;
         }
@@ -130,7 +134,7 @@ impl Story {
                 done.map_err(|error| error.to_string())?;
             }
         }
-        Ok(())
+        if checks_health { self.check_health().await } else { Ok(()) }
     }
 
     /// Waits for a moment, or until the writers get on.
@@ -157,7 +161,7 @@ impl Story {
             16 => self.hand_over(),
             17 if self.cluster.alone_after.is_none() => return self.join().await,
             18 if self.cluster.alone_after.is_none() => self.remove(),
-            19 if self.cluster.alone_after.is_none() => return self.replace_disk().await,
+            19 | 20 if self.cluster.alone_after.is_none() => return self.replace_disk().await,
             _ => self.happen_anywhere(),
         }
         Ok(())

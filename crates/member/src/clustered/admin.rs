@@ -65,6 +65,7 @@ impl Member {
             members,
             gossip: Some(self.gossip_view()),
             rpc: Some(self.rpc_view()),
+            details: self.details(),
             ..ClusterStatus::default()
         }
         .concluded()
@@ -247,7 +248,7 @@ impl Member {
     }
 
     /// The member ID as displayed.
-    fn uuid_of(&self, id: MemberId) -> String {
+    pub(super) fn uuid_of(&self, id: MemberId) -> String {
         if id == self.me() {
             return self.uuid.clone();
         }
@@ -255,7 +256,7 @@ impl Member {
     }
 
     /// Finds a member by ID, name or ID prefix.
-    fn find_member(&self, text: &str) -> Result<MemberId, ClusterError> {
+    pub(super) fn find_member(&self, text: &str) -> Result<MemberId, ClusterError> {
         let catalog = self.catalog();
         let by = |test: &dyn Fn(&catalog::Member) -> bool| {
             let mut found = catalog.members().filter(|member| test(member)).map(|member| member.id);
@@ -394,7 +395,7 @@ fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, quorum: b
     }
 }
 
-fn cluster_error(failure: Failure) -> ClusterError {
+pub(super) fn cluster_error(failure: Failure) -> ClusterError {
     match failure {
         Failure::Transient(why) => ClusterError::Unavailable(why),
         Failure::Permanent(why) => ClusterError::Invalid(why),

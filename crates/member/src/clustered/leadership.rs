@@ -81,9 +81,18 @@ async fn compact_log(replica: &GroupReplica) {
 }
 
 async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mut Supervision) {
-    let status = replica.group.status();
     // While the member is isolated, the isolated engine runs the shard.
     let is_isolated = *member.isolated.borrow();
+    if is_isolated {
+        replica.step_down();
+    }
+    // Its followers would keep a leader that accepts no points.
+    if (is_isolated || !member.is_fit_to_lead(member.me()))
+        && replica.group.status().confirmed_leader().is_some()
+    {
+        member.transfer_leadership(&replica.group).await;
+    }
+    let status = replica.group.status();
     if is_isolated || status.role != Role::Leader {
         replica.step_down();
         state.led = None;
@@ -269,7 +278,7 @@ async fn transfer_to_preferred(
     let place: Option<ShardPlace> = member.catalog().place(replica.shard).cloned();
     let Some(next) = place.map(|place| place.leader).filter(|next| *next != member.me()) else { return };
     let ready = status.voters.contains(&next) && member.status_of(next) == Some(MemberStatus::Alive);
-    if !ready || !member.is_seen(next) {
+    if !ready || !member.is_seen(next) || !member.is_fit_to_lead(next) {
         return;
     }
     state.transferred_at = Some(Instant::now());

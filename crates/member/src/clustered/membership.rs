@@ -1,6 +1,6 @@
 //! Implements [`Membership`] for a member of a cluster.
 
-use super::{Member, join, placement, shards};
+use super::{Member, join, peers, placement, shards};
 use crate::error::{Error, WriteError};
 use crate::membership::{Membership, WriteTarget};
 use crate::router::Lanes;
@@ -8,7 +8,7 @@ use crate::wire::{Applied, Settled};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::Group;
-use cluster::{MemberId, Topic};
+use cluster::{Carrier, MemberId, Topic};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use limits::{Failure, transient};
@@ -37,6 +37,7 @@ impl Membership for Member {
         host.spawn(shards::reconcile_replicas(self.clone()));
         host.spawn(shards::track_addresses(self.clone()));
         host.spawn(placement::place(self.clone()));
+        host.spawn(peers::probe_all(self.clone()));
         host.spawn(join::monitor_quorum(self.clone()));
         Ok(())
     }
@@ -58,14 +59,18 @@ impl Membership for Member {
         &self,
         lanes: Lanes,
         identity: Option<(u64, u64)>,
+        deadline: tokio::time::Instant,
     ) -> BoxFuture<'_, Result<Option<Position>, WriteError>> {
         async move {
             let (clock, limit) = (self.host.recovery.clock.now(), self.host.options.write_timeout);
+            // The other shards keep working, and the client need not wait for one that cannot respond.
+            let is_routed = !*self.isolated.borrow();
+            let (lost, lanes): (Lanes, Lanes) =
+                lanes.into_iter().partition(|(shard, _)| is_routed && self.is_lost(*shard));
             let sent: Vec<_> = lanes
                 .into_iter()
                 .map(|(shard, runs)| (shard, self.senders[shard as usize].send(clock, runs, identity)))
                 .collect();
-            let deadline = tokio::time::Instant::now() + limit;
             for (shard, ack) in sent {
                 match timeout_at(deadline, ack).await {
                     Ok(Ok(ack)) => ack?,
@@ -75,7 +80,7 @@ impl Membership for Member {
                     Err(_) => return Err(WriteError::Unconfirmed(limit, self.explain_timeout(shard))),
                 }
             }
-            Ok(None)
+            lost.first().map_or(Ok(None), |(shard, _)| Err(WriteError::Lost(*shard)))
         }
         .boxed()
     }

@@ -13,9 +13,6 @@ use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// More control group voters would slow every change and add little safety.
-const VOTERS_MAX: usize = 5;
-
 /// Timeout for a learner to catch up, or for a leader transfer. Catching up continues afterwards. Failure detection and
 /// placement are blocked during the wait.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -63,7 +60,7 @@ impl Member {
         let mut changes = Vec::new();
         for member in self.catalog().members() {
             let gossiped = seen.iter().find(|seen| seen.about.id == member.id);
-            let alive = member.id == self.me() || gossiped.is_some_and(|seen| seen.alive);
+            let alive = self.is_seen(member.id);
             // Gossip may not have discovered the member yet.
             let gone = !alive && (gossiped.is_some() || since.elapsed() >= GOSSIP_GRACE_PERIOD);
             match member.status {
@@ -101,8 +98,25 @@ impl Member {
         catalog.members().map(candidate).collect()
     }
 
+    pub(super) fn wanted_voters(&self, control: &Status) -> BTreeSet<MemberId> {
+        placement::control_voters(&self.candidates(), &control.voters, catalog::CONTROL_VOTERS_MAX)
+    }
+
+    fn places(&self) -> Vec<Place> {
+        self.catalog().places().map(|(_, place)| (place.replicas.clone(), place.leader)).collect()
+    }
+
+    /// The placement that follows from the current members. `None` before the first one.
+    pub(super) fn wanted_places(&self) -> Option<Vec<Place>> {
+        let catalog = self.catalog();
+        let (cluster, current) = (catalog.cluster()?, self.places());
+        let place =
+            || placement::place(cluster.shards, cluster.replication as usize, &self.candidates(), &current);
+        (!current.is_empty()).then(place)
+    }
+
     async fn choose_voters(&self, status: &Status) -> Result<(), Failure> {
-        let wanted = placement::control_voters(&self.candidates(), &status.voters, VOTERS_MAX);
+        let wanted = self.wanted_voters(status);
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
         let present = |id: &&MemberId| self.is_seen(**id);
         let known: BTreeSet<MemberId> = status.voters.union(&status.learners).copied().collect();
@@ -135,19 +149,12 @@ impl Member {
     }
 
     async fn place_shards(&self) -> Result<(), Failure> {
-        let candidates = self.candidates();
-        let (epoch, shards, replication, current) = {
+        let (epoch, current, wanted) = {
             let catalog = self.catalog();
             let Some(cluster) = catalog.cluster() else { return Ok(()) };
-            let current: Vec<Place> =
-                catalog.places().map(|(_, place)| (place.replicas.clone(), place.leader)).collect();
-            (cluster.epoch, cluster.shards, cluster.replication as usize, current)
-        };
-        // One member, which may already have data, bootstraps each group; the others are added later.
-        let wanted = if current.is_empty() {
-            (0..shards).map(|_| (vec![self.me()], self.me())).collect()
-        } else {
-            placement::place(shards, replication, &candidates, &current)
+            // One member, which may already have data, bootstraps each group; the others are added later.
+            let first = || (0..cluster.shards).map(|_| (vec![self.me()], self.me())).collect();
+            (cluster.epoch, self.places(), self.wanted_places().unwrap_or_else(first))
         };
         if wanted == current || wanted.iter().any(|(replicas, _)| replicas.is_empty()) {
             return Ok(());

@@ -7,7 +7,7 @@ use crate::wire::{self, Applied, Proposed, ReadIndex};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::ProposeError;
-use cluster::{CarryError, MemberId, Topic, carrier::kind};
+use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
 use limits::{Failure, transient};
 use status::ClusterError;
 use std::time::{Duration, Instant};

@@ -17,7 +17,7 @@ use shard::saved::{POSITION, SavedShard, prefix};
 use shard::world::Checkpoint;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use store::{Batch, Family, Log, State};
 use tokio::sync::watch;
@@ -37,6 +37,8 @@ pub struct GroupReplica {
     pub replica: Arc<Replica>,
     pub group: Group,
     pub saved: Arc<Saved>,
+    /// Set when the replica must restart as the only voter, in this term.
+    pub forced_term: OnceLock<u64>,
     /// Held from the request for a full checkpoint until it is sent. One checkpoint serves all replicas.
     saving_full: tokio::sync::Mutex<()>,
 }
@@ -297,7 +299,13 @@ impl Deref for GroupReplica {
 
 impl GroupReplica {
     pub fn new(replica: Arc<Replica>, group: Group, saved: Arc<Saved>) -> GroupReplica {
-        GroupReplica { replica, group, saved, saving_full: tokio::sync::Mutex::default() }
+        GroupReplica {
+            replica,
+            group,
+            saved,
+            forced_term: OnceLock::new(),
+            saving_full: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Replicates the full local checkpoint for replicas that missed one. Does nothing if one is already pending.

@@ -7,7 +7,7 @@ use crate::intake::{NotAccepted, Pending, Session};
 use crate::membership::WriteTarget;
 use crate::replica::Replica;
 use bytes::Bytes;
-use cluster::{CarryError, MemberId, Topic, carrier::kind};
+use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
 use futures::stream::{FuturesOrdered, StreamExt};
 use limits::{Backoff, Failure, permanent, transient};
 use model::Entry;

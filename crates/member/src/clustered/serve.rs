@@ -86,7 +86,7 @@ impl Member {
     /// Raft must reach a member with a stale catalog: after downtime its leader may be a member that it does not know, and a
     /// joining member has no catalog yet. So Raft callers only need to belong to the group, or to be visible in this
     /// cluster's gossip, and thus to operators.
-    fn check_membership(&self, from: MemberId, topic: Topic) -> Result<(), Failure> {
+    pub(super) fn check_membership(&self, from: MemberId, topic: Topic) -> Result<(), Failure> {
         let (is_member, is_removed, has_cluster) = {
             let catalog = self.catalog();
             (catalog.member(from).is_some(), catalog.removed(from).is_some(), catalog.cluster().is_some())
@@ -99,7 +99,7 @@ impl Member {
             status.voters.contains(&from) || status.learners.contains(&from)
         };
         let is_new = || !is_removed && (!has_cluster || self.is_seen_in_cluster(from));
-        if Groups::handles(topic.kind) && (in_group() || is_new()) {
+        if (Groups::handles(topic.kind) || topic.kind == kind::RELAY) && (in_group() || is_new()) {
             return Ok(());
         }
         tracing::debug!(from, kind = topic.kind, "refused a caller that is not a member");

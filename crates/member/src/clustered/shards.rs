@@ -8,7 +8,7 @@ use crate::wire::{self, Order};
 use catalog::{MemberStatus, ShardPlace};
 use cluster::raft::{self, Group, Timing};
 use cluster::rpc::Address;
-use cluster::{MemberId, Topic, carrier::kind};
+use cluster::{Carrier, MemberId, Topic, carrier::kind};
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 use limits::Failure;
@@ -58,6 +58,10 @@ async fn reconcile_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
             );
             stop(member, &replica).await;
             delete_replica(member, shard).await;
+        }
+        Some(replica) if replica.forced_term.get().is_some() => {
+            stop(member, &replica).await;
+            force_voter(member, shard, replica.forced_term.get().copied().unwrap_or_default()).await;
         }
         Some(replica) if !mine => leave(member, &replica, place).await,
         _ => {}
@@ -132,6 +136,17 @@ async fn delete_replica(member: &Member, shard: u32) {
     match deleted.await.map_err(Failure::permanent).flatten() {
         Ok(()) => tracing::info!(shard, "removed the replica of a shard"),
         Err(why) => tracing::error!(shard, %why, "cannot remove what is left of a replica"),
+    }
+}
+
+/// Makes the stopped replica the shard's only voter: see [`super::recovery`].
+async fn force_voter(member: &Member, shard: u32, term: u64) {
+    let (recovery, me) = (member.host.recovery.clone(), member.me());
+    let forced = tokio::task::spawn_blocking(move || {
+        raft::force_voter(&recovery.log, &recovery.state, group(shard), me, term).map_err(Failure::transient)
+    });
+    if let Err(why) = forced.await.map_err(Failure::permanent).flatten() {
+        tracing::error!(shard, %why, "cannot recover a lost shard from this member's replica");
     }
 }
 
@@ -215,9 +230,11 @@ impl Member {
         self.catalog().member(id).map(|member| member.status)
     }
 
-    /// Whether gossip reports the member as alive.
+    /// Whether gossip reports the member as alive, or a relay reaches it.
     pub fn is_seen(&self, id: MemberId) -> bool {
-        id == self.me() || self.network.seen().iter().any(|seen| seen.about.id == id && seen.alive)
+        id == self.me()
+            || self.carrier.via(id).is_some()
+            || self.network.seen().iter().any(|seen| seen.about.id == id && seen.alive)
     }
 
     /// The shard's leader, if the local replica knows one other than `leader`.
@@ -228,8 +245,9 @@ impl Member {
 
     /// Explains to a client why a write to the shard timed out.
     pub fn explain_timeout(&self, shard: u32) -> String {
-        if let Some(why) = self.no_quorum() {
-            return why;
+        let reasons: Vec<String> = self.disk_failures().into_iter().chain(self.no_quorum()).collect();
+        if !reasons.is_empty() {
+            return reasons.join("; ");
         }
         let catalog = self.catalog();
         let Some(place) = catalog.place(shard) else { return format!("shard {shard} is not placed yet") };

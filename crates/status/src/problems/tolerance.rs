@@ -9,7 +9,8 @@ const WAIT: &str = "leave all members running until kapacitorctl status reports 
 /// The number of voters that are up and can write to their disks.
 fn working(status: &ClusterStatus, group: &GroupView) -> usize {
     let missing = missing(status, group);
-    let works = |id: &&String| !missing.contains(&status.name(id)) && !status.details.disk_failures.contains_key(*id);
+    let works =
+        |id: &&String| !missing.contains(&status.name(id)) && !status.details.disk_failures.contains_key(*id);
     group.voters.iter().filter(works).count()
 }
 
@@ -38,16 +39,22 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
         ),
     };
     let (working, voters) = (working(status, control), control.voters.len());
-    found.push(critical(format!("the control group {tolerance}: {working} of {voters} voters are up"), advice));
+    found.push(critical(
+        format!("the control group {tolerance}: {working} of {voters} voters are up"),
+        advice,
+    ));
 }
 
 pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state == State::Initialized && status.shards.is_empty() {
-        found.push(critical("the cluster is new, and has no shards yet", "wait a few seconds and check again"));
+        found.push(critical(
+            "the cluster is new, and has no shards yet",
+            "wait a few seconds and check again",
+        ));
     }
     // A missing member usually affects all groups, and is reported once.
-    let is_reported =
-        status.control.leader.is_none() || reduced(status, &status.control, catalog::CONTROL_VOTERS_MAX).is_some();
+    let is_reported = status.control.leader.is_none()
+        || reduced(status, &status.control, catalog::CONTROL_VOTERS_MAX).is_some();
     let tolerated = |shard: &ShardView| match is_unreplicated(status, shard) {
         true => Some(0),
         false => reduced(status, &shard.group, status.replication_factor as usize).filter(|_| !is_reported),
@@ -55,6 +62,9 @@ pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let affected: Vec<&ShardView> = status.shards.iter().filter(|shard| tolerated(shard).is_some()).collect();
     let Some(least) = affected.iter().filter_map(|shard| tolerated(shard)).min() else { return };
     let loss = if least == 0 { "a member".to_owned() } else { count(least + 1, "member") };
-    let what = format!("{} would not survive the loss of {loss}: replicas are missing or being copied", numbered(&affected));
+    let what = format!(
+        "{} would not survive the loss of {loss}: replicas are missing or being copied",
+        numbered(&affected)
+    );
     found.push(critical(what, WAIT));
 }

@@ -2,7 +2,7 @@
 
 use crate::routes::cluster::{Cluster, Members, Shards};
 use api_types::*;
-use engine::status::MemberView;
+use engine::status::{MemberView, ShardRecovery, StopCheck};
 use http::Method;
 use schemars::generate::SchemaGenerator;
 use schemars::{JsonSchema, Schema};
@@ -209,7 +209,9 @@ pub fn all() -> Vec<Operation> {
         get("/kapacitor/v1/cluster/members", "List the members").gives::<Members>(),
         post("/kapacitor/v1/cluster/members", "Add a member").takes::<NewMember>().answer(201, json::<MemberView>()),
         delete("/kapacitor/v1/cluster/members/{id}", "Remove a member"),
+        get("/kapacitor/v1/cluster/members/{id}/can-stop", "Check whether a member can be stopped").gives::<StopCheck>(),
         get("/kapacitor/v1/cluster/shards", "List the shards").gives::<Shards>(),
+        post("/kapacitor/v1/cluster/shards/recover", "Plan or carry out the recovery of a lost shard").takes::<LostShard>().gives::<ShardRecovery>(),
         post("/kapacitor/v1/cluster/leader", "Transfer leadership").takes::<Transfer>().done(),
         post("/kapacitor/v1/cluster/recover", "Bootstrap a new cluster from this member").done(),
 
@@ -228,6 +230,7 @@ pub fn all() -> Vec<Operation> {
         post("/api/v2/write", "Write points with the InfluxDB 2 API").query("bucket precision").takes_other(TEXT).done(),
         post("/api/v1/prom/write", "Receive points by Prometheus remote write").query("db rp").takes_other(PROTOBUF).done(),
         post("/v1/metrics", "Receive OpenTelemetry metrics").query("db rp").takes::<Object>().gives::<Object>(),
+        get("/ready", "Check that the member has its replicas and has caught up").gives::<Health>().answer(503, json::<Health>()),
         get("/health", "Check the server's health").gives::<Health>().answer(503, json::<Health>()),
         get("/metrics", "Show metrics in the Prometheus format").gives_other(TEXT),
     ]

@@ -1,0 +1,45 @@
+//! Health and readiness, for load balancers and orchestrators.
+
+use crate::engine::Engine;
+use status::{ClusterError, Health, ShardRecovery, StopCheck};
+
+impl Engine {
+    /// Whether this member accepts writes now.
+    pub fn health(&self) -> Health {
+        let mut health = self.cluster.as_deref().map(|member| member.health()).unwrap_or_default();
+        if self.is_isolated() {
+            // It accepts writes without the cluster, so writers must not be sent elsewhere.
+            health.warnings.append(&mut health.failures);
+            health
+                .warnings
+                .push("this member is isolated: it alerts on the points that it receives itself".to_owned());
+        }
+        health
+    }
+
+    /// Why this member should get no traffic and a rollout should wait for it. Empty when it is ready.
+    pub fn unready(&self) -> Vec<String> {
+        if self.host.is_stopping() {
+            return vec!["the server is stopping".to_owned()];
+        }
+        let Some(member) = &self.cluster else { return Vec::new() };
+        if let Some(why) = member.starting() {
+            return vec![why];
+        }
+        // The last survivor stays in the load balancer while it waits to continue in isolation.
+        let after = self.options().alone.as_ref().and_then(|isolation| isolation.after);
+        let will_isolate =
+            after.is_some() && self.membership.lost().is_some() && member.disk_failure().is_none();
+        if will_isolate { Vec::new() } else { self.health().failures }
+    }
+
+    /// Whether stopping a member now keeps quorum and every shard.
+    pub async fn can_stop(&self, id_or_name: &str) -> Result<StopCheck, ClusterError> {
+        self.cluster()?.can_stop(id_or_name).await
+    }
+
+    /// Plans the recovery of a lost shard, and carries it out if `confirmed`.
+    pub async fn recover_shard(&self, shard: u32, confirmed: bool) -> Result<ShardRecovery, ClusterError> {
+        self.cluster()?.recover_shard(shard, confirmed).await
+    }
+}

@@ -1,0 +1,269 @@
+//! Health, readiness and `can-stop` tell the truth, and the cluster works around a broken link or a lost shard.
+
+use super::member::{Client, Member, REPLACED, SHARDS, name};
+use super::scenes::{end, leader, open_with};
+use super::story::Story;
+use super::writers::write_lines;
+use engine::status::{ClusterStatus, Health, RecoverySource};
+use futures::future::join_all;
+use std::fmt::Write;
+use std::time::{Duration, Instant};
+use store::Sync;
+use test_support::until_async;
+
+/// A member that has been healthy for this long must accept a write.
+const HEALTHY_FOR: Duration = Duration::from_secs(5);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+const PROBES: &str =
+    "stream|from().measurement('probes').groupBy('host')|eval(lambda: count()).as('n')|httpOut('n')";
+
+/// Enough hosts to reach every shard.
+const HOSTS: usize = 16;
+
+async fn health(client: &Client) -> Option<Health> {
+    client.ask(|engine| async move { engine.health() }).await
+}
+
+async fn is_healthy(client: &Client) -> bool {
+    health(client).await == Some(Health::default())
+}
+
+async fn is_ready(client: &Client) -> bool {
+    client.ask(|engine| async move { engine.unready().is_empty() }).await == Some(true)
+}
+
+async fn status(client: &Client) -> ClusterStatus {
+    client.ask(|engine| async move { engine.cluster_status().await }).await.expect("the member runs")
+}
+
+pub async fn can_stop(client: &Client, id: u64) -> bool {
+    let check = client.ask(move |engine| async move { engine.can_stop(&name(id)).await }).await;
+    check.is_some_and(|check| check.is_ok_and(|check| check.can_stop))
+}
+
+/// Writes new points to all shards.
+async fn probe(client: &Client) -> Result<(), String> {
+    let mut lines = String::new();
+    (0..HOSTS).for_each(|host| writeln!(lines, "probes,host=h{host} value=1 1").unwrap());
+    write_lines(client, uuid::Uuid::new_v4().to_string(), lines).await
+}
+
+/// Fails if a member rejects a write although its health has had no warning for [`HEALTHY_FOR`]. A member may learn of a full
+/// disk only from that write, so it must also stay healthy meanwhile.
+async fn check_member(client: &Client) -> Result<(), String> {
+    let turns_unhealthy = async {
+        while is_healthy(client).await {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let writes = async {
+        tokio::time::sleep(HEALTHY_FOR).await;
+        probe(client).await
+    };
+    tokio::select! {
+        () = turns_unhealthy => Ok(()),
+        written = writes => written.map_err(|why| format!("{} is healthy, but a write fails: {why}", name(client.id))),
+    }
+}
+
+impl Story {
+    pub async fn define_probes(&self) -> Result<(), String> {
+        self.define_task("probes", PROBES).await
+    }
+
+    /// Leaves the current faults in place, and checks the health of every member.
+    pub async fn check_health(&self) -> Result<(), String> {
+        self.log.note("the faults stay while the health is checked".to_owned());
+        let clients = self.clients.lock().clone();
+        let staying = clients.iter().filter(|client| Some(client.id) != self.removed);
+        join_all(staying.map(check_member)).await.into_iter().collect()
+    }
+
+    /// Kills a member, and starts one of the same name with an empty disk.
+    pub async fn wipe(&mut self, at: usize) -> Result<(), String> {
+        let member = &mut self.members[at];
+        self.log.note(format!("{} starts with an empty disk", name(member.id)));
+        member.kill(false).await;
+        self.cluster.cards.forget(member.id);
+        *member = Member::new(member.id + REPLACED, &self.cluster);
+        member.start().await?;
+        self.list_clients();
+        Ok(())
+    }
+}
+
+async fn open() -> (Story, Vec<Client>) {
+    let mut story = open_with(3, Sync::Always, Some(Duration::from_secs(10))).await;
+    story.define_tasks().await.unwrap();
+    story.define_probes().await.unwrap();
+    story.prepare().await.unwrap();
+    let clients = story.clients.lock().clone();
+    for client in &clients {
+        until_async("readiness", async || is_ready(client).await && is_healthy(client).await).await;
+    }
+    (story, clients)
+}
+
+#[test]
+fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
+    super::scene(async || {
+        let (mut story, clients) = open().await;
+        story.write_all();
+        for [one, other, relay] in [[0, 1, 2], [1, 2, 0], [2, 0, 1]].map(|order| order.map(|at| &clients[at]))
+        {
+            story.cluster.net.cut(one.id, other.id, false);
+            story.cluster.net.cut(other.id, one.id, false);
+            let begun = Instant::now();
+            for written in join_all(clients.iter().map(probe)).await {
+                written.unwrap();
+            }
+            assert!(begun.elapsed() < HEALTHY_FOR, "{:?}", begun.elapsed());
+            until_async("the warning", async || {
+                status(relay)
+                    .await
+                    .problems
+                    .iter()
+                    .any(|problem| problem.what.contains("relays their traffic"))
+            })
+            .await;
+            assert!(!can_stop(one, relay.id).await);
+            tokio::time::sleep(Duration::from_secs(15)).await;
+            for client in &clients {
+                assert!(
+                    is_healthy(client).await && !client.is_isolated().await,
+                    "{:?}",
+                    health(client).await
+                );
+            }
+            story.cluster.net.heal();
+            until_async("the direct link", async || status(relay).await.problems.is_empty()).await;
+        }
+        end(story).await;
+    });
+}
+
+#[test]
+fn a_killed_leader_is_replaced_before_the_election_timeout() {
+    super::scene(async || {
+        let (mut story, _) = open().await;
+        for group in [None, Some(0), Some(1)] {
+            let clients = story.clients.lock().clone();
+            let killed = until_async("a leader", async || leader(&clients, group).await).await.id;
+            story.members[killed as usize - 1].kill(false).await;
+            let begun = Instant::now();
+            let others: Vec<Client> = clients.into_iter().filter(|client| client.id != killed).collect();
+            for written in join_all(others.iter().map(probe)).await {
+                written.unwrap();
+            }
+            // The timeout alone takes the lease of 900 ms and at least 500 ms more.
+            assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+            story.restart_all().await.unwrap();
+            assert!(story.catch_up().await);
+        }
+        story.write_all();
+        end(story).await;
+    });
+}
+
+#[test]
+fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
+    super::scene(async || {
+        let (mut story, _) = open().await;
+        story.write_all();
+        for at in [0, 1, 2, 0] {
+            story.wipe(at).await.unwrap();
+            let client = story.members[at].client().unwrap();
+            // Slow links leave time to observe the member before it has its replicas.
+            for other in &story.members {
+                story.cluster.net.slow_down(other.id, client.id, Duration::from_millis(40));
+            }
+            assert!(!is_ready(&client).await);
+            until_async("readiness", async || is_ready(&client).await).await;
+        }
+        // Writers of isolating clusters stay with one member, and these have new ids.
+        story.writers.shutdown().await;
+        story.cluster.alone_after = None;
+        story.write_all();
+        end(story).await;
+    });
+}
+
+#[test]
+fn full_disks_are_reported_and_writes_fail_with_the_reason() {
+    super::scene(async || {
+        let (mut story, clients) = open().await;
+        story.write_all();
+        clients[0].set_disk_full(true);
+        until_async("the warning", async || {
+            let health = health(&clients[1]).await.unwrap();
+            health.failures.is_empty() && health.warnings.iter().any(|why| why.contains("m1 cannot write"))
+        })
+        .await;
+        until_async("a write", async || probe(&clients[1]).await.ok()).await;
+        assert!(!can_stop(&clients[1], clients[2].id).await);
+        clients.iter().for_each(|client| client.set_disk_full(true));
+        let why = until_async("a failed write", async || probe(&clients[1]).await.err()).await;
+        assert!(why.contains("cannot write to its disk"), "{why}");
+        until_async("the failure", async || !health(&clients[1]).await.unwrap().failures.is_empty()).await;
+        story.is_late = true;
+        end(story).await;
+    });
+}
+
+#[test]
+fn a_lost_shard_is_named_and_recovered_from_its_last_replica() {
+    super::scene(async || {
+        let mut story = open_with(3, Sync::Always, None).await;
+        story.define_tasks().await.unwrap();
+        story.define_probes().await.unwrap();
+        story.write_all();
+        while story.writers.join_next().await.is_some() {}
+        assert!(story.catch_up().await);
+        let survivor = story.members[2].client().unwrap();
+        let recover = |shard, confirmed| {
+            survivor.ask(move |engine| async move { engine.recover_shard(shard, confirmed).await })
+        };
+        assert!(recover(0, true).await.unwrap().unwrap_err().to_string().contains("is not lost"));
+
+        // The replacements join the control group, but get no shard before the next member is wiped.
+        story.cluster.net.block_groups(1..=u64::from(SHARDS), [1 + REPLACED, 2 + REPLACED]);
+        for at in [0, 1] {
+            story.wipe(at).await.unwrap();
+            let (client, uuid) =
+                (story.members[at].client().unwrap(), uuid::Uuid::from_u64_pair(0, story.members[at].id));
+            until_async("its vote", async || {
+                let voters = status(&survivor).await.control.voters;
+                voters.len() == 3 && voters.contains(&uuid.to_string())
+            })
+            .await;
+            assert!(
+                !is_ready(&client).await && !status(&survivor).await.healthy && !can_stop(&survivor, 3).await
+            );
+        }
+        story.cluster.net.heal();
+        until_async("the advice", async || {
+            status(&survivor)
+                .await
+                .problems
+                .iter()
+                .any(|problem| problem.advice == "kapacitorctl shard recover 0 1")
+        })
+        .await;
+        assert!(probe(&survivor).await.unwrap_err().contains("is lost"));
+
+        let plan = recover(0, false).await.unwrap().unwrap();
+        assert_eq!((&*plan.member, plan.source, plan.recovered), ("m3", RecoverySource::Voter, false));
+        assert!(!health(&survivor).await.unwrap().failures.is_empty(), "a plan changes nothing");
+        recover(0, true).await.unwrap().unwrap();
+        let warned = Health {
+            failures: Vec::new(),
+            warnings: vec!["lost: shard 1; see kapacitorctl status".to_owned()],
+        };
+        until_async("one lost shard", async || health(&survivor).await.as_ref() == Some(&warned)).await;
+        recover(1, true).await.unwrap().unwrap();
+        until_async("a healthy cluster", async || status(&survivor).await.healthy).await;
+        end(story).await;
+    });
+}

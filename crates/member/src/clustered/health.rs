@@ -1,0 +1,292 @@
+//! Derives from the members' reports whether this member accepts writes, whether it is ready, and whether a member can
+//! be stopped.
+
+use super::Member;
+use super::peers::{PROBE_INTERVAL, Report};
+use super::replica::GroupReplica;
+use crate::membership::WriteTarget;
+use catalog::{MemberStatus, ShardPlace};
+use cluster::MemberId;
+use status::problems::format::{list, shard_list};
+use status::{ClusterError, Details, GroupView, Health, StopCheck};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// A shard counts as available for this long after a report lists it, which covers a leader transfer and a lost probe.
+const AVAILABLE_FOR: Duration = PROBE_INTERVAL.saturating_mul(4);
+
+/// A leader that has applied none of its waiting entries for this long does not accept points.
+const STUCK_AFTER: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Observations {
+    /// The reports of this member, and of the peers that responded to their last probe.
+    reports: BTreeMap<MemberId, Report>,
+    /// When a leader last accepted points for each shard.
+    accepted: BTreeMap<u32, Instant>,
+    /// For each led shard with unapplied entries: its applied index, and since when it has had that.
+    waiting: BTreeMap<u32, (Option<u64>, Instant)>,
+    lost: BTreeSet<u32>,
+    /// This member has had all its replicas, up to date, since it started.
+    was_complete: bool,
+}
+
+/// Whether a majority of `voters` passes `test`.
+pub(super) fn has_majority<'v>(
+    voters: impl IntoIterator<Item = &'v MemberId>,
+    test: impl Fn(MemberId) -> bool,
+) -> bool {
+    let votes: Vec<bool> = voters.into_iter().map(|id| test(*id)).collect();
+    votes.iter().filter(|vote| **vote).count() > votes.len() / 2
+}
+
+impl Member {
+    pub(super) fn report(&self) -> Report {
+        let replicas: Vec<_> = self.replicas.read().values().cloned().collect();
+        let shards = |test: &dyn Fn(&GroupReplica) -> bool| {
+            replicas.iter().filter(|replica| test(replica)).map(|replica| replica.shard).collect()
+        };
+        let relayed = |id| Some((id, self.carrier.via(id)?));
+        Report {
+            accepting: shards(&|replica| self.accepts_points(replica)),
+            catching_up: shards(&|replica| !replica.group.status().has_caught_up),
+            disk_failure: self.disk_failure(),
+            isolated: *self.isolated.borrow(),
+            relays: self.probed_peers().into_iter().filter_map(relayed).collect(),
+        }
+    }
+
+    fn accepts_points(&self, replica: &GroupReplica) -> bool {
+        let status = replica.group.status();
+        let is_open =
+            status.leads() && status.confirmed_leader().is_some() && replica.intake.accepts_points();
+        let waiting = &mut self.observations.lock().waiting;
+        if !is_open || status.applied_index >= status.last_index {
+            waiting.remove(&replica.shard);
+            return is_open && status.stalled.is_none();
+        }
+        let now = (status.applied_index, Instant::now());
+        let (applied, since) = waiting.entry(replica.shard).or_insert(now);
+        if *applied != now.0 {
+            (*applied, *since) = now;
+        }
+        since.elapsed() < STUCK_AFTER
+    }
+
+    /// Why this member cannot write to its disk.
+    pub fn disk_failure(&self) -> Option<String> {
+        let stalled = self.groups.all().iter().find_map(cluster::raft::Group::stalled);
+        stalled
+            .or_else(|| self.host.recovery.state.is_full().then(|| "no space left for the state".to_owned()))
+    }
+
+    /// `None` means that the member did not respond.
+    pub(super) fn record_report(&self, id: MemberId, report: Option<Report>) {
+        let mut observations = self.observations.lock();
+        let Some(report) = report else { return drop(observations.reports.remove(&id)) };
+        observations.accepted.extend(report.accepting.iter().map(|shard| (*shard, Instant::now())));
+        observations.reports.insert(id, report);
+    }
+
+    /// False if the member has reported that it should not lead.
+    pub(super) fn is_fit_to_lead(&self, id: MemberId) -> bool {
+        self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
+    }
+
+    /// Records this member's own report, and updates the conclusions that are cached.
+    pub(super) fn assess(&self) {
+        self.record_report(self.me(), Some(self.report()));
+        let unavailable = self.unavailable_shards();
+        let lost = {
+            let catalog = self.catalog();
+            let is_lost = |place: &ShardPlace| {
+                !place.voters.is_empty() && !has_majority(&place.voters, |id| catalog.member(id).is_some())
+            };
+            unavailable.into_iter().filter(|shard| catalog.place(*shard).is_some_and(is_lost)).collect()
+        };
+        self.observations.lock().lost = lost;
+        if !self.observations.lock().was_complete {
+            let is_complete = self.incomplete().is_none();
+            self.observations.lock().was_complete |= is_complete;
+        }
+    }
+
+    /// Whether the shard cannot regain quorum without [`Member::recover_shard`].
+    pub(super) fn is_lost(&self, shard: u32) -> bool {
+        self.observations.lock().lost.contains(&shard)
+    }
+
+    fn unavailable_shards(&self) -> Vec<u32> {
+        let probed = self.probed_peers();
+        // Older builds send no reports. The local replica knows at least whether such a member leads.
+        let has_old_leader = |shard: u32| {
+            let is_old = |id: MemberId| id != self.me() && !probed.contains(&id) && self.is_seen(id);
+            match self.replica(shard) {
+                Some(replica) => replica.group.status().confirmed_leader().is_some_and(is_old),
+                None => {
+                    self.catalog().place(shard).is_some_and(|place| place.voters.iter().copied().any(is_old))
+                }
+            }
+        };
+        let accepted = self.observations.lock().accepted.clone();
+        let is_accepted = |shard: &u32| accepted.get(shard).is_some_and(|at| at.elapsed() < AVAILABLE_FOR);
+        (0..self.host.options.shards).filter(|shard| !is_accepted(shard) && !has_old_leader(*shard)).collect()
+    }
+
+    pub(super) fn details(&self) -> Details {
+        let (reports, lost_shards) = {
+            let observations = self.observations.lock();
+            (observations.reports.clone(), observations.lost.clone())
+        };
+        let mut details = Details { lost_shards, ..Details::default() };
+        for (id, report) in reports {
+            details.disk_failures.extend(report.disk_failure.map(|error| (self.uuid_of(id), error)));
+            for (to, via) in report.relays {
+                let mut ends = [self.uuid_of(id), self.uuid_of(to)];
+                ends.sort();
+                details.relays.insert(ends.into(), self.uuid_of(via));
+            }
+        }
+        details
+    }
+
+    /// One sentence for each member that cannot write to its disk.
+    pub(super) fn disk_failures(&self) -> Vec<String> {
+        let reports = self.observations.lock().reports.clone();
+        let failures =
+            reports.into_iter().filter_map(|(id, report)| Some((self.name_of(id), report.disk_failure?)));
+        failures.map(|(name, error)| format!("{name} cannot write to its disk: {error}")).collect()
+    }
+
+    /// Whether this member accepts writes for the cluster now.
+    pub fn health(&self) -> Health {
+        let mut health = Health { failures: Vec::new(), warnings: self.disk_failures() };
+        if let Some(why) = self.no_quorum() {
+            health.failures.push(why);
+        } else if !*self.current.borrow() {
+            health.failures.push("this member is catching up with the others".to_owned());
+        } else {
+            let unavailable = self.unavailable_shards();
+            let is_total = unavailable.len() == self.host.options.shards as usize;
+            let (lost, leaderless): (Vec<u32>, Vec<u32>) =
+                unavailable.iter().partition(|shard| self.is_lost(**shard));
+            let reasons = if is_total { &mut health.failures } else { &mut health.warnings };
+            if !lost.is_empty() {
+                reasons.push(format!("lost: {}; see kapacitorctl status", shard_list(&lost)));
+            }
+            if !leaderless.is_empty() {
+                reasons.push(format!("no leader accepts points for {}", shard_list(&leaderless)));
+            }
+        }
+        if !*self.backfill_done.borrow() || matches!(*self.write_target.borrow(), WriteTarget::Paused) {
+            health
+                .warnings
+                .push("writes wait until the points of an isolated member are backfilled".to_owned());
+        }
+        health
+    }
+
+    /// Why this member is not ready yet. Once ready, it stays so while replicas move to it.
+    pub fn starting(&self) -> Option<String> {
+        let was_complete = self.observations.lock().was_complete;
+        if was_complete { None } else { self.incomplete() }
+    }
+
+    /// Why this member does not have its replicas up to date. An isolated member cannot catch up, and only needs to have them.
+    fn incomplete(&self) -> Option<String> {
+        let (me, is_isolated) = (self.me(), *self.isolated.borrow());
+        if self.status_of(me).is_none() {
+            return Some("this member has not joined a cluster yet".to_owned());
+        }
+        if !is_isolated && (!*self.current.borrow() || self.status_of(me) == Some(MemberStatus::Down)) {
+            return Some(
+                self.no_quorum().unwrap_or_else(|| "this member is catching up with the others".to_owned()),
+            );
+        }
+        let control = self.control.status();
+        if !is_isolated
+            && self.wanted_voters(&control).contains(&me)
+            && (!control.voters.contains(&me) || control.is_changing)
+        {
+            return Some("this member does not vote in the control group yet".to_owned());
+        }
+        // The catalog may not have the placement for a new member yet, so it is computed here.
+        let Some(wanted) = self.wanted_places() else {
+            return Some("the shards are not placed yet".to_owned());
+        };
+        let places: BTreeMap<u32, ShardPlace> =
+            self.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
+        let has = |shard: &u32| {
+            let is_voter = places.get(shard).is_some_and(|place| place.voters.contains(&me));
+            let is_current = |replica: std::sync::Arc<GroupReplica>| {
+                is_isolated || self.is_lost(*shard) || replica.group.status().has_caught_up
+            };
+            is_voter && self.replica(*shard).is_some_and(is_current)
+        };
+        let mine =
+            (0..).zip(wanted).filter(|(_, (replicas, _))| replicas.contains(&me)).map(|(shard, _)| shard);
+        let missing: Vec<u32> = mine.filter(|shard| !has(shard)).collect();
+        (!missing.is_empty()).then(|| format!("this member is still receiving {}", shard_list(&missing)))
+    }
+
+    /// Checks whether stopping a member now keeps quorum and every shard, even if its data never returns.
+    pub async fn can_stop(&self, id_or_name: &str) -> Result<StopCheck, ClusterError> {
+        let id = self.find_member(id_or_name)?;
+        let reasons = match self.no_quorum() {
+            Some(why) => vec![why],
+            None => {
+                self.linearizable().await?;
+                self.reasons_to_keep(id).await
+            }
+        };
+        Ok(StopCheck { member: self.name_of(id), can_stop: reasons.is_empty(), reasons })
+    }
+
+    async fn reasons_to_keep(&self, id: MemberId) -> Vec<String> {
+        let (status, ()) = tokio::join!(self.status(), self.refresh_reports());
+        let (reports, probed) = (self.observations.lock().reports.clone(), self.probed_peers());
+        let (uuid, name) = (self.uuid_of(id), self.name_of(id));
+        let catalog = self.catalog();
+        let works = |voter: &str, shard: Option<u32>| {
+            let view = status.members.iter().find(|view| view.id == voter);
+            let is_up = view.is_some_and(|view| view.status == status::MemberStatus::Alive && !view.silent);
+            let Some(member) = catalog.members().find(|member| member.uuid == voter) else { return false };
+            let is_current =
+                |report: &Report| !shard.is_some_and(|shard| report.catching_up.contains(&shard));
+            let is_fit = |report: &Report| report.is_fit_to_lead() && is_current(report);
+            is_up && reports.get(&member.id).map_or(!probed.contains(&member.id), is_fit)
+        };
+        let survives = |group: &GroupView, shard: Option<u32>| {
+            let others = group.voters.iter().filter(|voter| **voter != uuid && works(voter, shard));
+            group.leader.is_some() && group.fatal.is_none() && others.count() >= group.quorum()
+        };
+        let mut reasons = Vec::new();
+        if !survives(&status.control, None) {
+            reasons.push("the control group would have no quorum".to_owned());
+        }
+        let failing = status.shards.iter().filter(|view| !survives(&view.group, Some(view.shard)));
+        let failing: Vec<u32> = failing.map(|view| view.shard).collect();
+        if !failing.is_empty() {
+            reasons.push(format!("{} would have no quorum", shard_list(&failing)));
+        }
+        // During a change of voters a group needs a majority of both the old and the new ones.
+        let control = self.control.status();
+        let is_placed = |((_, place), (replicas, _)): ((u32, &ShardPlace), (Vec<MemberId>, MemberId))| {
+            place.voters == replicas && place.replicas == replicas
+        };
+        let is_settled = control.has_voters(&self.wanted_voters(&control))
+            && self.wanted_places().is_some_and(|wanted| catalog.places().zip(wanted).all(is_placed));
+        if !is_settled && self.is_seen(id) {
+            reasons.push("replicas or votes are being moved".to_owned());
+        }
+        let view = status.members.iter().find(|view| view.id == uuid);
+        if view.and_then(|view| view.alone.as_ref()).is_some_and(|isolation| isolation.until.is_none()) {
+            reasons.push(format!("{name} has points from an isolation that it has not backfilled"));
+        }
+        let relayed = status.details.relays.iter().filter(|(_, via)| **via == uuid);
+        reasons.extend(relayed.map(|((one, other), _)| {
+            format!("{name} relays between {}", list(&[status.name(one), status.name(other)], "and"))
+        }));
+        reasons
+    }
+}

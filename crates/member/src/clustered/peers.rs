@@ -1,0 +1,153 @@
+//! Probes each peer. A probe fetches the peer's health [`Report`], and one that gets no response starts a search for a
+//! relay. Gossip cannot do this job: it reports a member as alive as long as any other member reaches it.
+
+use super::Member;
+use crate::calls::{Call, Envelope, decode_response, encode_request};
+use catalog::version;
+use cluster::relay::Path;
+use cluster::{Carrier, MemberId, carrier::kind};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::{AbortHandle, JoinSet};
+
+pub(super) const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Relays that are tried at a time. Successive probes try the others.
+const RELAYS_MAX: usize = 3;
+
+/// Consecutive direct responses before a relay is given up, so that a lossy link does not flap.
+const DIRECT_RESPONSES_MIN: u32 = 5;
+
+/// The cluster version from which members serve reports and relay.
+const PROBES_VERSION: u32 = 3;
+
+#[derive(Serialize, Deserialize)]
+pub struct GetReport;
+
+/// What a member says about itself.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Report {
+    /// The shards that it leads and commits points for.
+    pub accepting: Vec<u32>,
+    /// Its replicas of these shards have not caught up since it started.
+    pub catching_up: Vec<u32>,
+    pub disk_failure: Option<String>,
+    /// It runs its shards in isolation, and so leads none for the cluster.
+    pub isolated: bool,
+    /// The peers that it reaches only through a relay, with that relay.
+    pub relays: Vec<(MemberId, MemberId)>,
+}
+
+impl Call for GetReport {
+    type Response = Report;
+    const ENVELOPE: Envelope = Envelope::Own(kind::HEALTH);
+}
+
+impl Report {
+    pub fn is_fit_to_lead(&self) -> bool {
+        !self.isolated && self.disk_failure.is_none()
+    }
+}
+
+/// Keeps one probe running for each peer, and takes this member's own report.
+pub async fn probe_all(member: Arc<Member>) {
+    let mut tasks = JoinSet::new();
+    let mut probes: BTreeMap<MemberId, AbortHandle> = BTreeMap::new();
+    loop {
+        let peers = member.probed_peers();
+        for (id, probe) in probes.extract_if(.., |id, _| !peers.contains(id)) {
+            probe.abort();
+            member.carrier.set_route(id, None);
+            member.record_report(id, None);
+        }
+        while tasks.try_join_next().is_some() {}
+        for id in peers {
+            probes.entry(id).or_insert_with(|| tasks.spawn(probe(member.clone(), id)));
+        }
+        member.assess();
+        tokio::time::sleep(PROBE_INTERVAL).await;
+    }
+}
+
+async fn probe(member: Arc<Member>, id: MemberId) {
+    let mut direct_responses = 0;
+    for round in 0.. {
+        let current = member.carrier.via(id);
+        if !member.fetch_report(id).await || current.is_some() {
+            let mut relays: Vec<MemberId> = member.probed_peers().into_iter().collect();
+            relays.retain(|relay| {
+                *relay != id && Some(*relay) != current && member.carrier.via(*relay).is_none()
+            });
+            let skipped = round * RELAYS_MAX % relays.len().max(1);
+            relays.rotate_left(skipped);
+            let relays: Vec<MemberId> = current.into_iter().chain(relays).take(RELAYS_MAX).collect();
+            let path = member.carrier.explore(id, &relays).await;
+            direct_responses = if path == Path::Direct { direct_responses + 1 } else { 0 };
+            let next = match path {
+                Path::Via(relay) => Some(relay),
+                Path::Direct if direct_responses < DIRECT_RESPONSES_MIN && member.fetch_report(id).await => {
+                    current
+                }
+                Path::Direct | Path::None => None,
+            };
+            if next != current {
+                member.reroute(id, next);
+            }
+        }
+        tokio::time::sleep(PROBE_INTERVAL).await;
+    }
+}
+
+impl Member {
+    /// The members and the joining servers whose builds serve probes.
+    pub(super) fn probed_peers(&self) -> BTreeSet<MemberId> {
+        let catalog = self.catalog();
+        let mut versions: BTreeMap<MemberId, u32> =
+            catalog.members().map(|member| (member.id, member.supported_version())).collect();
+        // Gossip learns first that a member has restarted with another build.
+        for seen in self.network.seen().iter().filter(|seen| seen.alive) {
+            versions.insert(seen.about.id, version::split(&seen.about.version).1);
+        }
+        versions.retain(|id, version| {
+            *id != self.me() && *version >= PROBES_VERSION && catalog.removed(*id).is_none()
+        });
+        versions.into_keys().collect()
+    }
+
+    /// Returns false if the peer did not respond at all.
+    async fn fetch_report(&self, id: MemberId) -> bool {
+        let request = encode_request(&GetReport);
+        let response = self.carrier.call(id, GetReport::ENVELOPE.topic(), request, PROBE_TIMEOUT).await;
+        self.record_report(
+            id,
+            response.as_ref().ok().and_then(|bytes| decode_response::<GetReport>(bytes).ok()),
+        );
+        !response.is_err_and(|error| error.is_silence())
+    }
+
+    /// Fetches all reports now, for decisions that must not rest on old ones.
+    pub(super) async fn refresh_reports(&self) {
+        join_all(self.probed_peers().into_iter().map(|id| self.fetch_report(id))).await;
+        self.assess();
+    }
+
+    fn reroute(&self, id: MemberId, via: Option<MemberId>) {
+        self.carrier.set_route(id, via);
+        let member = self.name_of(id);
+        match via {
+            Some(via) => {
+                tracing::warn!(
+                    member,
+                    relay = self.name_of(via),
+                    "the link to a member is down; using a relay"
+                );
+            }
+            None => tracing::info!(member, "no longer using a relay for a member"),
+        }
+    }
+}
