@@ -12,6 +12,7 @@ use member::host::Host;
 use member::membership::WriteTarget;
 use member::wire::Settled;
 use shard::entry::group;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 /// Maximum entries per shard in one backfill round.
@@ -55,11 +56,14 @@ impl Engine {
             Begin::load(&isolated.host.recovery.state)?;
         let (mut points, mut is_last) = (0, isolated.options().is_quiet());
         let (fork, mut merged, mut left_before) = (isolated.catalog().fork(), 0, u64::MAX);
+        let pause = || {
+            self.membership.set_write_target(WriteTarget::Paused);
+            isolated.host.replicas().iter().for_each(|replica| replica.intake.refuse_points());
+        };
         loop {
             let started = Instant::now();
             if is_last {
-                self.membership.set_write_target(WriteTarget::Paused);
-                isolated.host.replicas().iter().for_each(|replica| replica.intake.refuse_points());
+                pause();
             }
             skip_purged(&isolated.host, &mut next);
             let logged = |shard| isolated.host.recovery.log.last_index(group(shard)).unwrap_or_default();
@@ -81,17 +85,33 @@ impl Engine {
                 None => self.report_v2_levels(&isolated.host, &mut levels, last_delivery).await?,
             }
             self.membership.set_isolated(false);
-            let shards = (0..).zip(next.iter().zip(&upto)).filter(|(_, (next, upto))| next <= upto);
+            let shards = (0..)
+                .zip(next.clone().into_iter().zip(upto.clone()))
+                .filter(|(_, (next, upto))| next <= upto);
             let backfills =
-                shards.map(|(shard, (next, upto))| cluster.backfill(&isolated.host, shard, *next..=*upto));
-            points += try_join_all(backfills).await?.into_iter().sum::<u64>();
+                shards.map(|(shard, (next, upto))| cluster.backfill(&isolated.host, shard, next..=upto));
             let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();
+            let has_doubled = || (0..).zip(&ends).map(|(shard, end)| logged(shard) - end).sum::<u64>() > left;
+            let (mut backfills, mut is_outpaced) = (pin!(try_join_all(backfills)), false);
+            let sent = loop {
+                match tokio::time::timeout(SHORT_ROUND, &mut backfills).await {
+                    Ok(sent) => break sent?,
+                    // Points arrive faster than they are backfilled, so waiting would only make the pause longer.
+                    Err(_) if has_doubled() => {
+                        is_outpaced = true;
+                        pause();
+                    }
+                    Err(_) => {}
+                }
+            };
+            points += sent.into_iter().sum::<u64>();
             next = upto.iter().map(|upto| upto + 1).collect();
             if is_last && upto == ends {
                 return Ok(points);
             }
             // Rounds that no longer get shorter would never end.
-            is_last |= left >= left_before
+            is_last |= is_outpaced
+                || left >= left_before
                 || upto == ends && (started.elapsed() < SHORT_ROUND || left > left_before / 2);
             left_before = left;
         }

@@ -155,14 +155,15 @@ impl Reference {
         // A pending notification is dropped once an isolated member has sent a later one.
         let missing = missing
             .filter(|(id, time, _)| !provisional.iter().any(|(of, later, _)| of == id && later > time));
-        wrong.extend(missing.map(|key| format!("the event {key:?} has not come")));
+        let arrived = |id: &str| -> Vec<_> {
+            let arrived = deliveries.iter().map(read).filter(|((of, ..), ..)| of == id);
+            arrived.map(|((_, time, level), _, event)| (time, level, event["provisional"] == true)).collect()
+        };
+        wrong.extend(missing.map(|key| format!("the event {key:?} has not come: {:?}", arrived(&key.0))));
         for (id, level) in misjudged {
             let last = self.events.keys().rfind(|(of, ..)| *of == id).map(|(.., level)| level);
             if last != Some(&level) {
-                let arrived = deliveries.iter().map(read).filter(|((of, ..), ..)| *of == id);
-                let arrived: Vec<_> = arrived
-                    .map(|((_, time, level), _, event)| (time, level, event["provisional"] == true))
-                    .collect();
+                let arrived = arrived(&id);
                 wrong.push(format!(
                     "receivers know {id} as {level} in the end instead of {last:?}: {arrived:?}"
                 ));

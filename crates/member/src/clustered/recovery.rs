@@ -32,7 +32,8 @@ pub struct ReplicaState {
     /// Term and index of the last entry.
     last: Option<(u64, u64)>,
     electorates: Vec<BTreeSet<MemberId>>,
-    has_leader: bool,
+    /// It leads with a quorum. A follower cannot know that: a leader without quorum still sends heartbeats.
+    leads: bool,
 }
 
 impl Call for GetReplica {
@@ -67,7 +68,7 @@ impl Member {
             term: status.term,
             last: last.map(|id| (id.term, id.index)),
             electorates: group.electorates(),
-            has_leader: status.confirmed_leader().is_some(),
+            leads: status.leads() && status.confirmed_leader().is_some(),
         })
     }
 
@@ -117,7 +118,7 @@ impl Member {
         let (&source, best) = best.ok_or_else(unplaced)?;
         let is_voter = best.electorates.iter().any(|voters| voters.contains(&source));
         let can_elect = best.electorates.iter().all(|voters| has_majority(voters, |id| live.contains(&id)));
-        if states.values().any(|state| state.has_leader) || place.voters.is_empty() || is_voter && can_elect {
+        if states.values().any(|state| state.leads) || place.voters.is_empty() || is_voter && can_elect {
             return Err(ClusterError::Invalid(format!(
                 "shard {shard} is not lost: it has a leader, or can elect one"
             )));
@@ -166,7 +167,7 @@ impl Member {
         while is_forced && begun.elapsed() < RESTART_TIMEOUT {
             tokio::time::sleep(POLL_INTERVAL).await;
             let states = self.replica_states(call.shard, &BTreeSet::from([source])).await?;
-            if states.values().any(|state| state.has_leader) {
+            if states.values().any(|state| state.leads) {
                 return Ok(());
             }
         }
