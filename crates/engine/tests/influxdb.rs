@@ -284,6 +284,49 @@ async fn subscriptions_are_renewed_when_somebody_asks() {
     member.stop().await;
 }
 
+/// The URLs of the first subscription.
+fn destinations_at(influxd: &Influxd) -> Vec<String> {
+    let rows = influxd.rows("SHOW SUBSCRIPTIONS");
+    let urls = rows.first().and_then(|(_, row)| row[3].as_array().cloned());
+    urls.unwrap_or_default().iter().filter_map(|url| url.as_str().map(str::to_owned)).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_subscription_follows_the_members_between_regular_synchronizations() {
+    let Some(influxd) = Influxd::start() else { return };
+    influxd.post("/query?q=CREATE%20DATABASE%20db", "");
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
+    let peers = support::cluster::three();
+    let open = async |number: usize, port: u16| {
+        let address = format!("127.0.0.1:{port}");
+        let rarely = Subscriptions { interval: Duration::from_secs(3600), ..subscriptions("http", &address) };
+        let configure = |options: &mut Options| {
+            support::cluster::clustered(options, number, &peers);
+            options.cluster.as_mut().expect("a cluster").bootstrap_expect = 2;
+            with(&influxd.url, Some(rarely))(options);
+        };
+        Member::open_with(dirs[number - 1].path(), configure).await
+    };
+    let has_ports = async |ports: &[u16]| {
+        let expected: Vec<String> = ports.iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
+        until(&format!("the destinations {expected:?}"), || {
+            let found = destinations_at(&influxd);
+            (found == expected).then_some(()).ok_or(found)
+        })
+        .await;
+    };
+    let mut members = futures::future::join_all([open(1, 1), open(2, 2)]).await;
+    has_ports(&[1, 2]).await;
+    members.push(open(3, 3).await);
+    has_ports(&[1, 2, 3]).await;
+
+    // A member returns with the address of another, as behind a load balancer.
+    support::formed(&members).await;
+    members.pop().expect("three members").stop().await;
+    members.push(open(3, 2).await);
+    has_ports(&[1, 2]).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_subscription_over_udp_has_a_port_on_each_member() {
     let Some(influxd) = Influxd::start() else { return };
@@ -293,11 +336,7 @@ async fn a_subscription_over_udp_has_a_port_on_each_member() {
     let subscribe = |options: &mut Options| with(&url, Some(subscriptions("udp", "127.0.0.1:0")))(options);
     let mut members = support::three(&dirs, subscribe).await;
     define(&members[0], COUNT).await;
-    let destinations = || {
-        let rows = influxd.rows("SHOW SUBSCRIPTIONS");
-        let urls = rows.first().and_then(|(_, row)| row[3].as_array().cloned());
-        urls.unwrap_or_default().iter().filter_map(|url| url.as_str().map(str::to_owned)).collect::<Vec<_>>()
-    };
+    let destinations = || destinations_at(&influxd);
     until("three destinations", || destinations().len() == 3).await;
     let count = influxd.rows("SHOW SUBSCRIPTIONS").len();
     assert_eq!(count, 1, "each further one would send the points again");

@@ -1,6 +1,7 @@
 //! Receives points outside the HTTP API: on the ports of `[[udp]]`, `[[graphite]]`, `[collectd]` and `[opentsdb]`, and through
 //! InfluxDB subscriptions.
 
+mod addresses;
 #[cfg(test)]
 mod golden;
 pub mod subscriptions;
@@ -55,6 +56,7 @@ pub struct Listeners {
     engine: Arc<Engine>,
     inputs: Mutex<Vec<Input>>,
     subscription_ports: udp::Ports,
+    addresses: addresses::Addresses,
 }
 
 struct Input {
@@ -67,8 +69,13 @@ struct Input {
 impl Listeners {
     /// Starts maintaining the configured InfluxDB subscriptions.
     pub fn start(engine: &Arc<Engine>) -> Arc<Listeners> {
-        let (engine, inputs) = (engine.clone(), Mutex::default());
-        let listeners = Arc::new(Listeners { engine, inputs, subscription_ports: udp::Ports::default() });
+        let listeners = Arc::new(Listeners {
+            engine: engine.clone(),
+            inputs: Mutex::default(),
+            subscription_ports: udp::Ports::default(),
+            addresses: addresses::Addresses::default(),
+        });
+        addresses::serve(engine);
         subscriptions::start(&listeners);
         listeners
     }

@@ -3,7 +3,7 @@
 
 use crate::Listeners;
 use crate::Place;
-use catalog::Duty;
+use catalog::{Duty, Member, MemberId};
 use effects::clusters::{Clusters, Named, Subscriptions, failure};
 use effects::influx::watch;
 use engine::SUBSCRIBER;
@@ -23,6 +23,29 @@ const READY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Delay after the first failure. Later retries use the configured interval.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// Interval between checks for changes of the members and their addresses.
+const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A subscription that this member maintains.
+#[derive(PartialEq)]
+struct Subscribers {
+    /// Empty for the id of the cluster.
+    id: String,
+    addresses: Vec<String>,
+    /// The names of subscriptions to drop.
+    obsolete: Vec<String>,
+}
+
+/// What the subscriptions of an InfluxDB depend on, apart from its databases.
+#[derive(PartialEq)]
+struct Topology {
+    subscribers: Option<Subscribers>,
+    /// The other live members. UDP subscriptions omit the rest.
+    live: Vec<(MemberId, String)>,
+    /// Those of them that serve calls, which a starting member does not yet.
+    responding: Vec<MemberId>,
+}
 
 /// Opens a UDP port per database and retention policy of an InfluxDB. The response has their URLs, empty on failure.
 #[derive(Serialize, Deserialize)]
@@ -80,7 +103,7 @@ async fn follow_configuration(listeners: Weak<Listeners>) {
 
 /// Keeps the subscriptions of one InfluxDB in sync until the engine stops or the InfluxDB configuration changes.
 async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: String) {
-    let mut wait = RETRY_DELAY;
+    let mut has_failed = false;
     while let Some(running) = listeners.upgrade() {
         if running.engine.host.is_stopping() {
             return;
@@ -103,23 +126,49 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
-        match running.subscribe(&cluster, named, settings, true).await {
-            Ok(()) => wait = interval,
-            Err(error) => {
-                tracing::warn!(
-                    influxdb = cluster,
-                    %error,
-                    "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
-                );
-            }
-        }
+        let topology = running.topology(&cluster, settings).await;
+        let result = running.subscribe(&cluster, named, settings, true).await;
         drop(running);
-        tokio::time::sleep(wait).await;
-        wait = interval;
+        if let Err(error) = &result {
+            tracing::warn!(
+                influxdb = cluster,
+                %error,
+                "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
+            );
+        }
+        let wait = if result.is_err() && !has_failed { RETRY_DELAY.min(interval) } else { interval };
+        has_failed = result.is_err();
+        // A timeout only means that the next regular synchronization is due.
+        let _ = tokio::time::timeout(wait, topology_changed(&listeners, &cluster, settings, &topology)).await;
+    }
+}
+
+/// Returns when the topology differs from `known`, or the engine stops.
+async fn topology_changed(
+    listeners: &Weak<Listeners>,
+    cluster: &str,
+    settings: &Subscriptions,
+    known: &Topology,
+) {
+    loop {
+        tokio::time::sleep(MEMBERS_POLL_INTERVAL).await;
+        let Some(running) = listeners.upgrade() else { return };
+        if running.engine.host.is_stopping() || running.topology(cluster, settings).await != *known {
+            return;
+        }
     }
 }
 
 impl Listeners {
+    /// Every member asks for the addresses, so that it knows those of failed members when it takes over the subscriptions.
+    async fn topology(&self, cluster: &str, settings: &Subscriptions) -> Topology {
+        let (live, responding) = match settings.of_each_member {
+            true => (Vec::new(), Vec::new()),
+            false => (self.engine.membership.peers(), self.addresses.refresh(&self.engine, cluster).await),
+        };
+        Topology { subscribers: self.subscribers(cluster, settings), live, responding }
+    }
+
     /// Updates the subscriptions of all InfluxDBs immediately, whichever member maintains them.
     pub async fn renew_subscriptions(&self) -> Result<(), Failure> {
         let own = self.subscribe_everywhere().await;
@@ -174,7 +223,7 @@ impl Listeners {
         }
         let Some(existing) = named.cluster.subscriptions().await? else { return Ok(()) };
         let places: Vec<Place> = existing.places(&settings.included, &settings.excluded).cloned().collect();
-        let Some((id, addresses, obsolete)) = subscribers else {
+        let Some(Subscribers { id, addresses, obsolete }) = subscribers else {
             // InfluxDB may still send to the ports that this member used before it restarted.
             self.open_ports(cluster, &places, &existing.subscriptions);
             return Ok(());
@@ -231,29 +280,29 @@ impl Listeners {
         places.into_iter().enumerate().map(|(at, place)| (place, urls(at))).collect()
     }
 
-    /// The subscription's id, its destination addresses, and the names of subscriptions to drop. `None` if another member
-    /// maintains it.
-    fn subscribers(
-        &self,
-        cluster: &str,
-        settings: &Subscriptions,
-    ) -> Option<(String, Vec<String>, Vec<String>)> {
+    /// `None` if another member maintains the subscription.
+    fn subscribers(&self, cluster: &str, settings: &Subscriptions) -> Option<Subscribers> {
         let catalog = self.engine.catalog();
         let own = &self.engine.host.options.server.server_id;
         let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
         let is_standalone = catalog.members().next().is_none();
         if is_standalone || settings.of_each_member {
             let id = if settings.of_each_member { own.clone() } else { String::new() };
-            return Some((id, vec![settings.address.clone()], removed.collect()));
+            return Some(Subscribers {
+                id,
+                addresses: vec![settings.address.clone()],
+                obsolete: removed.collect(),
+            });
         }
         if !self.engine.host.replicated.owns(&catalog, Duty::Subscriptions(cluster)) {
             return None;
         }
         let id = catalog.cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
         let of_members = catalog.members().map(|member| format!("{PREFIX}{}", member.uuid));
-        let workers = catalog.members().filter(|member| !member.is_witness());
-        let addresses = workers.map(|member| member.api.clone()).collect();
-        Some((id, addresses, removed.chain(of_members).collect()))
+        let members: Vec<&Member> = catalog.members().collect();
+        let addresses =
+            self.addresses.of_workers(cluster, &members, self.engine.host.replicated.me, &settings.address);
+        Some(Subscribers { id, addresses, obsolete: removed.chain(of_members).collect() })
     }
 
     /// Opens a UDP port for each [`Place`] of an InfluxDB, reusing the port of an existing subscription if possible. Returns
