@@ -343,11 +343,12 @@ fn opentelemetry_itself() {
 INVALID_ARGUMENT invalid protobuf: it ends in the middle of a field
 RESOURCE_EXHAUSTED the body is longer than 200000 bytes
 RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: send smaller batches
-INVALID_ARGUMENT unknown compression: use gzip or none
+RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: send smaller batches
 UNIMPLEMENTED
 ";
     assert_eq!(answers, expected, "{errors}");
     let expected = [
+        "orders compression=Deflate otel.library.name=test service.name=shop counter=3",
         "orders compression=Gzip otel.library.name=test service.name=shop counter=3",
         "orders compression=NoCompression otel.library.name=test service.name=shop counter=3",
         "partial host=a gauge=1",

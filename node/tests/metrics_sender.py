@@ -13,7 +13,7 @@ from opentelemetry.sdk.resources import Resource
 EXPORT = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
 
 address = sys.argv[1]
-for compression in (grpc.Compression.Gzip, grpc.Compression.NoCompression):
+for compression in (grpc.Compression.Deflate, grpc.Compression.Gzip, grpc.Compression.NoCompression):
     exporter = OTLPMetricExporter(endpoint=f"http://{address}", insecure=True, compression=compression)
     reader = PeriodicExportingMetricReader(exporter)
     provider = MeterProvider(resource=Resource({"service.name": "shop"}), metric_readers=[reader])
@@ -35,7 +35,7 @@ for body, compression in (
     (b"\xff", None),
     (b"x" * 300_000, None),
     (b"x" * 300_000, grpc.Compression.Gzip),
-    (b"x" * 1000, grpc.Compression.Deflate),
+    (b"x" * 300_000, grpc.Compression.Deflate),
 ):
     try:
         call(body, compression=compression)

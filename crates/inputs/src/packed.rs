@@ -1,7 +1,7 @@
 //! Unpacks the bodies of requests, up to a limit.
 
 use crate::Error;
-use flate2::read::MultiGzDecoder;
+use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use std::borrow::Cow;
 use std::io::Read;
 
@@ -14,6 +14,8 @@ pub enum Packed<'a> {
     Plain(&'a [u8]),
     /// Any number of members.
     Gzip(&'a [u8]),
+    /// The zlib format, which HTTP and gRPC call `deflate`.
+    Deflate(&'a [u8]),
     /// The format without frames.
     Snappy(&'a [u8]),
 }
@@ -29,17 +31,9 @@ impl<'a> Packed<'a> {
         match self {
             Packed::Plain(body) if body.len() > bytes_max => Err(Error::TooLarge(bytes_max)),
             Packed::Plain(body) => Ok(Cow::Borrowed(body)),
-            Packed::Gzip(body) => {
-                let (mut decoder, mut unpacked) = (MultiGzDecoder::new(body), Vec::new());
-                loop {
-                    ask(PIECE_BYTES)?;
-                    let read = decoder.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut unpacked);
-                    match read.map_err(|error| Error::new(format!("cannot unpack gzip: {error}")))? {
-                        _ if unpacked.len() > bytes_max => return Err(Error::TooLarge(bytes_max)),
-                        0 => return Ok(Cow::Owned(unpacked)),
-                        _ => {}
-                    }
-                }
+            Packed::Gzip(body) => inflate("gzip", MultiGzDecoder::new(body), bytes_max, ask).map(Cow::Owned),
+            Packed::Deflate(body) => {
+                inflate("deflate", ZlibDecoder::new(body), bytes_max, ask).map(Cow::Owned)
             }
             Packed::Snappy(body) => {
                 let invalid = |error| Error::new(format!("cannot unpack snappy: {error}"));
@@ -50,6 +44,25 @@ impl<'a> Packed<'a> {
                 ask(bytes)?;
                 snap::raw::Decoder::new().decompress_vec(body).map(Cow::Owned).map_err(invalid)
             }
+        }
+    }
+}
+
+/// Reads a stream of unknown length piece by piece, and asks for the memory of each piece first.
+fn inflate(
+    format: &str,
+    mut decoder: impl Read,
+    bytes_max: usize,
+    mut ask: impl FnMut(usize) -> Result<(), Error>,
+) -> Result<Vec<u8>, Error> {
+    let mut unpacked = Vec::new();
+    loop {
+        ask(PIECE_BYTES)?;
+        let read = decoder.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut unpacked);
+        match read.map_err(|error| Error::new(format!("cannot unpack {format}: {error}")))? {
+            _ if unpacked.len() > bytes_max => return Err(Error::TooLarge(bytes_max)),
+            0 => return Ok(unpacked),
+            _ => {}
         }
     }
 }

@@ -87,7 +87,7 @@ fn try_all(bytes: &[u8]) {
         accepted(|lines| templates.line(line, lines));
         accepted(|lines| opentsdb::put(line, lines));
     }
-    for packed in [Packed::Plain(bytes), Packed::Gzip(bytes), Packed::Snappy(bytes)] {
+    for packed in [Packed::Plain(bytes), Packed::Gzip(bytes), Packed::Deflate(bytes), Packed::Snappy(bytes)] {
         assert!(packed.unpack(1000, &mut |_| true).map_or(true, |unpacked| unpacked.len() <= 1000));
     }
 }

@@ -106,7 +106,7 @@ pub async fn otlp(mut call: Call) -> Reply {
         true => reader.json(&utf8(body)?, lines),
         false => reader.protobuf(body, lines),
     };
-    match take(&mut call, destination, |body| gzip_or_plain(body, &encoding), parse).await {
+    match take(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
         Ok((written, ())) if is_json => {
             Reply::new(StatusCode::OK, Content::Json, otlp::json_answer(&written))
         }
@@ -134,7 +134,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
     let [with_details, with_summary] =
         ["details", "summary"].map(|key| query::get(call.query(), key).is_some());
     let parse = |body: &[u8], lines: &mut Lines<'_>| opentsdb::points(&utf8(body)?, lines);
-    let taken = take(&mut call, destination, |body| gzip_or_plain(body, &encoding), parse);
+    let taken = take(&mut call, destination, |body| by_encoding(body, &encoding), parse);
     let (Written { points, rejected, rejection, .. }, failed) = match taken.await {
         Ok(taken) => taken,
         Err(reply) => return reply,
@@ -173,11 +173,12 @@ fn encoding(call: &Call) -> String {
     call.header(CONTENT_ENCODING).trim().to_ascii_lowercase()
 }
 
-fn gzip_or_plain<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
+fn by_encoding<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
     match encoding {
         "" | "identity" | "none" | "utf-8" => Ok(Packed::Plain(body)),
         "gzip" | "x-gzip" => Ok(Packed::Gzip(body)),
-        other => Err(unsupported_encoding(other, "gzip or none")),
+        "deflate" => Ok(Packed::Deflate(body)),
+        other => Err(unsupported_encoding(other, "gzip, deflate or none")),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::fixture::Fixture;
 use flate2::Compression;
+use flate2::read::{GzDecoder, ZlibEncoder};
 use flate2::write::GzEncoder;
 use serde_json::json;
 use std::io::Write;
@@ -128,7 +129,7 @@ async fn unknown_encodings_and_messages_get_415() {
         (remote_write, v3, "use prometheus.WriteRequest or"),
         (remote_write, ("Content-Encoding", "zstd"), "use snappy"),
         ("/v1/metrics", ("Content-Encoding", "zstd"), "use gzip"),
-        ("/v1/metrics", ("Content-Encoding", "deflate"), "use gzip"),
+        ("/v1/metrics", ("Content-Encoding", "br"), "use gzip"),
     ] {
         let answer = server.send("POST", path, &[header], &snappy(V1)).await;
         let text = String::from_utf8_lossy(&answer.body);
@@ -161,6 +162,24 @@ fn gauge(attribute_bytes: usize, points: usize) -> Vec<u8> {
     let body = field(1, &[field(1, &field(1, &attribute)), field(2, &field(2, &metric))].concat());
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
     packed.write_all(&body).and_then(|()| packed.finish()).expect("memory takes everything")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn otlp_accepts_deflate_unless_it_is_truncated_or_too_large() {
+    let server = Fixture::start(1 << 20).await;
+    let deflated = |attribute_bytes: usize| {
+        let (gzip, mut body) = (gauge(attribute_bytes, 1), Vec::new());
+        let mut encoder = ZlibEncoder::new(GzDecoder::new(&gzip[..]), Compression::fast());
+        std::io::copy(&mut encoder, &mut body).expect("valid gzip");
+        body
+    };
+    let (small, large) = (deflated(1), deflated(2 << 20));
+    for (body, status, points) in
+        [(&small[..small.len() - 1], 400, 0), (&large[..], 413, 0), (&small[..], 200, 1)]
+    {
+        let answer = server.send("POST", "/v1/metrics?db=d", &[("Content-Encoding", "deflate")], body).await;
+        assert_eq!((answer.status, server.points()), (status, points));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,24 +19,25 @@ const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 /// POST /opentelemetry.proto.collector.metrics.v1.MetricsService/Export, on the port of `[opentelemetry]`.
 pub async fn export(mut call: Call) -> Reply {
     let (db, rp) = call.server.settings.opentelemetry.clone();
-    let is_gzip = call.header(ENCODING) == "gzip";
+    let encoding = call.header(ENCODING).to_owned();
     let destination = Destination { input: "opentelemetry", db, rp };
     let reader = otlp_reader(&call);
     let parse = |body: &[u8], lines: &mut Lines<'_>| reader.protobuf(body, lines);
-    match take(&mut call, destination, |body| packed(body, is_gzip), parse).await {
+    match take(&mut call, destination, |body| packed(body, &encoding), parse).await {
         Ok((written, ())) => reply(&framed(&otlp::protobuf_answer(&written)), &Status::new(Code::Ok, "")),
         Err(refused) => reply(&[], &Status::new(code(refused.status), refused.error_text())),
     }
 }
 
-/// The only message of a body. `is_gzip` says how it is compressed, if it is.
-fn packed(body: &[u8], is_gzip: bool) -> Result<Packed<'_>, Error> {
+/// The only message of a body. `encoding` says how it is compressed, if it is.
+fn packed<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
     match body.split_first_chunk::<5>() {
         Some(([flag, length @ ..], message)) if u32::from_be_bytes(*length) as usize == message.len() => {
-            match flag {
-                0 => Ok(Packed::Plain(message)),
-                _ if is_gzip => Ok(Packed::Gzip(message)),
-                _ => Err(Error::Malformed("unknown compression: use gzip or none".to_owned())),
+            match (flag, encoding) {
+                (0, _) => Ok(Packed::Plain(message)),
+                (_, "gzip") => Ok(Packed::Gzip(message)),
+                (_, "deflate") => Ok(Packed::Deflate(message)),
+                _ => Err(Error::Malformed("unknown compression: use gzip, deflate or none".to_owned())),
             }
         }
         _ => Err(Error::Malformed("the body is not one gRPC message".to_owned())),
@@ -64,4 +65,18 @@ fn reply(body: &[u8], status: &Status) -> Reply {
     let body = Full::new(Bytes::copy_from_slice(body));
     let body = Body::new(body.with_trailers(async { Some(Ok::<_, Infallible>(trailers)) }));
     Reply { stream: Some(Arc::new(Mutex::new(body))), ..Reply::new(StatusCode::OK, Content::Grpc, "") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_encoding_applies_only_to_compressed_messages() {
+        let (plain, compressed) = (b"\0\0\0\0\x01x", b"\x01\0\0\0\x01x");
+        assert!(matches!(packed(plain, "zstd"), Ok(Packed::Plain(b"x"))));
+        assert!(matches!(packed(compressed, "deflate"), Ok(Packed::Deflate(b"x"))));
+        let unknown = Error::Malformed("unknown compression: use gzip, deflate or none".to_owned());
+        assert_eq!(packed(compressed, "zstd").err(), Some(unknown));
+    }
 }
