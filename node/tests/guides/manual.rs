@@ -44,7 +44,6 @@ pages! {
     first_alert
     flux
     guarantees
-    monitoring
     on_call
     recipes
     rule_tests
@@ -210,10 +209,6 @@ impl Reader {
 
     /// Types the command until it prints what it should, because alerts take their time.
     fn must_print(&mut self, place: &str, command: &str, expected: &str) {
-        if command.starts_with("promtool ") && !Path::new("/usr/bin/promtool").exists() {
-            test_support::skip(&format!("{place} needs promtool: apt-get install prometheus"));
-            return;
-        }
         let begun = Instant::now();
         loop {
             let (printed, succeeded) = self.run(command);

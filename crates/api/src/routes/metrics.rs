@@ -93,10 +93,11 @@ fn whole(text: &mut Text, engine: &Engine) {
     text.single("farad_groups", Kind::Gauge, "Groups that tasks keep state for.", float(stats.groups));
     let help = "Groups evicted because they were idle.";
     text.single("farad_groups_expired_total", Kind::Counter, help, float(stats.groups_expired));
-    text.family("farad_shard_next_index", Kind::Counter, "Next index of the shard's log.");
+    text.family("farad_shard_log_next_index", Kind::Gauge, "Next index of the shard's log.");
     for (shard, index) in stats.next_index.iter().enumerate() {
         text.sample(&[("shard", &shard.to_string())], float(*index));
     }
+    text.deprecated_alias("farad_shard_next_index", Kind::Counter);
 }
 
 fn log(text: &mut Text, engine: &Engine) {
@@ -227,7 +228,7 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
         }
     }
     text.family(
-        "farad_node_counter_total",
+        "farad_node_statistics_total",
         Kind::Counter,
         "Counters specific to a type of node, such as alerts_triggered.",
     );
@@ -239,6 +240,7 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
+    text.deprecated_alias("farad_node_counter_total", Kind::Counter);
 }
 
 fn deliveries(text: &mut Text, engine: &Engine) {

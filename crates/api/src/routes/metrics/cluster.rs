@@ -38,19 +38,27 @@ fn own_groups(status: &ClusterStatus) -> Vec<(String, &GroupView)> {
 
 fn groups(text: &mut Text, status: &ClusterStatus) {
     type Figure = fn(&GroupView) -> f64;
-    let figures: [(&str, Kind, &str, Figure); 7] = [
-        ("farad_raft_term", Kind::Counter, "Current Raft term.", |group| group.term as f64),
-        ("farad_raft_leader", Kind::Gauge, "1 if this member leads the Raft group.", |group| {
-            f64::from(u8::from(group.role == Role::Leader))
-        }),
-        ("farad_raft_last_index", Kind::Counter, "Index of the last log entry.", |group| {
+    let positions: [(&str, &str, &str, Figure); 4] = [
+        ("farad_raft_current_term", "farad_raft_term", "Current Raft term.", |group| group.term as f64),
+        ("farad_raft_log_last_index", "farad_raft_last_index", "Index of the last log entry.", |group| {
             group.last_index as f64
         }),
-        ("farad_raft_commit_index", Kind::Counter, "Index of the last committed entry.", |group| {
-            group.committed as f64
-        }),
-        ("farad_raft_applied_index", Kind::Counter, "Index of the last applied entry.", |group| {
-            group.applied as f64
+        (
+            "farad_raft_log_commit_index",
+            "farad_raft_commit_index",
+            "Index of the last committed entry.",
+            |group| group.committed as f64,
+        ),
+        (
+            "farad_raft_log_applied_index",
+            "farad_raft_applied_index",
+            "Index of the last applied entry.",
+            |group| group.applied as f64,
+        ),
+    ];
+    let figures: [(&str, Kind, &str, Figure); 3] = [
+        ("farad_raft_leader", Kind::Gauge, "1 if this member leads the Raft group.", |group| {
+            f64::from(u8::from(group.role == Role::Leader))
         }),
         ("farad_raft_elections_total", Kind::Counter, "Elections that this member has seen.", |group| {
             group.elections as f64
@@ -60,11 +68,18 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
         }),
     ];
     let groups = own_groups(status);
-    for (name, kind, help, figure) in figures {
+    let family = |text: &mut Text, name: &'static str, kind: Kind, help: &str, figure: Figure| {
         text.family(name, kind, help);
         for (group, view) in &groups {
             text.sample(&[("group", group)], figure(view));
         }
+    };
+    for (name, deprecated, help, figure) in positions {
+        family(text, name, Kind::Gauge, help, figure);
+        text.deprecated_alias(deprecated, Kind::Counter);
+    }
+    for (name, kind, help, figure) in figures {
+        family(text, name, kind, help, figure);
     }
     let this = status.members.iter().find(|member| member.this);
     let alone = this.and_then(|member| member.alone.as_ref()).is_some_and(|alone| alone.until.is_none());
@@ -188,6 +203,10 @@ mod tests {
         for line in [
             "farad_cluster_members{status=\"alive\"} 1",
             "farad_cluster_members{status=\"left\"} 0",
+            "farad_raft_current_term{group=\"control\"} 7",
+            "farad_raft_log_last_index{group=\"shard-0\"} 12",
+            "farad_raft_log_commit_index{group=\"shard-0\"} 11",
+            "farad_raft_log_applied_index{group=\"shard-0\"} 10",
             "farad_raft_term{group=\"control\"} 7",
             "farad_raft_leader{group=\"control\"} 1",
             "farad_raft_leader{group=\"shard-0\"} 0",
