@@ -44,6 +44,8 @@ pub mod kind {
     pub const ORDER: u32 = 22;
     /// An order to the member that has the file of a recording.
     pub const RECORDING: u32 = 23;
+    /// Asks for the address at which an InfluxDB reaches a member.
+    pub const SUBSCRIPTION_ADDRESS: u32 = 29;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
