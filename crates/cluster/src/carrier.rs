@@ -58,6 +58,8 @@ pub mod kind {
     pub const REPLICA: u32 = 27;
     /// Makes a member the only voter of a lost shard.
     pub const FORCE_VOTER: u32 = 28;
+    /// Asks for the address at which an InfluxDB reaches a member.
+    pub const SUBSCRIPTION_ADDRESS: u32 = 29;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
