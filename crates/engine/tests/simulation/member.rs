@@ -323,5 +323,6 @@ async fn checkpoint_regularly(engine: Weak<Engine>, interval: Duration) {
 fn open_file(dir: &Path) -> Option<PathBuf> {
     let descriptors = std::fs::read_dir("/proc/self/fd").expect("the list of open files");
     let mut files = descriptors.flatten().filter_map(|file| std::fs::read_link(file.path()).ok());
-    files.find(|path| path.starts_with(dir))
+    // The simulated network hands the unlinked spool file of an upload to the receiver, which may be stalled.
+    files.find(|path| path.starts_with(dir) && !path.starts_with(dir.join("snapshots")))
 }

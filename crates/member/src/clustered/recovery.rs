@@ -111,7 +111,7 @@ impl Member {
                 "{name} has not opened its replica of shard {shard}: see its log"
             )));
         }
-        let best = states.iter().max_by_key(|(id, state)| (state.last, **id));
+        let best = states.iter().max_by_key(|(id, state)| (state.last, place.voters.contains(id), **id));
         let unplaced = || {
             ClusterError::Unavailable(format!("shard {shard} is not placed on a live member yet; try again"))
         };
