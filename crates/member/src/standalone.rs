@@ -143,9 +143,7 @@ impl Standalone {
             check_size(&sequenced, &entry)?;
             entries.push((at, sequenced, entry));
         }
-        if entries.is_empty() {
-            return Ok((None, Vec::new()));
-        }
+        // A duplicate has no records, but must wait for the flush of its original, too.
         let records: Vec<LocalEntry<'_>> = entries
             .iter()
             .map(|(at, sequenced, _)| shards[*at].journal.next(kind::POINTS, &sequenced.bytes))

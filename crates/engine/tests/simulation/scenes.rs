@@ -323,3 +323,23 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
         end(story).await;
     });
 }
+
+/// A client times out during a slow flush, and retries under the same key.
+#[test]
+fn a_retried_write_is_not_acknowledged_before_its_original_is_flushed() {
+    super::scene(async || {
+        let mut story = open(1, Sync::Always).await;
+        story.define_tasks().await.unwrap();
+        let client = story.members[0].client().expect("it runs");
+        client.with_disk(|log, _| log.slow_down(FLUSH_TIME));
+        assert!(tokio::time::timeout(WATCH_TIME, write(&client, 0, 0)).await.is_err());
+        write(&client, 0, 0).await.unwrap();
+        story.black_out().await.unwrap();
+        let client = story.members[0].client().expect("it runs");
+        until_async("the acknowledged points", async || {
+            (rows(&client).await.ok()?["visits"].len() == VISITORS as usize).then_some(())
+        })
+        .await;
+        story.close().await;
+    });
+}
