@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 const SCENARIO: &str = "node/tests/surface/scenario.txt";
 
 /// Operations with a JSON response that the scenario cannot obtain. Their fields are pinned as declared.
-const UNREACHABLE: [&str; 3] = [
+const UNREACHABLE: [&str; 4] = [
     // Needs a second member.
     "POST /kapacitor/v1/cluster/members",
+    // Needs a lost shard.
+    "POST /kapacitor/v1/cluster/shards/recover",
     // These two are pinned as routes.
     "GET /kapacitor/v1/openapi.json",
     "GET /kapacitor/v1/:routes",

@@ -14,6 +14,8 @@ use test_support::until_async;
 /// A member that has been healthy for this long must accept a write.
 const HEALTHY_FOR: Duration = Duration::from_secs(5);
 
+const ISOLATED_AFTER: Duration = Duration::from_secs(3);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 const PROBES: &str =
@@ -95,7 +97,7 @@ impl Story {
 }
 
 async fn open() -> (Story, Vec<Client>) {
-    let mut story = open_with(3, Sync::Always, Some(Duration::from_secs(10))).await;
+    let mut story = open_with(3, Sync::Always, Some(ISOLATED_AFTER)).await;
     story.define_tasks().await.unwrap();
     story.define_probes().await.unwrap();
     story.prepare().await.unwrap();
@@ -129,7 +131,7 @@ fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
             })
             .await;
             assert!(!can_stop(one, relay.id).await);
-            tokio::time::sleep(Duration::from_secs(15)).await;
+            tokio::time::sleep(ISOLATED_AFTER * 2).await;
             for client in &clients {
                 assert!(
                     is_healthy(client).await && !client.is_isolated().await,
