@@ -109,8 +109,11 @@ fn version() {
 #[test]
 fn completion() {
     for (line, expected) in [
-        ("kapacitorctl ", "member\nstatus\nshards\nleader\nuser\nrecover\nimport\nsecret\nversion\nhelp\n"),
-        ("kapacitorctl -url http://h:9092 member ", "list\nadd\nremove\n"),
+        (
+            "kapacitorctl ",
+            "member\nstatus\nshards\nshard\nleader\nuser\nrecover\nimport\nsecret\nversion\nhelp\n",
+        ),
+        ("kapacitorctl -url http://h:9092 member ", "list\nadd\nremove\ncan-stop\n"),
         ("kapacitorctl help member a", "add\n"),
         ("kapacitorctl member add -", "-no-wait\n-json\n"),
         ("kapacitorctl -j", "-json\n"),

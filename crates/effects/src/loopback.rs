@@ -91,7 +91,7 @@ async fn drain_queue(effects: Arc<Effects>, shard: u32) {
                     task,
                     node,
                     error,
-                    "points that a task writes back cannot be read; this is a bug in Farad, please report it"
+                    "points that a task writes back were rejected, and are dropped"
                 );
                 effects.complete_write(shard, &write);
             }

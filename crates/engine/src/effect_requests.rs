@@ -4,7 +4,6 @@ use crate::engine::Engine;
 use effects::ServerRequest;
 use limits::Failure;
 use line::Precision;
-use member::error::WriteError;
 use pipeline::node::Write;
 use std::sync::Weak;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -30,5 +29,5 @@ async fn write_back(engine: &Engine, points: &Write, identity: (u64, u64)) -> Re
     let mut write = engine.write(&points.db, &points.rp, Precision::Nano);
     write.of_task(identity);
     write.feed(&points.lines);
-    write.finish().await.map(drop).map_err(|error| Failure::new(!matches!(error, WriteError::Line(_)), error))
+    write.finish().await.map(drop).map_err(|error| Failure::new(error.is_transient(), error))
 }

@@ -12,7 +12,7 @@ use limits::{Failure, transient};
 use member::fork;
 use member::membership::WriteTarget;
 use member::options::{Alone, Provisional};
-use rejoin::Rejoined;
+use rejoin::{REJOIN_ABORT_AFTER, Rejoined};
 use shard::clock::wall;
 use shard::entry::group;
 use std::path::Path;
@@ -21,9 +21,6 @@ use std::time::Duration;
 use store::DataDir;
 
 const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Time without quorum after which a rejoin is aborted, if automatic isolation is disabled.
-const REJOIN_ABORT_AFTER: Duration = Duration::from_secs(10);
 
 /// Timeout for opening the shard replicas. One that cannot be opened must not block the others.
 const REPLICA_OPEN_TIMEOUT: Duration = Duration::from_secs(20);

@@ -73,9 +73,12 @@ impl Error {
 }
 
 impl WriteError {
-    /// Whether the same write may succeed later.
+    /// Whether the same write may succeed later without an operator.
     pub fn is_transient(&self) -> bool {
-        !matches!(self, WriteError::Line(_) | WriteError::Log(store::Error::TooLarge { .. }))
+        !matches!(
+            self,
+            WriteError::Line(_) | WriteError::Log(store::Error::TooLarge { .. }) | WriteError::Lost(_)
+        )
     }
 
     /// Returns an error if the entry is too large for a shard's log.

@@ -30,6 +30,11 @@ impl Sequencer {
         Sequencer { directory, chain: Chain::begin(epoch), taken: led.taken.clone(), clock: led.clock }
     }
 
+    /// The number of the sender's last write; 0 before the first.
+    pub fn last_of(&self, sender: u64) -> u64 {
+        self.taken.last(sender)
+    }
+
     /// Returns true if the shard has this write, or a later one of its sender.
     pub fn has_taken(&self, (sender, number): (u64, u64)) -> bool {
         number <= self.taken.last(sender)

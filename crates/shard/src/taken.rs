@@ -25,6 +25,11 @@ pub fn loopback_number(identity: Identity) -> u64 {
     identity.index << SEQUENCE_BITS | sequence
 }
 
+/// The index of the entry that led to the write with this number.
+pub fn loopback_index(number: u64) -> u64 {
+    number >> SEQUENCE_BITS
+}
+
 /// The points come from a task.
 pub fn is_loopback(sender: u64) -> bool {
     (LOOPBACK..LOOPBACK + SHARDS_MAX).contains(&sender)

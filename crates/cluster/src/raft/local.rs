@@ -50,7 +50,7 @@ pub fn local_position(me: MemberId, index: u64) -> Position {
 }
 
 /// The only voter is `me`, from the entry `id` on.
-fn alone(me: MemberId, id: EntryId) -> Membership {
+pub(super) fn alone(me: MemberId, id: EntryId) -> Membership {
     Membership { id: Some(id), voters: vec![BTreeSet::from([me])], learners: BTreeSet::new() }
 }
 

@@ -1,15 +1,14 @@
 //! Reconciles a group's log, its marks and the machine's saved state before the group starts. A crash may
 //! leave each of the three at another point in time.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use store::{Log, State};
 
 use super::entries::id_at;
 use super::error::Error;
-use super::ids::{EntryId, Membership, Position};
-use super::local::append_voter_at;
+use super::ids::{EntryId, Position};
+use super::local::{alone, append_voter_at};
 use super::marks::{self, Marks};
 use super::types::Vote;
 use crate::carrier::MemberId;
@@ -26,8 +25,6 @@ use crate::carrier::MemberId;
 /// another vote.
 pub fn adopt(state: &State, me: MemberId, group: u64, index: u64) -> Result<Position, Error> {
     let id = EntryId { term: 1, index };
-    let membership =
-        Membership { id: Some(id), voters: vec![BTreeSet::from([me])], learners: BTreeSet::new() };
     let vote = Vote::new_committed(1, me);
     let shared = marks::vote(state, group)?;
     match shared {
@@ -35,7 +32,7 @@ pub fn adopt(state: &State, me: MemberId, group: u64, index: u64) -> Result<Posi
         Some(_) => {}
         None => marks::save_vote(state, group, &vote)?,
     }
-    Ok(Position { id, membership: membership.encode() })
+    Ok(Position { id, membership: alone(me, id).encode() })
 }
 
 /// Deletes the log of a group that this member has left, and all marks but its vote. Notes that it has left. The group must
@@ -48,15 +45,29 @@ pub fn forget(log: &Log, state: &State, group: u64) -> Result<(), Error> {
 
 /// Makes `me` the only voter of a group that has lost its quorum permanently. The whole local log counts as committed. The
 /// group must be stopped, `term` must be higher than that of any remaining replica, and the lost voters must never return.
-pub fn force_voter(log: &Log, state: &Arc<State>, group: u64, me: MemberId, term: u64) -> Result<(), Error> {
+///
+/// With `empty_after` the empty log is to start after that index. The machine must then save the returned position.
+pub fn force_voter(
+    log: &Log,
+    state: &Arc<State>,
+    group: u64,
+    me: MemberId,
+    term: u64,
+    empty_after: Option<u64>,
+) -> Result<Option<Position>, Error> {
     let marks = Marks::new(state.clone(), group);
     let term = term.max(marks.vote()?.map_or(0, |vote| vote.leader_id.term + 1));
     // The vote comes first: no entry may have a higher term.
     marks.save_vote(&Vote::new(term, me))?;
     marks.save_caught_up()?;
+    if let Some(index) = empty_after {
+        let id = EntryId { term, index };
+        return Ok(Some(Position { id, membership: alone(me, id).encode() }));
+    }
     let bounds = log.bounds(group);
     let index = bounds.last.max(bounds.purged).map_or(0, |last| last + 1);
-    Ok(log.wait_durable(append_voter_at(log, group, EntryId { term, index }, me)?)?)
+    log.wait_durable(append_voter_at(log, group, EntryId { term, index }, me)?)?;
+    Ok(None)
 }
 
 /// Reconciles the log and its marks with the saved state. Blocks for flushes if there is something to repair.

@@ -24,6 +24,9 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// If a round is shorter than this, the next one is the last.
 const SHORT_ROUND: Duration = Duration::from_secs(1);
 
+/// A rejoin is aborted after this time without a shard's leader or, if automatic isolation is disabled, without quorum.
+pub(super) const REJOIN_ABORT_AFTER: Duration = Duration::from_secs(10);
+
 /// How often, and at what interval, differing alerts are checked before receivers are notified of corrections.
 const DIFFERENCE_CHECKS: u32 = 4;
 const DIFFERENCE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -93,15 +96,20 @@ impl Engine {
             let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();
             let has_doubled = || (0..).zip(&ends).map(|(shard, end)| logged(shard) - end).sum::<u64>() > left;
             let (mut backfills, mut is_outpaced) = (pin!(try_join_all(backfills)), false);
+            let mut available_at = Instant::now();
             let sent = loop {
-                match tokio::time::timeout(SHORT_ROUND, &mut backfills).await {
-                    Ok(sent) => break sent?,
+                if let Ok(sent) = tokio::time::timeout(SHORT_ROUND, &mut backfills).await {
+                    break sent?;
+                }
+                if cluster.unavailable_shards().is_empty() {
+                    available_at = Instant::now();
                     // Points arrive faster than they are backfilled, so waiting would only make the pause longer.
-                    Err(_) if has_doubled() => {
+                    if has_doubled() {
                         is_outpaced = true;
                         pause();
                     }
-                    Err(_) => {}
+                } else if available_at.elapsed() >= REJOIN_ABORT_AFTER {
+                    return Err(transient!("a shard has no leader, so this member stays isolated"));
                 }
             };
             points += sent.into_iter().sum::<u64>();

@@ -1,10 +1,12 @@
 //! Health, readiness and `can-stop` tell the truth, and the cluster works around a broken link or a lost shard.
 
+use super::ending::rows;
 use super::member::{Client, Member, REPLACED, SHARDS, name};
+use super::points::VISITORS;
 use super::scenes::{end, leader, open_with};
 use super::story::Story;
-use super::writers::write_lines;
-use engine::status::{ClusterStatus, Health, RecoverySource};
+use super::writers::{write, write_lines};
+use engine::status::{ClusterError, ClusterStatus, Health, RecoverySource, ShardRecovery};
 use futures::future::join_all;
 use std::fmt::Write;
 use std::time::{Duration, Instant};
@@ -214,58 +216,86 @@ fn full_disks_are_reported_and_writes_fail_with_the_reason() {
     });
 }
 
+/// Writes all points, then replaces members so quickly that the new ones join the control group but get no shard. Returns
+/// the third member.
+async fn lose_shards(replaced: usize) -> (Story, Client) {
+    let mut story = open_with(3, Sync::Always, None).await;
+    story.define_tasks().await.unwrap();
+    story.define_probes().await.unwrap();
+    story.write_all();
+    while story.writers.join_next().await.is_some() {}
+    assert!(story.catch_up().await);
+    let refusal = recover(&story.members[2].client().unwrap(), 0, true).await.unwrap_err();
+    assert!(refusal.to_string().contains("is not lost"), "{refusal}");
+
+    story.cluster.net.block_groups(1..=u64::from(SHARDS), [1, 2, 3].map(|id| id + REPLACED));
+    for at in 0..replaced {
+        story.wipe(at).await.unwrap();
+        let client = story.members[at].client().unwrap();
+        let uuid = uuid::Uuid::from_u64_pair(0, client.id).to_string();
+        until_async("its vote", async || {
+            let voters = status(&client).await.control.voters;
+            voters.len() == 3 && voters.contains(&uuid)
+        })
+        .await;
+        assert!(!is_ready(&client).await && !status(&client).await.healthy && !can_stop(&client, 3).await);
+    }
+    story.cluster.net.heal();
+    let third = story.members[2].client().unwrap();
+    until_async("the advice", async || {
+        status(&third).await.problems.iter().any(|problem| problem.advice == "kapacitorctl shard recover 0 1")
+    })
+    .await;
+    assert!(probe(&third).await.unwrap_err().contains("is lost"));
+    (story, third)
+}
+
+async fn recover(client: &Client, shard: u32, confirmed: bool) -> Result<ShardRecovery, ClusterError> {
+    client
+        .ask(move |engine| async move { engine.recover_shard(shard, confirmed).await })
+        .await
+        .expect("it runs")
+}
+
 #[test]
 fn a_lost_shard_is_named_and_recovered_from_its_last_replica() {
     super::scene(async || {
-        let mut story = open_with(3, Sync::Always, None).await;
-        story.define_tasks().await.unwrap();
-        story.define_probes().await.unwrap();
-        story.write_all();
-        while story.writers.join_next().await.is_some() {}
-        assert!(story.catch_up().await);
-        let survivor = story.members[2].client().unwrap();
-        let recover = |shard, confirmed| {
-            survivor.ask(move |engine| async move { engine.recover_shard(shard, confirmed).await })
-        };
-        assert!(recover(0, true).await.unwrap().unwrap_err().to_string().contains("is not lost"));
-
-        // The replacements join the control group, but get no shard before the next member is wiped.
-        story.cluster.net.block_groups(1..=u64::from(SHARDS), [1 + REPLACED, 2 + REPLACED]);
-        for at in [0, 1] {
-            story.wipe(at).await.unwrap();
-            let (client, uuid) =
-                (story.members[at].client().unwrap(), uuid::Uuid::from_u64_pair(0, story.members[at].id));
-            until_async("its vote", async || {
-                let voters = status(&survivor).await.control.voters;
-                voters.len() == 3 && voters.contains(&uuid.to_string())
-            })
-            .await;
-            assert!(
-                !is_ready(&client).await && !status(&survivor).await.healthy && !can_stop(&survivor, 3).await
-            );
-        }
-        story.cluster.net.heal();
-        until_async("the advice", async || {
-            status(&survivor)
-                .await
-                .problems
-                .iter()
-                .any(|problem| problem.advice == "kapacitorctl shard recover 0 1")
-        })
-        .await;
-        assert!(probe(&survivor).await.unwrap_err().contains("is lost"));
-
-        let plan = recover(0, false).await.unwrap().unwrap();
+        let (story, survivor) = lose_shards(2).await;
+        let plan = recover(&survivor, 0, false).await.unwrap();
         assert_eq!((&*plan.member, plan.source, plan.recovered), ("m3", RecoverySource::Voter, false));
         assert!(!health(&survivor).await.unwrap().failures.is_empty(), "a plan changes nothing");
-        recover(0, true).await.unwrap().unwrap();
+        recover(&survivor, 0, true).await.unwrap();
         let warned = Health {
             failures: Vec::new(),
             warnings: vec!["lost: shard 1; see kapacitorctl status".to_owned()],
         };
         until_async("one lost shard", async || health(&survivor).await.as_ref() == Some(&warned)).await;
-        recover(1, true).await.unwrap().unwrap();
+        recover(&survivor, 1, true).await.unwrap();
         until_async("a healthy cluster", async || status(&survivor).await.healthy).await;
         end(story).await;
+    });
+}
+
+#[test]
+fn a_shard_without_any_replica_restarts_empty_after_its_last_event() {
+    super::scene(async || {
+        let (story, client) = lose_shards(3).await;
+        for shard in 0..SHARDS {
+            assert_eq!(recover(&client, shard, true).await.unwrap().source, RecoverySource::Empty);
+        }
+        until_async("a healthy cluster", async || status(&client).await.healthy && is_ready(&client).await)
+            .await;
+        write(&client, 0, 0).await.unwrap();
+        until_async("only the new points", async || {
+            (rows(&client).await.ok()?["visits"].len() == VISITORS as usize).then_some(())
+        })
+        .await;
+        let asked = client.ask(|engine| async move {
+            let published = engine.catalog().taken_of(0).expect("it had events").index;
+            (published, engine.disk().0.first_index(1).expect("it has a log"))
+        });
+        let (published, first) = asked.await.unwrap();
+        assert!(published > 0 && first > published / 2, "the log was padded from {first} to {published}");
+        story.close().await;
     });
 }

@@ -116,7 +116,8 @@ impl Member {
         self.observations.lock().lost.contains(&shard)
     }
 
-    fn unavailable_shards(&self) -> Vec<u32> {
+    /// The shards for which no leader has accepted points lately.
+    pub fn unavailable_shards(&self) -> Vec<u32> {
         let probed = self.probed_peers();
         // Older builds send no reports. The local replica knows at least whether such a member leads.
         let has_old_leader = |shard: u32| {
@@ -217,15 +218,22 @@ impl Member {
         let places: BTreeMap<u32, ShardPlace> =
             self.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
         let has = |shard: &u32| {
-            let is_voter = places.get(shard).is_some_and(|place| place.voters.contains(&me));
-            let is_current = |replica: std::sync::Arc<GroupReplica>| {
-                is_isolated || self.is_lost(*shard) || replica.group.status().has_caught_up
+            let Some(place) = places.get(shard).filter(|place| place.voters.contains(&me)) else {
+                return false;
             };
-            is_voter && self.replica(*shard).is_some_and(is_current)
+            // Nobody can catch up with a shard that has no quorum, and the other shards need this member.
+            let has_quorum =
+                has_majority(&place.voters, |id| self.status_of(id) == Some(MemberStatus::Alive));
+            self.replica(*shard)
+                .is_some_and(|replica| is_isolated || !has_quorum || replica.group.status().has_caught_up)
         };
         let mine =
             (0..).zip(wanted).filter(|(_, (replicas, _))| replicas.contains(&me)).map(|(shard, _)| shard);
-        let missing: Vec<u32> = mine.filter(|shard| !has(shard)).collect();
+        let mut missing: Vec<u32> = mine.filter(|shard| !has(shard)).collect();
+        if is_isolated && places.keys().any(has) {
+            // Without quorum, the replicas of members that are down cannot move here.
+            missing.retain(|shard| places.get(shard).is_some_and(|place| place.replicas.contains(&me)));
+        }
         (!missing.is_empty()).then(|| format!("this member is still receiving {}", shard_list(&missing)))
     }
 

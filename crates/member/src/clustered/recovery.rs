@@ -9,10 +9,12 @@ use super::admin::cluster_error;
 use super::health::has_majority;
 use crate::calls::{Call, Envelope};
 use crate::membership::CALL_TIMEOUT;
-use catalog::Command;
+use crate::replica::Replica;
+use catalog::{Command, MemberStatus};
 use cluster::{MemberId, carrier::kind};
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
+use shard::taken::{loopback_index, loopback_sender};
 use status::{ClusterError, RecoverySource, ShardRecovery};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,15 +39,19 @@ pub struct ReplicaState {
 }
 
 impl Call for GetReplica {
-    type Response = Option<ReplicaState>;
+    /// The replica, and the last index of the shard from which a shard that the member leads has accepted loopback points.
+    type Response = (Option<ReplicaState>, u64);
     const ENVELOPE: Envelope = Envelope::Own(kind::REPLICA);
 }
 
 /// Restarts the receiver's replica as the only voter, in `term`. The response is false if it has no replica.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct ForceVoter {
-    shard: u32,
-    term: u64,
+    pub shard: u32,
+    pub term: u64,
+    /// For a shard without any replica: the index after which its new log starts. Events and loopback points of lower
+    /// indexes would count as duplicates.
+    pub empty_after: Option<u64>,
 }
 
 impl Call for ForceVoter {
@@ -55,11 +61,19 @@ impl Call for ForceVoter {
 
 pub(super) fn serve(member: &Arc<Member>) {
     let calls = &member.host.calls;
-    calls.serve(member, |member, GetReplica(shard)| async move { member.replica_state(shard).await });
+    calls.serve(member, |member, GetReplica(shard)| async move { member.describe(shard).await });
     calls.serve(member, |member, call: ForceVoter| async move { member.force_voter(&call) });
 }
 
 impl Member {
+    async fn describe(&self, shard: u32) -> (Option<ReplicaState>, u64) {
+        let last = |replica: &Arc<Replica>| {
+            replica.intake.with(|open| open.sequencer.last_of(loopback_sender(shard)))
+        };
+        let looped = self.host.replicas().iter().filter_map(last).max().unwrap_or_default();
+        (self.replica_state(shard).await, loopback_index(looped))
+    }
+
     async fn replica_state(&self, shard: u32) -> Option<ReplicaState> {
         let group = self.replica(shard)?.group.clone();
         let last = tokio::time::timeout(CALL_TIMEOUT, group.last_entry()).await.ok()?.ok()?;
@@ -74,27 +88,29 @@ impl Member {
 
     /// [`super::shards::reconcile_replicas`] restarts the replica, since nothing else may start or stop one.
     fn force_voter(&self, call: &ForceVoter) -> bool {
-        self.replica(call.shard)
-            .map(|replica| replica.forced_term.get_or_init(|| call.term).to_owned())
-            .is_some()
+        let Some(replica) = self.replica(call.shard) else { return false };
+        replica.forced.get_or_init(|| *call);
+        true
     }
 
-    /// The replicas of a shard on the members in `live`. Fails if one does not respond, since it may have the best replica.
+    /// The replicas of a shard on the members in `live`, and its last index that other shards know. Fails if one does not respond, since it may have the best replica.
     async fn replica_states(
         &self,
         shard: u32,
         live: &BTreeSet<MemberId>,
-    ) -> Result<BTreeMap<MemberId, ReplicaState>, ClusterError> {
+    ) -> Result<(BTreeMap<MemberId, ReplicaState>, u64), ClusterError> {
         let ask = async |id: MemberId| {
             let state = match id == self.me() {
-                true => Ok(self.replica_state(shard).await),
+                true => Ok(self.describe(shard).await),
                 false => self.membership().call(id, &GetReplica(shard), CALL_TIMEOUT).await,
             };
             let silent =
                 |why| format!("{} does not say what it has of shard {shard}: {why}", self.name_of(id));
-            state.map(|state| Some((id, state?))).map_err(|why| ClusterError::Unavailable(silent(why)))
+            state.map(|state| (id, state)).map_err(|why| ClusterError::Unavailable(silent(why)))
         };
-        Ok(try_join_all(live.iter().copied().map(ask)).await?.into_iter().flatten().collect())
+        let responses = try_join_all(live.iter().copied().map(ask)).await?;
+        let looped = responses.iter().map(|(_, (_, looped))| *looped).max().unwrap_or_default();
+        Ok((responses.into_iter().filter_map(|(id, (state, _))| Some((id, state?))).collect(), looped))
     }
 
     /// Plans the recovery of a shard, and carries it out if `confirmed`.
@@ -103,8 +119,9 @@ impl Member {
         let place = self.catalog().place(shard).cloned();
         let place = place.ok_or_else(|| ClusterError::Invalid(format!("there is no shard {shard}")))?;
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
-        let live: BTreeSet<MemberId> = members.iter().copied().filter(|id| self.is_seen(*id)).collect();
-        let states = self.replica_states(shard, &live).await?;
+        let is_live = |id: &MemberId| self.is_seen(*id) || self.status_of(*id) == Some(MemberStatus::Alive);
+        let live: BTreeSet<MemberId> = members.iter().copied().filter(is_live).collect();
+        let (states, looped) = self.replica_states(shard, &live).await?;
         if let Some(id) = place.voters.iter().find(|id| live.contains(id) && !states.contains_key(id)) {
             let name = self.name_of(*id);
             return Err(ClusterError::Unavailable(format!(
@@ -116,9 +133,13 @@ impl Member {
             ClusterError::Unavailable(format!("shard {shard} is not placed on a live member yet; try again"))
         };
         let (&source, best) = best.ok_or_else(unplaced)?;
-        let is_voter = best.electorates.iter().any(|voters| voters.contains(&source));
-        let can_elect = best.electorates.iter().all(|voters| has_majority(voters, |id| live.contains(&id)));
-        if states.values().any(|state| state.leads) || place.voters.is_empty() || is_voter && can_elect {
+        let votes =
+            |id: &MemberId, state: &ReplicaState| state.electorates.iter().any(|voters| voters.contains(id));
+        let candidate =
+            states.iter().filter(|(id, state)| votes(id, state)).max_by_key(|(_, state)| state.last);
+        let has_quorum = |voters: &BTreeSet<MemberId>| has_majority(voters, |id| live.contains(&id));
+        let can_elect = candidate.is_some_and(|(_, state)| state.electorates.iter().all(has_quorum));
+        if states.values().any(|state| state.leads) || place.voters.is_empty() || can_elect {
             return Err(ClusterError::Invalid(format!(
                 "shard {shard} is not lost: it has a leader, or can elect one"
             )));
@@ -128,7 +149,7 @@ impl Member {
             voters.filter(|id| members.contains(id) && !live.contains(id)).collect();
         let (kind, loses) = match best.last {
             None => (RecoverySource::Empty, "all state of its groups: windows, counters and joins"),
-            Some(_) if is_voter => {
+            Some(_) if votes(&source, best) => {
                 (RecoverySource::Voter, "the last writes, if only the lost replicas had them")
             }
             Some(_) => (RecoverySource::Partial, "all points that this replica had not copied yet"),
@@ -153,7 +174,9 @@ impl Member {
                 loses,
                 "recovering a lost shard on an operator's command"
             );
-            self.restart_shard(source, ForceVoter { shard, term }).await?;
+            let published = self.catalog().taken_of(shard).map_or(0, |last| last.index);
+            let empty_after = best.last.is_none().then(|| published.max(looped) + 1);
+            self.restart_shard(source, ForceVoter { shard, term, empty_after }).await?;
         }
         Ok(plan)
     }
@@ -166,7 +189,7 @@ impl Member {
         let begun = Instant::now();
         while is_forced && begun.elapsed() < RESTART_TIMEOUT {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let states = self.replica_states(call.shard, &BTreeSet::from([source])).await?;
+            let (states, _) = self.replica_states(call.shard, &BTreeSet::from([source])).await?;
             if states.values().any(|state| state.leads) {
                 return Ok(());
             }

@@ -1,6 +1,7 @@
 //! One member's replica of a shard: the group's log and the checkpoint. The pipeline runs only while the member leads.
 
 use super::checkpoint::{self, End, FULL};
+use super::recovery::ForceVoter;
 use crate::error::needs_newer_build;
 use crate::journal::{Journal, Proposed};
 use crate::replica::Replica;
@@ -37,8 +38,8 @@ pub struct GroupReplica {
     pub replica: Arc<Replica>,
     pub group: Group,
     pub saved: Arc<Saved>,
-    /// Set when the replica must restart as the only voter, in this term.
-    pub forced_term: OnceLock<u64>,
+    /// Set when the replica must restart as the only voter.
+    pub forced: OnceLock<ForceVoter>,
     /// Held from the request for a full checkpoint until it is sent. One checkpoint serves all replicas.
     saving_full: tokio::sync::Mutex<()>,
 }
@@ -303,7 +304,7 @@ impl GroupReplica {
             replica,
             group,
             saved,
-            forced_term: OnceLock::new(),
+            forced: OnceLock::new(),
             saving_full: tokio::sync::Mutex::default(),
         }
     }

@@ -96,7 +96,9 @@ impl Member {
         }
         let in_group = || {
             let status = self.groups.get(topic.group).map(|group| group.status()).unwrap_or_default();
-            status.voters.contains(&from) || status.learners.contains(&from)
+            // A shard may have been recovered without a removed voter, which must not revive the old group.
+            let is_barred = is_removed && topic.group != 0;
+            !is_barred && (status.voters.contains(&from) || status.learners.contains(&from))
         };
         let is_new = || !is_removed && (!has_cluster || self.is_seen_in_cluster(from));
         if (Groups::handles(topic.kind) || topic.kind == kind::RELAY) && (in_group() || is_new()) {

@@ -2,6 +2,7 @@
 
 use super::Member;
 use super::leadership::supervise;
+use super::recovery::ForceVoter;
 use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
 use crate::replica::Replica;
 use crate::wire::{self, Order};
@@ -12,9 +13,10 @@ use cluster::{Carrier, MemberId, Topic, carrier::kind};
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 use limits::Failure;
+use shard::changes::Changes;
 use shard::entry::group;
 use shard::feed::Feed;
-use shard::saved::prefix;
+use shard::saved::{POSITION, prefix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -59,9 +61,9 @@ async fn reconcile_shard(member: &Arc<Member>, shard: u32, place: &ShardPlace) {
             stop(member, &replica).await;
             delete_replica(member, shard).await;
         }
-        Some(replica) if replica.forced_term.get().is_some() => {
+        Some(replica) if let Some(&forced) = replica.forced.get() => {
             stop(member, &replica).await;
-            force_voter(member, shard, replica.forced_term.get().copied().unwrap_or_default()).await;
+            force_voter(member, forced).await;
         }
         Some(replica) if !mine => leave(member, &replica, place).await,
         _ => {}
@@ -140,10 +142,14 @@ async fn delete_replica(member: &Member, shard: u32) {
 }
 
 /// Makes the stopped replica the shard's only voter: see [`super::recovery`].
-async fn force_voter(member: &Member, shard: u32, term: u64) {
+async fn force_voter(member: &Member, ForceVoter { shard, term, empty_after }: ForceVoter) {
     let (recovery, me) = (member.host.recovery.clone(), member.me());
     let forced = tokio::task::spawn_blocking(move || {
-        raft::force_voter(&recovery.log, &recovery.state, group(shard), me, term).map_err(Failure::transient)
+        let position = raft::force_voter(&recovery.log, &recovery.state, group(shard), me, term, empty_after);
+        let Some(position) = position.map_err(Failure::transient)? else { return Ok(()) };
+        let mut checkpoint = Changes::default();
+        checkpoint.set(POSITION, position.encode());
+        recovery.state.write(&checkpoint.into_batch(shard), true).map_err(Failure::transient)
     });
     if let Err(why) = forced.await.map_err(Failure::permanent).flatten() {
         tracing::error!(shard, %why, "cannot recover a lost shard from this member's replica");
