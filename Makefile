@@ -1,6 +1,6 @@
 # make run           start the demo: a server, a task, this machine's CPU and memory, alerts
 # make test          the test suite; TESTS="engine/ wipe" selects tests by name
-# make test-all      also all cluster scenarios and the Docker and Terraform tests
+# make test-all      also all cluster scenarios and the Docker, Kubernetes and AWS tests
 # make upgrade-test  a rolling upgrade from the last release, under load
 # make soak          seeded faults on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak,
 #                    then `make simulate`
@@ -42,8 +42,7 @@ test: prerequisites-test
 	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py $(TESTS)
 
 test-all: prerequisites-test-all
-	@if terraform="$$($(PYTHON) tools/ci/tool.py --install terraform)"; then PATH="$$terraform:$$PATH"; fi; \
-		CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --all $(TESTS)
+	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --all $(TESTS)
 
 # Builds the binaries with the same features as `make test`, so that the two share their dependencies.
 upgrade-test: prerequisites-test

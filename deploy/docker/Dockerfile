@@ -26,7 +26,9 @@ RUN set -eu; \
     groupadd --system --gid 1000 kapacitor; \
     useradd --uid 1000 --gid kapacitor --no-create-home \
         --home-dir /var/lib/kapacitor --shell /usr/sbin/nologin kapacitor; \
-    install -d -o kapacitor -g kapacitor /var/lib/kapacitor /etc/kapacitor; \
+    install -d -o kapacitor -g kapacitor /etc/kapacitor; \
+    # OpenShift runs containers as an arbitrary user in group 0.
+    install -d -o kapacitor -g root -m 775 /var/lib/kapacitor; \
     # The server may run as the owner of a folder of the host.
     install -d -m 1777 /var/log/kapacitor; \
     echo '[ -z "$BASH_VERSION" ] || . /usr/share/bash-completion/completions/kapacitor' >/etc/profile.d/kapacitor.sh

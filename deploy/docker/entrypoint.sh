@@ -36,6 +36,13 @@ if [ "$(id -u)" -ne 0 ] || [ "${KAPACITOR_AS_ROOT:-}" = true ]; then
     exec "$@"
 fi
 
+# Switching users needs CAP_SETGID and CAP_SETUID, bits 6 and 7.
+capabilities="$(sed -n 's/^CapEff:[[:space:]]*//p' /proc/self/status)"
+if [ $((0x$capabilities & 0xc0)) -ne $((0xc0)) ]; then
+    echo "Cannot switch from root to the user kapacitor without the capabilities SETUID and SETGID: start the container as that user, with --user 1000:1000." >&2
+    exit 1
+fi
+
 # The server works in its data directory, and other commands in the folder that `docker run -w` names. If that folder is
 # closed to the user kapacitor, it is one of the host: its owner runs the command, and owns the files that it makes. For
 # root's folders that is root without capabilities, who cannot do more than an ordinary user with files of his own.

@@ -31,7 +31,8 @@ def is_python(path: Path) -> bool:
 
 
 def is_test(path: Path) -> bool:
-    return path.stem.startswith("test_") or path.stem.endswith("_test") or "tests" in path.parts
+    is_among_tests = "tests" in path.parts and "harness" not in path.parts
+    return path.stem.startswith("test_") or path.stem.endswith("_test") or is_among_tests
 
 
 def import_root(path: Path) -> Path:

@@ -1,14 +1,14 @@
 #!/bin/sh
 # Installs what the build needs beside a Rust toolchain: a C++ compiler for RocksDB, and libclang, which
 # reads its header. The tests also need nft, with which they cut members off from each other, InfluxDB,
-# Python for agents of user-defined functions, receivers of alerts (mail, Kafka, MQTT, SNMP), amtool, kubectl, the AWS
-# command line, collectd and Prometheus, which send points, and debootstrap for machines to install packages on. Where
+# Python for agents of user-defined functions, receivers of alerts (mail, Kafka, MQTT, SNMP), amtool,
+# collectd and Prometheus, which send points, and debootstrap for machines to install packages on. Where
 # these cannot be installed, the tests that need them are skipped.
 #
 # usage: prerequisites.sh                  for a build
 #        prerequisites.sh lint             also for the linters (tool.py pins their versions)
 #        prerequisites.sh test             also for `make test`
-#        prerequisites.sh test-all         also for `make test-all`: Docker and Terraform
+#        prerequisites.sh test-all         also for `make test-all`: Docker, Kubernetes, Helm, Terraform and moto
 #        prerequisites.sh missing [ROOT]   only prints the packages that a build misses; libraries are
 #                                          looked for below ROOT
 set -eu
@@ -94,8 +94,6 @@ if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || wanted="$wanted python3-aiosmtpd"
     /usr/bin/python3 -c 'import confluent_kafka' 2>/dev/null || wanted="$wanted python3-confluent-kafka"
     command -v mosquitto_sub >/dev/null 2>&1 || wanted="$wanted mosquitto-clients"
-    command -v kubectl >/dev/null 2>&1 || wanted="$wanted kubernetes-client"
-    command -v aws >/dev/null 2>&1 || wanted="$wanted awscli"
     for program in curl debootstrap mosquitto openssl shellcheck snmptrapd; do
         PATH="$PATH:/usr/sbin:/sbin" command -v "$program" >/dev/null 2>&1 || wanted="$wanted $program"
     done
@@ -109,14 +107,14 @@ if [ "$mode" = test-all ]; then
     if ! timeout 10 docker version >/dev/null 2>&1; then
         PATH="$PATH:/usr/sbin:/sbin" command -v dockerd >/dev/null 2>&1 || wanted="$wanted docker.io"
         PATH="$PATH:/usr/sbin:/sbin" command -v iptables >/dev/null 2>&1 || wanted="$wanted iptables"
-        PATH="$PATH:/usr/sbin:/sbin" command -v ip >/dev/null 2>&1 || wanted="$wanted iproute2"
     fi
+    PATH="$PATH:/usr/sbin:/sbin" command -v ip >/dev/null 2>&1 || wanted="$wanted iproute2"
+    command -v aws >/dev/null 2>&1 || wanted="$wanted awscli"
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null 2>&1 || wanted="$wanted docker-compose"
 fi
 
-# Installs what the tests of deploy/terraform import: a parser, and gRPC to answer terraform in place of a provider. Also
-# OpenTelemetry's SDK, which sends metrics to the server, schemathesis, which sends requests of all kinds to the API, and pygls, which
-# is an editor for the language server.
+# Installs what tests import: a parser for Terraform files, gRPC and OpenTelemetry's SDK, which send metrics to the server,
+# schemathesis, which generates API requests, and pygls, a client for the language server.
 install_python_packages() {
     folder="$HOME/.cache/farad/python"
     PYTHONPATH="$folder" python3 -c 'import hcl2, grpc, opentelemetry.exporter.otlp.proto.grpc, schemathesis, pygls' 2>/dev/null ||
@@ -133,7 +131,9 @@ finish() {
         test) install_python_packages ;;
         test-all)
             install_python_packages
-            python3 -B "$tool" --install terraform >/dev/null || echo "Tests that need terraform are skipped." >&2
+            for name in etcd kubernetes-client kubernetes-helm kubernetes-server moto terraform terraform-provider-aws; do
+                python3 -B "$tool" --install "$name" >/dev/null || echo "Tests that need $name are skipped." >&2
+            done
             ;;
     esac
     exit 0

@@ -20,7 +20,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("filters", nargs="*", metavar="FILTER", help="run only the tests whose name contains one of these")
-    add("--all", action="store_true", help="also run the long scenarios and the Docker and Terraform tests")
+    add("--all", action="store_true", help="also run the long scenarios and the Docker, Kubernetes and AWS tests")
     add("--list", action="store_true", help="print the names of the selected tests instead of running them")
     # Most tests wait for timers or other processes, so there are more of them than cores.
     add("--jobs", type=positive, default=min(cores + 1, 8), help="programs at a time (default: %(default)s)")

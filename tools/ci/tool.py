@@ -3,6 +3,7 @@
 
 usage: tool.py NAME [ARGUMENT...]    run it
        tool.py --install NAME...     print the directory of each program
+       tool.py --find NAME           print the tool's installation directory; exit status 1 if it is not installed
 """
 
 import asyncio
@@ -14,36 +15,53 @@ import subprocess
 import sys
 from pathlib import Path
 
-FROM_PYPI = {"ruff": "0.17.8", "mypy": "2.5.0", "py-rattler": "0.28.0"}
+FROM_PYPI = {"ruff": "0.17.8", "mypy": "2.5.0", "py-rattler": "0.28.0", "moto": "5.2.7"}
+PYPI_EXTRAS = {"moto": "[server]"}
 # Native programs that Debian lacks. These builds need neither Node.js nor minutes of compiling.
-FROM_CONDA_FORGE = {"biome": "2.4.10", "cargo-deny": "0.19.0", "terraform": "1.15.5"}
+FROM_CONDA_FORGE = {
+    "biome": "2.4.10",
+    "cargo-deny": "0.19.0",
+    "etcd": "3.4.16",
+    "kubernetes-client": "1.34.3",
+    "kubernetes-helm": "4.2.0",
+    "kubernetes-server": "1.34.3",
+    "terraform": "1.15.5",
+    "terraform-provider-aws": "6.46.0",
+}
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "farad/tools"
 
 
-def install(name: str) -> Path:
-    """Returns the directory into which the tool is installed."""
+def prefix_of(name: str) -> Path:
+    """The directory into which the tool is installed."""
     if name in FROM_PYPI:
-        version, fetch = FROM_PYPI[name], install_from_pypi
-        prefix = CACHE / f"{name}-{version}-{sys.implementation.cache_tag}"
-    elif name in FROM_CONDA_FORGE:
-        version, fetch = FROM_CONDA_FORGE[name], install_from_conda_forge
-        prefix = CACHE / f"{name}-{version}"
-    else:
-        sys.exit(f"{name} is not a pinned tool; these are: {', '.join(FROM_PYPI | FROM_CONDA_FORGE)}")
+        return CACHE / f"{name}-{FROM_PYPI[name]}-{sys.implementation.cache_tag}"
+    if name in FROM_CONDA_FORGE:
+        return CACHE / f"{name}-{FROM_CONDA_FORGE[name]}"
+    sys.exit(f"{name} is not a pinned tool; these are: {', '.join(FROM_PYPI | FROM_CONDA_FORGE)}")
+
+
+def is_installed(name: str) -> bool:
+    return (prefix_of(name) / ".complete").exists()
+
+
+def install(name: str) -> Path:
+    """Installs the tool if necessary, and returns its directory."""
+    prefix, version = prefix_of(name), (FROM_PYPI | FROM_CONDA_FORGE)[name]
+    fetch = install_from_pypi if name in FROM_PYPI else install_from_conda_forge
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (prefix / ".complete").exists():
+        if not is_installed(name):
             print(f"Installing {name} {version} into {prefix}", file=sys.stderr)
             shutil.rmtree(prefix, ignore_errors=True)
-            fetch(f"{name}=={version}", prefix)
+            fetch(f"{name}{PYPI_EXTRAS.get(name, '')}=={version}", prefix)
             (prefix / ".complete").touch()
     return prefix
 
 
 def install_from_pypi(requirement: str, prefix: Path) -> None:
-    command = [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(prefix), requirement]
+    command = [sys.executable, "-m", "pip", "install", "--quiet", "--no-warn-conflicts", "--target", str(prefix), requirement]
     subprocess.run(command, env=os.environ | {"PIP_ROOT_USER_ACTION": "ignore"}, stdout=sys.stderr, check=True)
 
 
@@ -74,6 +92,9 @@ def main(arguments: list[str]) -> int:
     if not arguments or arguments[0] in ("-h", "--help"):
         print(__doc__, file=sys.stderr)
         return 2
+    if arguments[0] == "--find" and len(arguments) == 2:
+        print(prefix_of(arguments[1]))
+        return 0 if is_installed(arguments[1]) else 1
     if arguments[0] != "--install":
         return run(arguments[0], arguments[1:])
     for name in arguments[1:]:

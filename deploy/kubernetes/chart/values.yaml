@@ -1,16 +1,26 @@
-# The names are those of InfluxData's chart. What it does not have stands at the end.
+# Names follow InfluxData's chart where it has the value. These defaults give an API without a password the right to scale
+# workloads in all namespaces: in production, also pass values-production.yaml.
 
 image:
   repository: farad
   tag: latest
   pullPolicy: IfNotPresent
 
+# For a private registry: [{name: my-registry}]
+imagePullSecrets: []
+
+# Number of members: 1, 3 or 5. Lowering it removes members from the cluster; 0 only stops them.
+replicaCount: 3
+
+namespaceOverride: ""
+
 service:
   type: ClusterIP
+  annotations: {}
 
 persistence:
   enabled: true
-  # "-" for no class, which disables dynamic provisioning. Without a value the cluster's default.
+  # "-" for no class, which disables dynamic provisioning. Empty: the cluster's default.
   storageClass: ""
   accessMode: ReadWriteOnce
   size: 8Gi
@@ -25,28 +35,94 @@ resources:
     memory: 2Gi
     cpu: 2
 
-# Variables for the members, such as KAPACITOR_SLACK_0_ENABLED: true.
+# --- Configuration
+
+# Environment variables, such as KAPACITOR_SLACK_0_ENABLED: true. They override those that the chart sets.
 envVars: {}
 
-# The InfluxDB that is subscribed to, queried and written to. Without it none is used.
+# Environment variables from Secrets and ConfigMaps: [{secretRef: {name: slack}}]
+envFrom: []
+
+# The text of a kapacitor.conf, which replaces the image's. Environment variables override it.
+config: ""
+
+# Further arguments of kapacitord: [-blacklist-cidrs, 169.254.0.0/16]
+extraArgs: []
+
+# Further volumes of the pod, and their mounts in the server's container.
+extraVolumes: []
+extraVolumeMounts: []
+
+# The InfluxDB to subscribe to, query and write to. Empty: none, unless `config` has an [[influxdb]] section.
 influxURL: ""
 
-# A secret with the keys influxdb-user and influxdb-password.
+# A Secret with the keys influxdb-user and influxdb-password.
 existingSecret: ""
 
+# --- Security
+
+# The secret that members authenticate each other with: at least 32 random characters. Empty: generated at installation.
+sharedSecret: ""
+
+# Instead, a Secret with the key shared-secret.
+existingSharedSecret: ""
+
+auth:
+  # Requires a user for the API, and creates the user admin.
+  enabled: false
+  # A Secret with the key admin-password. Empty: the chart generates the Secret NAME-admin.
+  existingSecret: ""
+
+# Kinds of handlers that tasks must not use, such as exec, log and sideload.
+disableHandlers: []
+
+networkPolicy:
+  # Opens the cluster ports to members only, and the API to the release's namespace.
+  enabled: false
+  # Further peers that may use the API: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+  apiFrom: []
+  # Further ingress rules, for example for input ports.
+  extraIngress: []
+
 rbac:
-  # Allows k8sAutoscale to scale.
+  # Allows k8sAutoscale to scale workloads.
   create: true
-  # Only in the release's own namespace.
+  # Grants rights only in the release's namespace.
   namespaced: false
+  # Also allows scrapers to discover pods, services and endpoints, and nodes unless `namespaced` is set.
+  discovery: false
 
 serviceAccount:
   create: true
   name: ""
   annotations: {}
 
-# Beside each member: copies files for sideload() from config maps with a label to a folder, and has them read.
+# These replace the defaults, which run as 1000:1000 and meet the `restricted` pod security level.
+podSecurityContext: {}
+securityContext: {}
+
+# --- Pods
+
+nodeSelector: {}
+tolerations: []
+# Replaces the default, which prefers a different node for each member.
+affinity: {}
+topologySpreadConstraints: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+# A stopping pod waits until the cluster can spare it, for at most this time minus 35 seconds for the shutdown itself.
+terminationGracePeriodSeconds: 60
+
+# These replace the default probes.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+
+# Copies files for sideload() from labelled ConfigMaps into each member's pod, and reloads them.
 sidecar:
+  # With auth.enabled, use 0.1.132 or later, which can log in.
   image: kiwigrid/k8s-sidecar:0.1.116
   imagePullPolicy: IfNotPresent
   resources: {}
@@ -54,14 +130,6 @@ sidecar:
   sideload:
     enabled: false
     label: kapacitor_sideload
-    # ALL for all namespaces. Without a value the release's own.
+    # ALL for all namespaces. Empty: the release's namespace.
     searchNamespace: ""
     folder: /var/lib/kapacitor/sideload
-
-namespaceOverride: ""
-
-# Members: 1, 3 or 5.
-replicaCount: 3
-
-# By which members know each other: 32 random characters or more. Without it one is made at the first installation.
-sharedSecret: ""

@@ -12,10 +12,18 @@ spec:
       labels: {app: app}
     spec:
       enableServiceLinks: false
+      securityContext:
+        runAsUser: 1000
+        runAsGroup: 1000
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: app
           image: farad
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           args: [farad-demo, app, -listen, ":8000", -url, "http://kapacitor:9092", -replicaset, app]
           ports:
             - containerPort: 8000

@@ -43,10 +43,18 @@ spec:
     spec:
       serviceAccountName: kapacitor
       enableServiceLinks: false
+      securityContext:
+        runAsUser: 1000
+        runAsGroup: 1000
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kapacitor
           image: farad
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           env:
             - {name: KAPACITOR_KUBERNETES_ENABLED, value: "true"}
             - {name: KAPACITOR_KUBERNETES_IN_CLUSTER, value: "true"}

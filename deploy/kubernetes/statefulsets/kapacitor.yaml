@@ -75,7 +75,12 @@ spec:
       enableServiceLinks: false
       # A stop hands leadership over first.
       terminationGracePeriodSeconds: 60
-      securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
+      securityContext:
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -88,6 +93,9 @@ spec:
         - name: kapacitor
           image: farad
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           env:
             - name: POD_NAME
               valueFrom:
@@ -106,8 +114,17 @@ spec:
             - {containerPort: 9090, protocol: UDP}
             - {containerPort: 9091}
             - {containerPort: 9092}
+          startupProbe:
+            exec: {command: [/healthcheck.sh]}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 900
+          livenessProbe:
+            exec: {command: [/healthcheck.sh]}
+            timeoutSeconds: 5
+            failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /health, port: 9092}
+            httpGet: {path: /ready, port: 9092}
             periodSeconds: 2
           volumeMounts:
             - {name: data, mountPath: /var/lib/kapacitor}

@@ -39,7 +39,11 @@ DEFERRALS = [
     # These start a Docker engine, which changes the network devices and firewall rules of the machine.
     Deferral("cluster-tests/docker::*", "needs Docker", exclusive=True),
     Deferral("exporter/*::containers::*", "needs Docker", exclusive=True),
-    Deferral("deploy/terraform/tests/test_terraform.py::Terraform.*", "needs Terraform"),
+    Deferral("deploy/tests/test_aws.py::*", "needs Terraform and moto"),
+    Deferral("deploy/tests/test_terraform.py::*", "needs Terraform and moto"),
+    Deferral("deploy/tests/test_chart_templates.py::*", "needs Kubernetes"),
+    Deferral("deploy/tests/test_helm.py::*", "needs Kubernetes"),
+    Deferral("deploy/tests/test_tutorial.py::Tutorial.*", "needs Kubernetes"),
 ]
 NEVER_DEFERRED = {f"cluster-tests/scenarios::{name}" for name in [*QUICK_SCENARIOS.values(), "soak"]}
 

@@ -1,25 +1,69 @@
+{{- /*
+`helm upgrade --reuse-values` does not supply the defaults of values that the installed chart lacked, so templates must
+tolerate their absence: (.Values.auth).enabled.
+*/ -}}
+
+{{- /* A StatefulSet's name has at most 52 characters. The hash keeps shortened names distinct. */ -}}
 {{- define "kapacitor.name" -}}
-{{- if contains .Chart.Name .Release.Name }}{{ .Release.Name }}{{ else }}{{ .Release.Name }}-{{ .Chart.Name }}{{ end }}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) }}
+{{- if gt (len $name) 52 }}{{ trunc 43 $name | trimSuffix "." }}-{{ sha256sum $name | trunc 8 }}{{ else }}{{ $name }}{{ end }}
 {{- end }}
 
 {{- define "kapacitor.namespace" -}}
 {{- .Values.namespaceOverride | default .Release.Namespace }}
 {{- end }}
 
+{{- /* The DNS name of all members. Each has a name below it. */ -}}
+{{- define "kapacitor.domain" -}}
+{{ include "kapacitor.name" . }}-members.{{ include "kapacitor.namespace" . }}
+{{- end }}
+
 {{- define "kapacitor.account" -}}
 {{- .Values.serviceAccount.name | default (ternary (include "kapacitor.name" .) "default" .Values.serviceAccount.create) }}
 {{- end }}
 
-{{- define "kapacitor.selector" -}}
-app.kubernetes.io/name: {{ .Chart.Name }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+{{- define "kapacitor.adminSecret" -}}
+{{- .Values.auth.existingSecret | default (printf "%s-admin" (include "kapacitor.name" .)) }}
 {{- end }}
 
+{{- define "kapacitor.selector" -}}
+app.kubernetes.io/name: {{ .Chart.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "kapacitor.labels" -}}
+{{ include "kapacitor.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end }}
+
+{{- /* Takes the root context and a suffix for the name. */ -}}
 {{- define "kapacitor.metadata" -}}
-name: {{ include "kapacitor.name" . }}
-namespace: {{ include "kapacitor.namespace" . }}
+{{- $root := first . -}}
+name: {{ include "kapacitor.name" $root }}{{ last . }}
+namespace: {{ include "kapacitor.namespace" $root | quote }}
 labels:
-  {{- include "kapacitor.selector" . | nindent 2 }}
-  app.kubernetes.io/managed-by: {{ .Release.Service }}
-  helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+  {{- include "kapacitor.labels" $root | nindent 2 }}
+{{- end }}
+
+{{- /* The Base64 value of a key in an existing Secret, or a new random one. Takes the root context, the name and the key. */ -}}
+{{- define "kapacitor.stableSecret" -}}
+{{- $existing := lookup "v1" "Secret" (include "kapacitor.namespace" (first .)) (index . 1) }}
+{{- dig "data" (last .) "" $existing | default (randAlphaNum 48 | b64enc) }}
+{{- end }}
+
+{{- /* The entries of a dictionary that are not empty, as YAML. */ -}}
+{{- define "kapacitor.optional" -}}
+{{- range $key, $value := . }}
+{{- if $value }}
+{{ dict $key $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Not empty if an object from `lookup` belongs to this release. Takes the root context and the object. */ -}}
+{{- define "kapacitor.owns" -}}
+{{- $release := (first .).Release }}
+{{- $annotations := dig "metadata" "annotations" dict (last .) }}
+{{- if and (eq (get $annotations "meta.helm.sh/release-name") $release.Name) (eq (get $annotations "meta.helm.sh/release-namespace") $release.Namespace) }}true{{ end }}
 {{- end }}

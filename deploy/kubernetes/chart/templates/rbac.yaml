@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "kapacitor.account" . }}
-  namespace: {{ include "kapacitor.namespace" . }}
+  namespace: {{ include "kapacitor.namespace" . | quote }}
   {{- with .Values.serviceAccount.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
@@ -12,18 +12,37 @@ metadata:
 {{- end }}
 {{- if .Values.rbac.create }}
 {{- $prefix := ternary "" "Cluster" .Values.rbac.namespaced }}
-# What k8sAutoscale needs.
+{{- $name := include "kapacitor.name" . }}
+{{- /* Cluster-wide names include the namespace, unless the release already has a ClusterRole without it. */}}
+{{- if and $prefix (not (include "kapacitor.owns" (list . (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" $name)))) }}
+{{- $name = printf "%s:%s" $name (include "kapacitor.namespace" .) }}
+{{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $prefix }}Role
 metadata:
-  {{- include "kapacitor.metadata" . | nindent 2 }}
+  name: {{ $name }}
+  {{- if not $prefix }}
+  namespace: {{ include "kapacitor.namespace" . | quote }}
+  {{- end }}
+  labels:
+    {{- include "kapacitor.labels" . | nindent 4 }}
 rules:
+  # For k8sAutoscale.
   - apiGroups: [apps]
     resources: [deployments/scale, replicasets/scale, statefulsets/scale]
     verbs: [get, patch]
   - apiGroups: [""]
     resources: [replicationcontrollers/scale]
     verbs: [get, patch]
+  {{- if .Values.rbac.discovery }}
+  # For scrape target discovery.
+  - apiGroups: [""]
+    resources: [pods, services, endpoints{{ if $prefix }}, nodes{{ end }}]
+    verbs: [list]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list]
+  {{- end }}
   {{- if .Values.sidecar.sideload.enabled }}
   - apiGroups: [""]
     resources: [configmaps]
@@ -33,13 +52,18 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $prefix }}RoleBinding
 metadata:
-  {{- include "kapacitor.metadata" . | nindent 2 }}
+  name: {{ $name }}
+  {{- if not $prefix }}
+  namespace: {{ include "kapacitor.namespace" . | quote }}
+  {{- end }}
+  labels:
+    {{- include "kapacitor.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: {{ $prefix }}Role
-  name: {{ include "kapacitor.name" . }}
+  name: {{ $name }}
 subjects:
   - kind: ServiceAccount
     name: {{ include "kapacitor.account" . }}
-    namespace: {{ include "kapacitor.namespace" . }}
+    namespace: {{ include "kapacitor.namespace" . | quote }}
 {{- end }}

@@ -1,7 +1,8 @@
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "kapacitor.metadata" . | nindent 2 }}
+  {{- include "kapacitor.metadata" (list . "") | nindent 2 }}
+  {{- include "kapacitor.optional" (dict "annotations" .Values.service.annotations) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
   selector:
@@ -9,12 +10,11 @@ spec:
   ports:
     - {name: api, port: 9092}
 ---
-# The names of the members, also of those that are not ready: they must find each other first.
+# Resolves the names of all members, including unready ones, which must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "kapacitor.name" . }}-members
-  namespace: {{ include "kapacitor.namespace" . }}
+  {{- include "kapacitor.metadata" (list . "-members") | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -28,7 +28,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  {{- include "kapacitor.metadata" . | nindent 2 }}
+  {{- include "kapacitor.metadata" (list . "") | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:

@@ -1,16 +1,17 @@
 {{- $name := include "kapacitor.name" . }}
 {{- $persistence := .Values.persistence }}
+{{- $grace := .Values.terminationGracePeriodSeconds | default 60 | int }}
 {{- if and $persistence.existingClaim (gt (int .Values.replicaCount) 1) }}
 {{- fail "persistence.existingClaim is for one member: each needs a volume of its own" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "kapacitor.metadata" . | nindent 2 }}
+  {{- include "kapacitor.metadata" (list . "") | nindent 2 }}
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ .Values.replicaCount }}
-  # They wait for each other, so none can wait for another to be ready.
+  # Members wait for each other at a cold start, so they must not wait for each other's readiness.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -18,14 +19,21 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "kapacitor.selector" . | nindent 8 }}
+        {{- merge (include "kapacitor.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+      {{- with .Values.config }}
+      {{- $_ := set $annotations "checksum/config" (sha256sum .) }}
+      {{- end }}
+      {{- include "kapacitor.optional" (dict "annotations" $annotations) | nindent 6 }}
     spec:
       serviceAccountName: {{ include "kapacitor.account" . }}
-      enableServiceLinks: false
-      # A stop hands leadership over first.
-      terminationGracePeriodSeconds: 60
-      securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
+      terminationGracePeriodSeconds: {{ $grace }}
+      {{- include "kapacitor.podSettings" . | nindent 6 }}
+      {{- include "kapacitor.optional" (dict "topologySpreadConstraints" .Values.topologySpreadConstraints) | nindent 6 }}
       affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
@@ -34,65 +42,73 @@ spec:
                 labelSelector:
                   matchLabels:
                     {{- include "kapacitor.selector" . | nindent 20 }}
+        {{- end }}
       containers:
         - name: kapacitor
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
-            - name: KAPACITOR_HOSTNAME
-              value: $(POD_NAME).{{ $name }}-members.{{ include "kapacitor.namespace" . }}
-            - {name: KAPACITOR_CLUSTER_ENABLED, value: "true"}
-            - name: KAPACITOR_CLUSTER_PEERS
-              value: "{{ $name }}-members.{{ include "kapacitor.namespace" . }}:9090"
-            - name: KAPACITOR_CLUSTER_BOOTSTRAP_EXPECT
-              value: {{ .Values.replicaCount | quote }}
-            - name: KAPACITOR_CLUSTER_SHARED_SECRET
-              valueFrom:
-                secretKeyRef: {name: {{ $name }}-members, key: shared-secret}
-            - {name: KAPACITOR_KUBERNETES_ENABLED, value: "true"}
-            - {name: KAPACITOR_KUBERNETES_IN_CLUSTER, value: "true"}
-            {{- if .Values.influxURL }}
-            - name: KAPACITOR_INFLUXDB_0_URLS_0
-              value: {{ .Values.influxURL | quote }}
-            # InfluxDB writes to whichever member is there.
-            - name: KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME
-              value: {{ $name }}.{{ include "kapacitor.namespace" . }}
-            {{- else }}
-            - {name: KAPACITOR_INFLUXDB_0_ENABLED, value: "false"}
+          {{- include "kapacitor.containerSettings" . | nindent 10 }}
+          {{- if or .Values.disableHandlers .Values.extraArgs }}
+          args:
+            - kapacitord
+            {{- with .Values.disableHandlers }}
+            - -disable-handlers={{ join "," . }}
             {{- end }}
-            {{- with .Values.existingSecret }}
-            - name: KAPACITOR_INFLUXDB_0_USERNAME
-              valueFrom:
-                secretKeyRef: {name: {{ . }}, key: influxdb-user}
-            - name: KAPACITOR_INFLUXDB_0_PASSWORD
-              valueFrom:
-                secretKeyRef: {name: {{ . }}, key: influxdb-password}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
             {{- end }}
-            {{- range $variable, $value := .Values.envVars }}
-            - name: {{ $variable }}
-              value: {{ $value | quote }}
-            {{- end }}
+          {{- end }}
+          {{- include "kapacitor.env" (list . (include "kapacitor.memberVariables" .)) | nindent 10 }}
           ports:
             - {name: gossip, containerPort: 9090, protocol: UDP}
             - {name: members, containerPort: 9091}
             - {name: api, containerPort: 9092}
-          readinessProbe:
-            httpGet: {path: /health, port: api}
+          # The image's health check requests /kapacitor/v1/ping. Unlike httpGet, it also works with authentication.
+          startupProbe:
+            {{- with .Values.startupProbe }}
+            {{- toYaml . | nindent 12 }}
+            {{- else }}
+            exec: {command: [/healthcheck.sh]}
             periodSeconds: 2
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
+            timeoutSeconds: 5
+            # 30 minutes for recovery or a format migration.
+            failureThreshold: 900
+            {{- end }}
+          livenessProbe:
+            {{- with .Values.livenessProbe }}
+            {{- toYaml . | nindent 12 }}
+            {{- else }}
+            exec: {command: [/healthcheck.sh]}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            {{- end }}
+          readinessProbe:
+            {{- with .Values.readinessProbe }}
+            {{- toYaml . | nindent 12 }}
+            {{- else }}
+            exec: {command: [bash, /etc/kapacitor-chart/scripts/ready.sh]}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            {{- end }}
+          lifecycle:
+            preStop:
+              exec: {command: [bash, /etc/kapacitor-chart/scripts/pre-stop.sh, {{ sub $grace 35 | quote }}]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kapacitor}
+            - {name: chart-scripts, mountPath: /etc/kapacitor-chart/scripts}
+            {{- if .Values.config }}
+            - {name: chart-config, mountPath: /etc/kapacitor-chart/config}
+            {{- end }}
             {{- if .Values.sidecar.sideload.enabled }}
             - {name: sideload, mountPath: {{ .Values.sidecar.sideload.folder | quote }}}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
         {{- if .Values.sidecar.sideload.enabled }}
         - name: sideload
           image: {{ .Values.sidecar.image | quote }}
           imagePullPolicy: {{ .Values.sidecar.imagePullPolicy }}
+          {{- include "kapacitor.containerSecurity" . | nindent 10 }}
           env:
             - {name: LABEL, value: {{ .Values.sidecar.sideload.label | quote }}}
             - {name: FOLDER, value: {{ .Values.sidecar.sideload.folder | quote }}}
@@ -102,13 +118,24 @@ spec:
             - {name: SKIP_TLS_VERIFY, value: {{ .Values.sidecar.skipTlsVerify | quote }}}
             - {name: REQ_METHOD, value: POST}
             - {name: REQ_URL, value: "http://localhost:9092/kapacitor/v1/sideload/reload"}
+            {{- if (.Values.auth).enabled }}
+            - {name: REQ_USERNAME, value: admin}
+            - name: REQ_PASSWORD
+              valueFrom:
+                secretKeyRef: {name: {{ include "kapacitor.adminSecret" . | quote }}, key: admin-password}
+            {{- end }}
           resources:
             {{- toYaml .Values.sidecar.resources | nindent 12 }}
           volumeMounts:
             - {name: sideload, mountPath: {{ .Values.sidecar.sideload.folder | quote }}}
         {{- end }}
-      {{- if or .Values.sidecar.sideload.enabled (not $persistence.enabled) $persistence.existingClaim }}
       volumes:
+        - name: chart-scripts
+          configMap: {name: {{ $name }}-scripts}
+        {{- if .Values.config }}
+        - name: chart-config
+          secret: {secretName: {{ $name }}-config}
+        {{- end }}
         {{- if .Values.sidecar.sideload.enabled }}
         - {name: sideload, emptyDir: {}}
         {{- end }}
@@ -118,7 +145,9 @@ spec:
         - name: data
           persistentVolumeClaim: {claimName: {{ $persistence.existingClaim }}}
         {{- end }}
-      {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   {{- if and $persistence.enabled (not $persistence.existingClaim) }}
   volumeClaimTemplates:
     - metadata:

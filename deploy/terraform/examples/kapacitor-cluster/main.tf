@@ -25,6 +25,8 @@ module "kapacitor_cluster" {
   cluster_name = var.cluster_name
   cluster_size = 3
 
+  require_readiness = var.require_readiness
+
   user_data = templatefile("${path.module}/user-data.sh", {
     region           = var.region
     secret_parameter = var.secret_parameter

@@ -19,6 +19,12 @@ variable "client_cidr_blocks" {
   default     = []
 }
 
+variable "require_readiness" {
+  description = "Terminate new instances that never report readiness. See the module's variable."
+  type        = bool
+  default     = false
+}
+
 variable "secret_parameter" {
   description = "The SSM parameter that holds the secret of the members, a SecureString."
   type        = string

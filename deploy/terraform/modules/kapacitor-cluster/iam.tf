@@ -1,4 +1,4 @@
-# What run-kapacitor asks AWS to find the other members. Attach further policies to the output iam_role_id.
+# The permissions that run-kapacitor needs. Attach further policies to the output iam_role_id.
 
 resource "aws_iam_role" "kapacitor" {
   name_prefix = "${var.cluster_name}-"
@@ -28,6 +28,23 @@ resource "aws_iam_role_policy" "find_members" {
         "ec2:DescribeInstances",
         "ec2:DescribeTags",
         "autoscaling:DescribeAutoScalingGroups",
+      ]
+    }]
+  })
+}
+
+resource "aws_iam_role_policy" "report_readiness" {
+  name = "report-readiness"
+  role = aws_iam_role.kapacitor.id
+
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect   = "Allow"
+      Resource = aws_autoscaling_group.kapacitor.arn
+      Action = [
+        "autoscaling:CompleteLifecycleAction",
+        "autoscaling:RecordLifecycleActionHeartbeat",
       ]
     }]
   })

@@ -11,14 +11,22 @@ terraform {
   }
 }
 
-data "aws_vpc" "default" {
-  count   = var.vpc_id == null ? 1 : 0
-  default = true
+# These lookups have no count, because vpc_id and subnet_ids may be unknown at plan time.
+data "aws_vpcs" "default" {
+  filter {
+    name   = "is-default"
+    values = ["true"]
+  }
+
+  lifecycle {
+    postcondition {
+      condition     = var.vpc_id != null || length(self.ids) == 1
+      error_message = "This region has no default VPC: set vpc_id."
+    }
+  }
 }
 
 data "aws_subnets" "all" {
-  count = var.subnet_ids == null ? 1 : 0
-
   filter {
     name   = "vpc-id"
     values = [local.vpc_id]
@@ -33,8 +41,8 @@ data "aws_ami" "kapacitor" {
 }
 
 locals {
-  vpc_id     = var.vpc_id == null ? data.aws_vpc.default[0].id : var.vpc_id
-  subnet_ids = var.subnet_ids == null ? data.aws_subnets.all[0].ids : var.subnet_ids
+  vpc_id     = var.vpc_id == null ? one(data.aws_vpcs.default.ids) : var.vpc_id
+  subnet_ids = var.subnet_ids == null ? data.aws_subnets.all.ids : var.subnet_ids
   tags       = merge(var.tags, { Name = var.cluster_name })
 }
 
@@ -86,7 +94,7 @@ resource "aws_autoscaling_group" "kapacitor" {
   vpc_zone_identifier       = local.subnet_ids
   health_check_type         = "EC2"
   health_check_grace_period = 600
-  wait_for_capacity_timeout = "10m"
+  wait_for_capacity_timeout = "30m" # Includes the wait for readiness.
 
   launch_template {
     id      = aws_launch_template.kapacitor.id
@@ -121,4 +129,18 @@ resource "aws_autoscaling_group" "kapacitor" {
       propagate_at_launch = true
     }
   }
+}
+
+# Keeps a new instance out of service, and so holds up an instance refresh, until its member has its replicas.
+# run-kapacitor completes it by name. As an initial_lifecycle_hook, any change to it would replace the whole group.
+resource "aws_autoscaling_lifecycle_hook" "wait_until_ready" {
+  count = var.readiness_timeout == 0 ? 0 : 1
+
+  name                   = "wait-until-ready"
+  autoscaling_group_name = aws_autoscaling_group.kapacitor.name
+  lifecycle_transition   = "autoscaling:EC2_INSTANCE_LAUNCHING"
+  heartbeat_timeout      = var.readiness_timeout
+  default_result         = var.require_readiness ? "ABANDON" : "CONTINUE"
+
+  depends_on = [aws_iam_role_policy.report_readiness]
 }

@@ -43,7 +43,7 @@ variable "vpc_id" {
 }
 
 variable "subnet_ids" {
-  description = "The subnets to run in, best of several availability zones. Default: all of the VPC."
+  description = "The subnets to run in, preferably in several availability zones. Default: all that exist in the VPC."
   type        = list(string)
   default     = null
 }
@@ -102,9 +102,26 @@ variable "kms_key_arn" {
 }
 
 variable "replacement_interval" {
-  description = "Seconds that a new instance has to take over data before the next one is replaced."
+  description = "Seconds between a new instance entering service and the next replacement."
   type        = number
   default     = 300
+}
+
+variable "readiness_timeout" {
+  description = "Seconds to wait for a new instance to report. run-kapacitor extends the wait until the member is ready. 0: do not wait."
+  type        = number
+  default     = 300
+
+  validation {
+    condition     = var.readiness_timeout == 0 || (var.readiness_timeout >= 120 && var.readiness_timeout <= 7200)
+    error_message = "The readiness_timeout must be 0, or between 120 and 7200."
+  }
+}
+
+variable "require_readiness" {
+  description = "Terminate a new instance that does not report within readiness_timeout, instead of putting it into service. Needs an AMI whose run-kapacitor reports readiness."
+  type        = bool
+  default     = false
 }
 
 variable "tags" {

@@ -4,6 +4,15 @@ mock_provider "aws" {
   mock_data "aws_caller_identity" {
     defaults = { account_id = "123456789012" }
   }
+
+  mock_data "aws_vpcs" {
+    defaults = { ids = ["vpc-default"] }
+  }
+
+  # The provider validates the format of this ID.
+  mock_resource "aws_launch_template" {
+    defaults = { id = "lt-0123456789abcdef0" }
+  }
 }
 
 run "three_members_with_a_secret" {

@@ -8,6 +8,15 @@ mock_provider "aws" {
   mock_data "aws_subnets" {
     defaults = { ids = ["subnet-1", "subnet-2"] }
   }
+
+  mock_data "aws_vpcs" {
+    defaults = { ids = ["vpc-default"] }
+  }
+
+  # The provider validates the format of this ID.
+  mock_resource "aws_launch_template" {
+    defaults = { id = "lt-0123456789abcdef0" }
+  }
 }
 
 variables {
@@ -53,7 +62,7 @@ run "call_of_the_document" {
     condition = toset(jsondecode(aws_iam_role_policy.find_members.policy).Statement[0].Action) == toset([
       "ec2:DescribeInstances", "ec2:DescribeTags", "autoscaling:DescribeAutoScalingGroups",
     ])
-    error_message = "The role has the three permissions of the document, and no other."
+    error_message = "Finding members needs these three permissions, and no other."
   }
 
   assert {
@@ -101,6 +110,45 @@ run "all_inputs_of_the_document" {
   }
 }
 
+run "waits_for_readiness" {
+  assert {
+    condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].lifecycle_transition == "autoscaling:EC2_INSTANCE_LAUNCHING"
+    error_message = "A new instance must wait before it enters service."
+  }
+
+  assert {
+    condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].default_result == "CONTINUE"
+    error_message = "An instance that cannot report readiness must still enter service."
+  }
+
+  assert {
+    condition     = jsondecode(aws_iam_role_policy.report_readiness.policy).Statement[0].Resource == aws_autoscaling_group.kapacitor.arn
+    error_message = "Instances may report to their own group only."
+  }
+}
+
+run "requires_readiness" {
+  variables {
+    require_readiness = true
+  }
+
+  assert {
+    condition     = aws_autoscaling_lifecycle_hook.wait_until_ready[0].default_result == "ABANDON"
+    error_message = "An instance that does not report must not enter service."
+  }
+}
+
+run "does_not_wait" {
+  variables {
+    readiness_timeout = 0
+  }
+
+  assert {
+    condition     = length(aws_autoscaling_lifecycle_hook.wait_until_ready) == 0
+    error_message = "A timeout of 0 removes the hook."
+  }
+}
+
 run "wrong_inputs" {
   command = plan
 
@@ -108,7 +156,9 @@ run "wrong_inputs" {
     cluster_size = 0
     tenancy      = "dedicate"
     cluster_name = "my cluster"
+
+    readiness_timeout = 30
   }
 
-  expect_failures = [var.cluster_size, var.tenancy, var.cluster_name]
+  expect_failures = [var.cluster_size, var.tenancy, var.cluster_name, var.readiness_timeout]
 }

@@ -1,24 +1,20 @@
-#!/usr/bin/env python3
-"""The tutorial of docs/manual/kubernetes.md, as it is typed: with stock kubectl, a fake Kubernetes, and servers from the
-debug build."""
+"""The tutorial of docs/manual/kubernetes.md as it is typed, on a real control plane."""
 
-import json
-import os
+import itertools
 import re
 import shutil
 import socket
 import subprocess
-import tempfile
-import threading
-import time
 import unittest
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
+from contextlib import ExitStack
 
-from fake_kubernetes import FakeKubernetes, can_start_pods
+from harness.control_plane import NODE_ADDRESS
+from harness.kubernetes import Kubernetes
+from harness.programs import DEPLOY, REPOSITORY
+from harness.receiver import Receiver
 
-HERE = Path(__file__).resolve().parent
-MANUAL = (HERE.parent.parent / "docs/manual/kubernetes.md").read_text()
+MANIFESTS = DEPLOY / "kubernetes"
+MANUAL = (REPOSITORY / "docs/manual/kubernetes.md").read_text()
 END = "--- end of output ---"
 DEFINE = "kapacitor define autoscale -tick autoscale.tick -type stream -dbrp autoscale.autogen"
 # What the tutorial does in minutes, in seconds.
@@ -30,48 +26,18 @@ kubectl get service "$2" -o jsonpath="http://ADDRESS:{.spec.ports[0].nodePort}"
 """
 
 
-def binaries():
-    """The folder of the debug build."""
-    command = ["cargo", "metadata", "--format-version", "1", "--no-deps"]
-    found = subprocess.run(command, cwd=HERE, capture_output=True, check=True).stdout
-    return Path(json.loads(found)["target_directory"]) / "debug"
-
-
-class Receiver(ThreadingHTTPServer):
-    """Takes alerts. Each key counts once."""
-
-    def __init__(self):
-        self.messages = messages = {}
-
-        class Handler(BaseHTTPRequestHandler):
-            def log_message(self, *_):
-                pass
-
-            def do_POST(self):
-                alert = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                messages[self.headers["Idempotency-Key"]] = alert["message"]
-                self.send_response(200)
-                self.end_headers()
-
-        super().__init__(("127.0.0.1", 0), Handler)
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-
-@unittest.skipUnless(can_start_pods(), "there is no kubectl or openssl, or processes cannot have mounts of their own")
 class Tutorial(unittest.TestCase):
     def setUp(self):
-        programs = Path(os.environ.get("FARAD_BINARIES") or binaries())
-        self.kubernetes = FakeKubernetes(79, programs)
-        self.addCleanup(self.kubernetes.close)
-        self.folder = Path(tempfile.mkdtemp(prefix="tutorial-"))
-        self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
-        shutil.copytree(HERE, self.folder, dirs_exist_ok=True)
+        self.stack = self.enterContext(ExitStack())
+        self.kubernetes = Kubernetes(self.stack)
+        self.wait = self.kubernetes.wait
+        self.kubernetes.run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
+        self.folder = shutil.copytree(MANIFESTS, self.kubernetes.root / "tutorial")
         minikube = self.folder / "minikube"
-        minikube.write_text(MINIKUBE.replace("ADDRESS", self.kubernetes.address))
+        minikube.write_text(MINIKUBE.replace("ADDRESS", NODE_ADDRESS))
         minikube.chmod(0o755)
         self.change_script(FASTER)
-        environment = {**os.environ, "PATH": f"{self.folder}:{programs}:{os.environ['PATH']}", "HOME": str(self.folder),
-                       "KUBECONFIG": str(self.kubernetes.kubeconfig())}
+        environment = self.kubernetes.environment | {"PATH": f"{self.folder}:{self.kubernetes.environment['PATH']}"}
         self.shell = subprocess.Popen(["bash"], cwd=self.folder, env=environment, stdin=subprocess.PIPE, text=True,
                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.addCleanup(self.shell.communicate)
@@ -100,23 +66,24 @@ class Tutorial(unittest.TestCase):
             lines.append(line)
         self.fail("the shell has ended")
 
-    def wait(self, what, condition, seconds=60):
-        end = time.monotonic() + seconds
-        while not (found := condition()):
-            if time.monotonic() > end:
-                logs = "\n".join(f"{log.name}: {log.read_text()[-1500:]}" for log in self.kubernetes.root.glob("*.log"))
-                self.fail(f"no {what} after {seconds} s; scaled: {self.kubernetes.scaled}\n{logs}")
-            time.sleep(0.1)
-        return found
+    def ready(self, prefix):
+        return self.kubernetes.ready_pods("default", prefix)
 
-    def ready(self, name):
-        """The pods that are ready and whose names begin like that."""
-        return [pod for pod, state in list(self.kubernetes.pods.items()) if pod.startswith(name) and state.ready]
+    def wait_for_service(self, port):
+        """Waits until the Service with that port forwards connections."""
+        proxies = self.kubernetes.services.proxies
+        self.wait("endpoint", lambda: any(address[1] == port and proxy.backends for address, proxy in list(proxies.items())))
+
+    def replace_token(self):
+        """A token is valid only as long as its service account's UID."""
+        self.run_command("kubectl delete serviceaccount kapacitor && kubectl create serviceaccount kapacitor")
+        for pod in self.ready("kapacitor"):
+            pod.inputs.mounts()
 
     def start_application(self):
         self.assertEqual(self.type("kubectl create -f replicasets/app.yaml"), "replicaset.apps/app created\n")
         self.assertEqual(self.type("kubectl create -f services/app.yaml"), "service/app created\n")
-        self.wait("application", lambda: self.ready("app"))
+        self.wait_for_service(8000)
         self.type("APP_URL=$(minikube service app --url)")
 
     def ramp(self, *arguments):
@@ -128,11 +95,12 @@ class Tutorial(unittest.TestCase):
         return ramp
 
     def changes(self):
-        """The changes of replicas, after a check that each began where the one before ended."""
-        changes = [(old, new) for _, old, new, _ in self.kubernetes.scaled]
-        self.assertEqual([old for old, _ in changes], [1] + [new for _, new in changes[:-1]])
+        """The changes of replicas, after checking that each request made one."""
+        requests = self.kubernetes.api.scale_requests()
+        counts = [1] + [replicas for _, replicas, _ in requests]
+        changes = list(itertools.pairwise(counts))
         self.assertTrue(all(old != new for old, new in changes), changes)
-        self.assertEqual({(name, user) for name, _, _, user in self.kubernetes.scaled}, {("app", "kapacitor")})
+        self.assertEqual({(name, user) for name, _, user in requests}, {("app", "system:serviceaccount:default:kapacitor")})
         return changes
 
     def test_document(self):
@@ -141,7 +109,7 @@ class Tutorial(unittest.TestCase):
 
         self.type("kubectl create -f replicasets/kapacitor.yaml")
         self.assertEqual(self.type("kubectl create -f services/kapacitor.yaml"), "service/kapacitor created\n")
-        self.wait("server", lambda: self.ready("kapacitor"))
+        self.wait_for_service(9092)
         self.type("export KAPACITOR_URL=$(minikube service kapacitor --url)")
         shown = dict(line.split(":", 1) for line in self.type("kapacitor stats general").strip().splitlines())
         self.assertLessEqual({"ClusterID", "ServerID", "Host", "Tasks", "Enabled Tasks", "Subscriptions", "Version"}, set(shown))
@@ -157,11 +125,11 @@ class Tutorial(unittest.TestCase):
         self.assertEqual(sorted(re.match(r"\w+", pod)[0] for pod in pods), ["app", "kapacitor"])
 
         # The token of a pod is replaced about once an hour.
-        self.kubernetes.replace_token()
+        self.replace_token()
         ramp = self.ramp("60", "2")
         self.wait("third pod", lambda: len(self.ready("app")) >= 3)
         ramp.wait(timeout=60)
-        self.wait("return to one pod", lambda: len(self.ready("app")) == 1 == len(self.kubernetes.objects["pods"]) - 1)
+        self.wait("return to one pod", lambda: len(self.ready("app")) == 1 == len(self.kubernetes.pods("default")) - 1)
         line = self.run_command("kapacitor show autoscale").splitlines()[-2]
         figures = dict(re.findall(r'(\w+)="(\d+)"', line))
         ups = sum(new > old for old, new in self.changes())
@@ -169,33 +137,32 @@ class Tutorial(unittest.TestCase):
         self.assertEqual(int(figures["decrease_events"]), len(self.changes()) - ups)
 
     def test_one_call_for_each_decision_while_members_are_killed(self):
-        receiver = Receiver()
-        self.addCleanup(receiver.server_close)
-        self.addCleanup(receiver.shutdown)
+        receiver = Receiver(self.stack)
         self.start_application()
         self.type('kubectl create secret generic kapacitor --from-literal=shared-secret="$(openssl rand -hex 32)"')
         self.type("kubectl create -f statefulsets/kapacitor.yaml")
         self.run_command("kubectl create -f services/kapacitor.yaml")
         self.wait("cluster", lambda: len(self.ready("kapacitor")) == 3)
+        self.wait_for_service(9092)
         self.run_command("export KAPACITOR_URL=$(minikube service kapacitor --url)")
-        # Each decision is told once.
+        # Each decision is notified once.
         with open(self.folder / "autoscale.tick", "a") as script:
-            url = f"http://127.0.0.1:{receiver.server_port}/"
             script.write("    |alert().info(lambda: TRUE).message('{{ index .Fields \"old\" }} {{ index .Fields \"new\" }}')"
-                         f".post('{url}')\n")
+                         f".post('{receiver.url}')\n")
         self.run_command(DEFINE)
         self.run_command("kapacitor enable autoscale")
 
-        ramp = self.ramp("80", "3")
+        ramp, scaled = self.ramp("80", "3"), self.kubernetes.api.scale_requests
         for member in range(3):
-            before = len(self.kubernetes.scaled)
-            self.wait("change or end of the load", lambda: len(self.kubernetes.scaled) > before or ramp.poll() is not None)
-            if len(self.kubernetes.scaled) == before:
+            before = len(scaled())
+            self.wait("change or end of the load", lambda n=before, load=ramp: len(scaled()) > n or load.poll() is not None)
+            if len(scaled()) == before:
                 # On a slow machine the restarts outlast the load.
                 ramp = self.ramp("80", "3")
-                self.wait("change", lambda: len(self.kubernetes.scaled) > before)
-            self.run_command(f"kubectl delete pod kapacitor-{member} --wait=false --force --grace-period=0")
-            self.wait("end of a member", lambda: len(self.ready("kapacitor")) < 3)
+                self.wait("change", lambda n=before: len(scaled()) > n)
+            victim = self.ready("kapacitor")[member]
+            self.run_command(f"kubectl delete pod {victim.name} --wait=false --force --grace-period=0")
+            self.wait("end of a member", victim.gone.is_set)
             self.wait("three members", lambda: len(self.ready("kapacitor")) == 3)
         ramp.wait(timeout=120)
         self.wait("return to one pod", lambda: len(self.ready("app")) == 1)
@@ -220,10 +187,6 @@ class Ramp(unittest.TestCase):
                 (["http://127.0.0.1", "10", "soon"], 2, "SECONDS must be a number"),
                 ([f"http://127.0.0.1:{port}/"], 1, f"cannot connect to 127.0.0.1, port {port}: Connection refused"),
             ]:
-                ended = subprocess.run([HERE / "ramp.sh", *arguments], capture_output=True, text=True, timeout=30)
+                ended = subprocess.run([MANIFESTS / "ramp.sh", *arguments], capture_output=True, text=True, timeout=30)
                 printed = ended.stdout if status == 0 else ended.stderr
                 self.assertEqual((ended.returncode, message in printed), (status, True), printed)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,0 +1,12 @@
+# helm install kapacitor chart -f chart/values-production.yaml
+
+auth:
+  enabled: true
+
+disableHandlers: [exec]
+
+networkPolicy:
+  enabled: true
+
+rbac:
+  namespaced: true

@@ -1,0 +1,73 @@
+"""A container runtime: runs a container's commands with their own network, host name, root directory and user.
+
+The image is this machine's /usr with the files of deploy/docker and the binaries under test.
+"""
+
+import os
+import shlex
+import shutil
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
+from typing import IO
+
+from . import network
+from .control_plane import NODE_ADDRESS
+from .programs import DEPLOY, PATH, binaries
+
+BRIDGE = "pods"
+IMAGE_FILES = {
+    "entrypoint.sh": "entrypoint.sh",
+    "healthcheck.sh": "healthcheck.sh",
+    "kapacitor.conf": "etc/kapacitor/kapacitor.conf",
+}
+HOST_DIRECTORIES = "/bin", "/dev", "/etc/alternatives", "/etc/ssl", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/usr"
+
+
+class Sandbox:
+    """`mounts` maps paths in the container to files and directories of the node."""
+
+    def __init__(self, stack: ExitStack, root: Path, hostname: str, address: str, mounts: dict[str, Path], user: int) -> None:
+        self.root, self.user = root, user if network.can_switch_users() else 0
+        for source, path in IMAGE_FILES.items():
+            (root / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(DEPLOY / "docker" / source, root / path)
+        (root / "etc/host.conf").write_text("multi on\n")
+        (root / "etc/nsswitch.conf").write_text("hosts: files\n")
+        for writable in "tmp", "var/lib/kapacitor":
+            (root / writable).mkdir(parents=True)
+            (root / writable).chmod(0o777)
+
+        host = {path: Path(path) for path in HOST_DIRECTORIES if os.path.exists(path)}
+        script = [f"hostname {hostname}"]
+        for path, origin in sorted((host | {"/opt/farad": binaries()} | mounts).items()):
+            target = shlex.quote(f"{root}{path}")
+            script += [f"{'mkdir -p' if origin.is_dir() else 'touch'} {target}"]
+            script += [f"mount --rbind {shlex.quote(str(origin))} {target}"]
+        # Holds the namespaces until its input is closed. The mounts are invisible outside them.
+        command = ["unshare", "--net", "--uts", "--mount", "sh", "-ec", "\n".join([*script, "echo ready", "exec cat"])]
+        self.holder = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        assert self.holder.stdout and self.holder.stdout.readline() == b"ready\n", "cannot set up the container's mounts"
+
+        self.enter = ["nsenter", f"--target={self.holder.pid}", "--net", "--uts", "--mount"]
+        link = f"pod{self.holder.pid}"
+        network.ip(f"link add {link} type veth peer name eth0 netns {self.holder.pid}", f"link set {link} master {BRIDGE} up")
+        steps = f"link set lo up\nlink set eth0 up\naddress add {address}/16 dev eth0\nroute add default via {NODE_ADDRESS}\n"
+        subprocess.run([*self.enter, "ip", "-batch", "-"], input=steps, text=True, check=True, env={"PATH": PATH})
+
+    def start(self, command: list[str], variables: dict[str, str], output: IO[str] | int) -> subprocess.Popen[str]:
+        # Where users cannot be switched, the entrypoint must not try either.
+        defaults = {"PATH": "/opt/farad:/usr/bin:/bin:/usr/sbin:/sbin", "HOME": "/var/lib/kapacitor", "KAPACITOR_AS_ROOT": "true"}
+        user = [f"--userspec={self.user}:{self.user}"] if self.user else []
+        return subprocess.Popen([*self.enter, "chroot", *user, str(self.root), *command], env=defaults | variables, text=True,
+                                stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
+
+    def run(self, command: list[str], variables: dict[str, str], timeout: float) -> tuple[bool, str]:
+        """Returns whether the command succeeded in time, and its output."""
+        with self.start(command, variables, subprocess.PIPE) as process:
+            try:
+                output = process.communicate(timeout=timeout)[0]
+            except subprocess.TimeoutExpired:
+                process.kill()
+                return False, "timed out"
+        return process.returncode == 0, output

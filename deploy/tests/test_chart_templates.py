@@ -1,0 +1,90 @@
+"""What the chart renders for values that the kubelet stand-in of test_helm.py cannot act on."""
+
+import json
+import unittest
+from contextlib import ExitStack
+from typing import Any
+
+from harness.kubernetes import Kubernetes
+from harness.release import CHART, PRODUCTION
+
+
+class Templates(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = Kubernetes(cls.enterClassContext(ExitStack()))
+        cls.cluster.run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
+
+    def template(self, *arguments: str, name: str = "kapacitor", fails: bool = False, **values: Any) -> str:
+        return self.cluster.run("helm", "template", name, CHART, *arguments, "--values=-", input=json.dumps(values), fails=fails)
+
+    def render(self, *arguments: str, name: str = "kapacitor", **values: Any) -> dict[str, Any]:
+        """The objects by kind, as the API server would store them. It must have no warning."""
+        command = ["kubectl", "apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "--output=json", "-f-"]
+        stored = self.cluster.run(*command, input=self.template(*arguments, name=name, **values))
+        return {each["kind"]: each for each in json.loads(stored)["items"]}
+
+    def pod(self, **values: Any) -> Any:
+        return self.render(**values)["StatefulSet"]["spec"]["template"]
+
+    def variables(self, **values: Any) -> dict[str, str | None]:
+        return {each["name"]: each.get("value") for each in self.pod(**values)["spec"]["containers"][0]["env"]}
+
+    def test_lint(self) -> None:
+        for arguments in [], [PRODUCTION]:
+            self.cluster.run("helm", "lint", "--strict", CHART, *arguments)
+
+    def test_scheduling_and_metadata(self) -> None:
+        term = {"matchExpressions": [{"key": "zone", "operator": "Exists"}]}
+        settings = {
+            "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}},
+            "imagePullSecrets": [{"name": "registry"}],
+            "nodeSelector": {"disk": "ssd"},
+            "priorityClassName": "monitoring",
+            "tolerations": [{"key": "dedicated", "operator": "Exists"}],
+            "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule",
+                                           "labelSelector": {"matchLabels": {"team": "ops"}}}],
+        }
+        pod = self.pod(**settings, podAnnotations={"note": "two\nlines"}, podLabels={"team": "ops"})
+        self.assertEqual({key: pod["spec"][key] for key in settings}, settings)
+        self.assertEqual((pod["metadata"]["annotations"], pod["metadata"]["labels"]["team"]), ({"note": "two\nlines"}, "ops"))
+
+    def test_only_a_changed_configuration_restarts_pods(self) -> None:
+        self.assertEqual(self.pod(replicaCount=3), self.pod(replicaCount=5))
+        self.assertNotEqual(self.pod(config="# one"), self.pod(config="# two"))
+
+    def test_environment_variables(self) -> None:
+        given = {"KAPACITOR_KUBERNETES_ENABLED": False, "LARGE": 10_000_000, "FRACTION": 0.5, "TEXT": "1e3"}
+        expected = {"KAPACITOR_KUBERNETES_ENABLED": "false", "LARGE": "10000000", "FRACTION": "0.5", "TEXT": "1e3"}
+        self.assertLessEqual(expected.items(), self.variables(envVars=given).items())
+
+    def test_influxdb(self) -> None:
+        self.assertEqual(self.variables()["KAPACITOR_INFLUXDB_0_ENABLED"], "false")
+        self.assertNotIn("KAPACITOR_INFLUXDB_0_ENABLED", self.variables(config="[[influxdb]]\n"))
+        variables = self.variables(influxURL="http://influxdb:8086", existingSecret="influxdb")
+        self.assertEqual(variables["KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME"], "kapacitor.default")
+        self.assertIn("KAPACITOR_INFLUXDB_0_PASSWORD", variables)
+
+    def test_output_is_reproducible_with_existing_secrets(self) -> None:
+        values = {"existingSharedSecret": "own", "auth": {"existingSecret": "own"}}
+        self.assertEqual(self.template(PRODUCTION, **values), self.template(PRODUCTION, **values))
+        self.assertIn("only one of", self.template(existingSharedSecret="own", sharedSecret="text", fails=True))
+
+    def test_sidecar_is_restricted_and_logs_in(self) -> None:
+        objects = self.render(PRODUCTION, sidecar={"sideload": {"enabled": True}})
+        _, sidecar = objects["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+        self.assertIn("REQ_PASSWORD", [variable["name"] for variable in sidecar["env"]])
+
+    def test_network_policy(self) -> None:
+        peer = {"namespaceSelector": {"matchLabels": {"team": "ops"}}}
+        rule = {"ports": [{"port": 2003, "protocol": "TCP"}]}
+        objects = self.render(PRODUCTION, networkPolicy={"apiFrom": [peer], "extraIngress": [rule]})
+        members, api, extra = objects["NetworkPolicy"]["spec"]["ingress"]
+        self.assertEqual(members["from"], [{"podSelector": objects["StatefulSet"]["spec"]["selector"]}])
+        self.assertEqual(api, {"ports": [{"port": 9092, "protocol": "TCP"}], "from": [{"podSelector": {}}, peer]})
+        self.assertEqual(extra, rule)
+
+    def test_long_names_stay_distinct(self) -> None:
+        names = [self.render(name=name)["StatefulSet"]["metadata"]["name"] for name in ("a" * 42, "a" * 52 + "b", "a" * 53)]
+        self.assertEqual(names[0], "a" * 42 + "-kapacitor")
+        self.assertEqual(len(set(names)), 3)
