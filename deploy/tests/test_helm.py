@@ -126,7 +126,7 @@ class Chart(unittest.TestCase):
         self.assertIn("lvl=debug", pod.output())
         series = self.cluster.wait("scrape", lambda: release.request("/tasks/up/up")["series"])
         self.assertIn(pod.address, series[0]["tags"]["instance"])
-        self.assertFalse(self.may(release, "default", "list", "", "pods"))
+        self.assertFalse(self.may(release, "default", "patch", "apps", "deployments", "scale"))
         # The hooks can log in with any password.
         script = "source /etc/kapacitor-chart/scripts/ctl.sh; ctl localhost member list"
         self.assertIn("State: initialized", pod.sandbox.run(["bash", "-c", script], pod.variables, 60)[1])

@@ -89,7 +89,7 @@ rbac:
   create: true
   # Grants rights only in the release's namespace.
   namespaced: false
-  # Also allows scrapers to discover pods, services and endpoints, and nodes unless `namespaced` is set.
+  # Also allows scrapers to list nodes, pods, services and endpoints: in all namespaces, even if `namespaced` is set.
   discovery: false
 
 serviceAccount:

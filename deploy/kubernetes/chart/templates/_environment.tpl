@@ -36,10 +36,6 @@
 {{- if not (regexMatch `(?m)^\s*\[\[?kubernetes\]` $config) }}
 - {name: KAPACITOR_KUBERNETES_ENABLED, value: "true"}
 - {name: KAPACITOR_KUBERNETES_IN_CLUSTER, value: "true"}
-{{- if and .Values.rbac.namespaced .Values.rbac.discovery }}
-{{- /* Discovery would otherwise list all namespaces, which the Role forbids. */}}
-- {name: KAPACITOR_KUBERNETES_NAMESPACE, value: {{ include "kapacitor.namespace" . | quote }}}
-{{- end }}
 {{- end }}
 
 {{- if .Values.influxURL }}

@@ -22,6 +22,13 @@ tolerate their absence: (.Values.auth).enabled.
 {{- .Values.serviceAccount.name | default (ternary (include "kapacitor.name" .) "default" .Values.serviceAccount.create) }}
 {{- end }}
 
+{{- define "kapacitor.subjects" -}}
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "kapacitor.account" . }}
+    namespace: {{ include "kapacitor.namespace" . | quote }}
+{{- end }}
+
 {{- define "kapacitor.adminSecret" -}}
 {{- .Values.auth.existingSecret | default (printf "%s-admin" (include "kapacitor.name" .)) }}
 {{- end }}

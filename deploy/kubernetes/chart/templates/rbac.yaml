@@ -34,15 +34,6 @@ rules:
   - apiGroups: [""]
     resources: [replicationcontrollers/scale]
     verbs: [get, patch]
-  {{- if .Values.rbac.discovery }}
-  # For scrape target discovery.
-  - apiGroups: [""]
-    resources: [pods, services, endpoints{{ if $prefix }}, nodes{{ end }}]
-    verbs: [list]
-  - apiGroups: [discovery.k8s.io]
-    resources: [endpointslices]
-    verbs: [list]
-  {{- end }}
   {{- if .Values.sidecar.sideload.enabled }}
   - apiGroups: [""]
     resources: [configmaps]
@@ -62,8 +53,35 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: {{ $prefix }}Role
   name: {{ $name }}
-subjects:
-  - kind: ServiceAccount
-    name: {{ include "kapacitor.account" . }}
-    namespace: {{ include "kapacitor.namespace" . | quote }}
+{{ include "kapacitor.subjects" . }}
+{{- if .Values.rbac.discovery }}
+{{- $name := printf "%s:%s:discovery" (include "kapacitor.name" .) (include "kapacitor.namespace" .) }}
+---
+# In-cluster discovery lists all namespaces, so a Role would not do.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "kapacitor.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [endpoints, nodes, pods, services]
+    verbs: [list]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "kapacitor.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ $name }}
+{{ include "kapacitor.subjects" . }}
+{{- end }}
 {{- end }}
