@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from typing import Any
 
 from harness.kubernetes import Kubernetes
+from harness.pod import BANDWIDTH, Pod
 from harness.programs import released_directory
 from harness.release import PRODUCTION, Release, Workload
 
@@ -34,6 +35,10 @@ class Chart(unittest.TestCase):
         spec = {"user": f"system:serviceaccount:{release.namespace}:{release.name}", "resourceAttributes": attributes}
         review = self.cluster.api.request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": spec})
         return json.loads(review)["status"]["allowed"]
+
+    def assert_hooks_reach_the_server(self, pod: Pod) -> None:
+        script = "source /etc/kapacitor-chart/scripts/ctl.sh; ctl localhost member list"
+        self.assertIn("State: initialized", pod.sandbox.run(["bash", "-c", script], pod.variables, 60)[1])
 
     def assert_rollout_keeps_state(self, release: Release, workload: Workload, *arguments: str) -> None:
         before, cluster_id = release.pods(), release.wait_until_healthy(3)["cluster-id"]
@@ -127,9 +132,33 @@ class Chart(unittest.TestCase):
         series = self.cluster.wait("scrape", lambda: release.request("/tasks/up/up")["series"])
         self.assertIn(pod.address, series[0]["tags"]["instance"])
         self.assertFalse(self.may(release, "default", "patch", "apps", "deployments", "scale"))
-        # The hooks can log in with any password.
-        script = "source /etc/kapacitor-chart/scripts/ctl.sh; ctl localhost member list"
-        self.assertIn("State: initialized", pod.sandbox.run(["bash", "-c", script], pod.variables, 60)[1])
+        self.assert_hooks_reach_the_server(pod)
+
+    def test_https(self) -> None:
+        release = self.release("https")
+        root = self.cluster.root
+        release.kubectl("create", "secret", "tls", "tls", f"--cert={root}/api.crt", f"--key={root}/api.key")
+        release.deploy(self.values(
+            replicaCount=1,
+            envVars={"KAPACITOR_HTTP_HTTPS_ENABLED": True, "KAPACITOR_HTTP_HTTPS_CERTIFICATE": "/etc/tls/tls.crt",
+                     "KAPACITOR_HTTP_HTTPS_PRIVATE_KEY": "/etc/tls/tls.key", "KAPACITOR_URL": "https://localhost:9092",
+                     "KAPACITOR_UNSAFE_SSL": True},
+            readinessProbe={"httpGet": {"path": "/ready", "port": "api", "scheme": "HTTPS"}},
+            extraVolumes=[{"name": "tls", "secret": {"secretName": "tls"}}],
+            extraVolumeMounts=[{"name": "tls", "mountPath": "/etc/tls"}],
+        ))
+        self.assert_hooks_reach_the_server(release.pods()[0])
+
+    def test_securing_an_existing_release(self) -> None:
+        release = self.release("secured")
+        release.deploy()
+        release.wait_until_healthy(3)
+        workload = Workload(self.stack, release)
+        release.deploy(PRODUCTION, "--set=existingSharedSecret=kapacitor-members")
+        release.log_in()
+        release.wait_until_healthy(3)
+        workload.check()
+        self.assertFalse(self.may(release, "default", "patch", "apps", "deployments", "scale"))
 
     def test_upgrade_with_volumes(self) -> None:
         release = self.release("volumes")
@@ -144,7 +173,9 @@ class Chart(unittest.TestCase):
         release.wait_until_healthy(3)
         workload = Workload(self.stack, release)
         workload.add_bulk_state(50_000)
-        self.assert_rollout_keeps_state(release, workload, "--reuse-values", "--set=image.tag=next")
+        # The new pods need several probe periods to receive their replicas.
+        slow_network = self.values(podAnnotations={BANDWIDTH: "10M"})
+        self.assert_rollout_keeps_state(release, workload, "--reuse-values", slow_network)
 
     def test_upgrade_from_the_released_chart(self) -> None:
         release = self.release("released", level="baseline")

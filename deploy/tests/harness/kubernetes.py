@@ -103,5 +103,8 @@ class Kubernetes:
     def details(self) -> str:
         events = [f"{each['reason']}: {each['message']}" for each in self.api.get("/api/v1/events")["items"]
                   if each["type"] == "Warning"]
-        logs = [f"--- {pod.namespace}/{pod.name}\n{pod.error}{pod.output()[-2500:]}" for pod in self.history[-8:]]
+        logs = []
+        for pod in self.history[-8:]:
+            lines = [line for line in pod.output().splitlines() if 'msg="http request"' not in line]
+            logs += [f"--- {pod.namespace}/{pod.name} {pod.error}", *lines[-15:]]
         return "\n".join([self.error, *events[-10:], *logs])

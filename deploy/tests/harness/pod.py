@@ -1,6 +1,7 @@
 """Runs one pod as a kubelet does: restarts, probes, the preStop hook and the grace period."""
 
 import socket
+import ssl
 import subprocess
 import threading
 import time
@@ -16,6 +17,8 @@ from .sandbox import Sandbox
 
 POLL_INTERVAL = 0.1
 RESTART_DELAY = 1.0
+# Limits a pod's incoming traffic, in bits per second, as the CNI bandwidth plugin does.
+BANDWIDTH = "kubernetes.io/ingress-bandwidth"
 
 
 class Probe:
@@ -79,6 +82,8 @@ class Pod:
                     return self.report("Failed", 1)
         user = (self.spec["securityContext"] | self.container.get("securityContext", {})).get("runAsUser", 1000)
         self.sandbox = Sandbox(stack, self.directory / "root", self.name, self.address, mounts, user)
+        if rate := self.inputs.pod["metadata"].get("annotations", {}).get(BANDWIDTH):
+            self.sandbox.limit_download(f"{rate}bit")
         while True:
             status = self.run_container()
             print(f"kubelet: the container exited with status {status}", file=self.log)
@@ -136,8 +141,10 @@ class Pod:
             if "exec" in action:
                 passed, output = self.sandbox.run(action["exec"]["command"], self.variables, timeout)
             elif "httpGet" in action:
-                url = f"http://{self.address}:{self.port(action['httpGet']['port'])}{action['httpGet']['path']}"
-                urllib.request.urlopen(url, timeout=timeout).close()
+                get = action["httpGet"]
+                url = f"{get['scheme'].lower()}://{self.address}:{self.port(get['port'])}{get['path']}"
+                # A kubelet does not verify certificates.
+                urllib.request.urlopen(url, timeout=timeout, context=ssl._create_unverified_context()).close()
             else:
                 socket.create_connection((self.address, self.port(action["tcpSocket"]["port"])), timeout).close()
         except OSError as error:

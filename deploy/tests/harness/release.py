@@ -133,5 +133,6 @@ class Workload:
         self.write(1)
         self.write(0)
         self.wait_for_notifications("CRITICAL", "OK")
-        totals = self.release.cluster.wait("totals", self.totals)
+        # httpOut omits a shard while its leader changes.
+        totals = self.release.cluster.wait("all totals", lambda: found if len(found := self.totals()) == len(HOSTS) else None)
         assert totals == dict.fromkeys(HOSTS, self.rounds), f"expected {self.rounds}: {totals}"

@@ -13,7 +13,8 @@ from typing import IO
 
 from . import network
 from .control_plane import NODE_ADDRESS
-from .programs import DEPLOY, PATH, binaries
+from .processes import run
+from .programs import DEPLOY, PATH, binaries, system_program
 
 BRIDGE = "pods"
 IMAGE_FILES = {
@@ -50,10 +51,13 @@ class Sandbox:
         assert self.holder.stdout and self.holder.stdout.readline() == b"ready\n", "cannot set up the container's mounts"
 
         self.enter = ["nsenter", f"--target={self.holder.pid}", "--net", "--uts", "--mount"]
-        link = f"pod{self.holder.pid}"
+        self.link = link = f"pod{self.holder.pid}"
         network.ip(f"link add {link} type veth peer name eth0 netns {self.holder.pid}", f"link set {link} master {BRIDGE} up")
         steps = f"link set lo up\nlink set eth0 up\naddress add {address}/16 dev eth0\nroute add default via {NODE_ADDRESS}\n"
         subprocess.run([*self.enter, "ip", "-batch", "-"], input=steps, text=True, check=True, env={"PATH": PATH})
+
+    def limit_download(self, rate: str) -> None:
+        run([system_program("tc"), *f"qdisc add dev {self.link} root tbf rate {rate} burst 64kb latency 50ms".split()])
 
     def start(self, command: list[str], variables: dict[str, str], output: IO[str] | int) -> subprocess.Popen[str]:
         # Where users cannot be switched, the entrypoint must not try either.
