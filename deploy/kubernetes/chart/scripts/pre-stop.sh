@@ -7,10 +7,10 @@ source "${0%/*}/ctl.sh"
 
 # Waiting is futile if the image cannot tell, the server does not respond, or the cluster can never spare a member.
 kapacitorctl help member can-stop >/dev/null 2>&1 || exit 0
-members=$(ctl localhost -timeout 3s member list | grep -c ':9091 ')
+members=$(ctl localhost -timeout 5s member list | grep -c ':9091 ')
 ((members >= 3)) || exit 0
 
-until reasons=$(ctl localhost -timeout 3s member can-stop "$KAPACITOR_HOSTNAME" 2>&1); do
+until reasons=$(ctl localhost -timeout 5s member can-stop "$KAPACITOR_HOSTNAME" 2>&1); do
     if ((SECONDS >= $1)); then
         # Kubernetes shows this as a FailedPreStopHook event.
         echo "Stopping although the cluster cannot spare this member: $reasons" >&2
