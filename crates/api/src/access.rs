@@ -10,10 +10,15 @@ use template::number::format_time_rfc3339nano;
 /// The user agent of the container's health check (`deploy/docker/healthcheck.sh`).
 const HEALTH_CHECK: &str = "farad-healthcheck";
 
-/// Pings of the health check are not logged: one every ten seconds would fill the log.
+/// The user agent of the Helm chart's readiness probe.
+const READINESS_PROBE: &str = "farad-readiness";
+
+/// Farad's own probes are not logged: one every few seconds would fill the log.
 pub fn is_health_check<B>(request: &Request<B>) -> bool {
-    request.uri().path().ends_with("/ping")
-        && request.headers().get(USER_AGENT).is_some_and(|agent| agent == HEALTH_CHECK)
+    let (path, agent) = (request.uri().path(), request.headers().get(USER_AGENT));
+    agent.is_some_and(|agent| {
+        path.ends_with("/ping") && agent == HEALTH_CHECK || path == "/ready" && agent == READINESS_PROBE
+    })
 }
 
 /// The facts about a request that are logged once its status is known.
@@ -97,10 +102,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_pings_of_the_health_check_are_left_out() {
+    fn only_the_own_probes_are_left_out() {
         for (path, agent, expected) in [
             ("/kapacitor/v1/ping", HEALTH_CHECK, true),
             ("/kapacitor/v1/ping", "curl/7.88.1", false),
+            ("/ready", READINESS_PROBE, true),
             ("/kapacitor/v1/tasks", HEALTH_CHECK, false),
         ] {
             let request = Request::get(path).header(USER_AGENT, agent).body(()).expect("a request");

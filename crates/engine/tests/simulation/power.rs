@@ -113,9 +113,12 @@ impl Story {
     /// No group is between two configurations: there it may need a majority of the old voters, too.
     async fn has_placed(&self, voters: usize) -> bool {
         let Some(client) = self.clients.lock().first().cloned() else { return false };
+        let ids: Vec<u64> = self.members.iter().map(|member| member.id).collect();
         let placed = client.ask(move |engine| async move {
             let is_current = engine.linearizable().await.is_ok();
-            is_current && engine.catalog().places().all(|(_, place)| place.voters.len() >= voters)
+            // A voter whose disk was replaced no longer counts.
+            let is_full = |all: &[u64]| all.len() >= voters && all.iter().all(|id| ids.contains(id));
+            is_current && engine.catalog().places().all(|(_, place)| is_full(&place.voters))
         });
         placed.await.unwrap_or(false)
     }

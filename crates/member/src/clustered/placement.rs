@@ -129,9 +129,12 @@ impl Member {
             && wanted.iter().all(|id| known.contains(id) || self.is_seen(*id))
         {
             if !wanted.contains(&self.me()) {
-                // The next leader removes this member.
+                // The next leader removes this member. It must be a voter first.
                 let next = wanted.iter().find(|id| status.voters.contains(id));
-                let next = *next.ok_or_else(|| transient!("no other voter is available to lead"))?;
+                let Some(&next) = next else {
+                    let both = wanted.union(&status.voters).copied().collect();
+                    return self.control.set_voters(both).await.map_err(Failure::transient);
+                };
                 return self.control.hand_over(next, CATCH_UP_TIMEOUT).await.map_err(Failure::transient);
             }
             self.control.set_voters(wanted.clone()).await.map_err(Failure::transient)?;

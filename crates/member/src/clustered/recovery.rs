@@ -137,7 +137,9 @@ impl Member {
             |id: &MemberId, state: &ReplicaState| state.electorates.iter().any(|voters| voters.contains(id));
         let candidate =
             states.iter().filter(|(id, state)| votes(id, state)).max_by_key(|(_, state)| state.last);
-        let has_quorum = |voters: &BTreeSet<MemberId>| has_majority(voters, |id| live.contains(&id));
+        // A voter that has reset its replica does not vote until a leader has refilled it.
+        let has_log = |id: MemberId| states.get(&id).is_some_and(|state| state.last.is_some());
+        let has_quorum = |voters: &BTreeSet<MemberId>| has_majority(voters, has_log);
         let can_elect = candidate.is_some_and(|(_, state)| state.electorates.iter().all(has_quorum));
         if states.values().any(|state| state.leads) || place.voters.is_empty() || can_elect {
             return Err(ClusterError::Invalid(format!(

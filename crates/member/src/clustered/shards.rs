@@ -246,7 +246,7 @@ impl Member {
     /// The shard's leader, if the local replica knows one other than `leader`.
     pub fn replaced(&self, shard: u32, leader: MemberId) -> Option<MemberId> {
         let status = self.replica(shard)?.group.status();
-        status.leader.filter(|now| *now != leader)
+        status.leader.filter(|now| *now != leader && status.fatal.is_none())
     }
 
     /// Explains to a client why a write to the shard timed out.
@@ -276,7 +276,8 @@ impl Member {
     pub fn leader_of(&self, shard: u32, hint: Option<MemberId>) -> Option<MemberId> {
         static TURN: AtomicUsize = AtomicUsize::new(0);
         let own = self.replica(shard).and_then(|replica| {
-            let status = replica.group.status();
+            // A replica that has stopped keeps its last view.
+            let status = Some(replica.group.status()).filter(|status| status.fatal.is_none())?;
             status.leader.filter(|leader| *leader == self.me() || self.is_seen(*leader))
         });
         let hint = hint.filter(|id| *id != self.me() && self.is_seen(*id));
