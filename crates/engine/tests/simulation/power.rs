@@ -2,6 +2,7 @@
 //! them, so nothing is lost if they stay until the member has caught up. If there are no others, or all fail at the same
 //! moment, the writers write everything again. What is still there must not count twice.
 
+use super::health::can_stop;
 use super::member::{SHARDS, name};
 use super::story::Story;
 use engine::status::{GroupView, Role};
@@ -69,6 +70,10 @@ impl Story {
         }
         let at = self.chance.below(self.members.len() as u64) as usize;
         let id = self.members[at].id;
+        // The control group may be changing its voters, and then needs a majority of the old ones, too.
+        if !can_stop(&self.members[at].client().ok_or("it does not run")?, id).await {
+            return Ok(());
+        }
         self.log.note(format!("{} loses its power, and what was not flushed", name(id)));
         self.members[at].kill(true).await;
         self.list_clients();
