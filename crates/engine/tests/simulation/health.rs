@@ -194,6 +194,25 @@ fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
     });
 }
 
+/// An election leaves a blank entry at the end of the control group's log, and no command follows in an idle cluster.
+#[test]
+fn a_follower_that_restarts_quickly_after_an_election_becomes_ready() {
+    super::scene(async || {
+        let (mut story, clients) = open().await;
+        clients[0]
+            .ask(|engine| async move { engine.hand_over(None, Some(name(2))).await })
+            .await
+            .unwrap()
+            .unwrap();
+        clients[2].ask(|engine| async move { engine.linearizable().await }).await.unwrap().unwrap();
+        story.members[2].kill(false).await;
+        story.restart_all().await.unwrap();
+        let client = story.members[2].client().unwrap();
+        until_async("readiness", async || is_ready(&client).await).await;
+        story.close().await;
+    });
+}
+
 #[test]
 fn full_disks_are_reported_and_writes_fail_with_the_reason() {
     super::scene(async || {

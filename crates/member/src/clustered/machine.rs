@@ -72,6 +72,9 @@ impl ControlMachine {
     pub fn open(replicated: Arc<ReplicatedState>, state: &State) -> Result<ControlMachine, Error> {
         let position = state.get(Family::Raft, POSITION)?.map(|bytes| Position::decode(&bytes));
         let position = position.transpose().map_err(Error::cluster)?;
+        // The catalog only knows its last command. Linearizable reads also wait for the blank and membership entries after it.
+        let index = position.as_ref().map_or(0, |position| position.id.index);
+        replicated.applied.send_modify(|applied| *applied = index.max(*applied));
         Ok(ControlMachine { replicated, position: Arc::new(Mutex::new(position)) })
     }
 
