@@ -3,7 +3,8 @@
 use crate::calls::{self, Call};
 use crate::clustered::gather::{GetCrashes, GetStatus, SaveShards};
 use crate::clustered::peers::GetReport;
-use crate::clustered::recovery::{ForceVoter, GetReplica};
+use crate::clustered::recovery::GetReplica;
+use crate::clustered::replica::ForceVoter;
 use crate::host::queries::*;
 use crate::wire::{self, Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
 use golden::{Hint, Samples};

@@ -7,6 +7,7 @@
 use super::Member;
 use super::admin::cluster_error;
 use super::health::has_majority;
+use super::replica::ForceVoter;
 use crate::calls::{Call, Envelope};
 use crate::membership::CALL_TIMEOUT;
 use crate::replica::Replica;
@@ -42,16 +43,6 @@ impl Call for GetReplica {
     /// The replica, and the last index of the shard from which a shard that the member leads has accepted loopback points.
     type Response = (Option<ReplicaState>, u64);
     const ENVELOPE: Envelope = Envelope::Own(kind::REPLICA);
-}
-
-/// Restarts the receiver's replica as the only voter, in `term`. The response is false if it has no replica.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub struct ForceVoter {
-    pub shard: u32,
-    pub term: u64,
-    /// For a shard without any replica: the index after which its new log starts. Events and loopback points of lower
-    /// indexes would count as duplicates.
-    pub empty_after: Option<u64>,
 }
 
 impl Call for ForceVoter {

@@ -1,7 +1,6 @@
 //! One member's replica of a shard: the group's log and the checkpoint. The pipeline runs only while the member leads.
 
 use super::checkpoint::{self, End, FULL};
-use super::recovery::ForceVoter;
 use crate::error::needs_newer_build;
 use crate::journal::{Journal, Proposed};
 use crate::replica::Replica;
@@ -11,6 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use limits::{Failure, permanent, transient};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use shard::changes::{Change, Changes};
 use shard::entry::kind;
 use shard::feed::Feed;
@@ -42,6 +42,16 @@ pub struct GroupReplica {
     pub forced: OnceLock<ForceVoter>,
     /// Held from the request for a full checkpoint until it is sent. One checkpoint serves all replicas.
     saving_full: tokio::sync::Mutex<()>,
+}
+
+/// Restarts the receiver's replica as the only voter, in `term`. The response is false if it has no replica.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct ForceVoter {
+    pub shard: u32,
+    pub term: u64,
+    /// For a shard without any replica: the index after which its new log starts. Events and loopback points of lower
+    /// indexes would count as duplicates.
+    pub empty_after: Option<u64>,
 }
 
 /// The local checkpoint.

@@ -2,8 +2,7 @@
 
 use super::Member;
 use super::leadership::supervise;
-use super::recovery::ForceVoter;
-use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
+use super::replica::{ForceVoter, GroupJournal, GroupReplica, Saved, ShardMachine};
 use crate::replica::Replica;
 use crate::wire::{self, Order};
 use catalog::{MemberStatus, ShardPlace};
