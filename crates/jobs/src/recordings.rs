@@ -154,14 +154,14 @@ impl Jobs {
 
     pub(crate) async fn delete_own_recording(&self, id: &Name) -> Result<u64, TaskError> {
         let folder = self.recordings_folder().await?;
-        if let Some(job) = self.local.recordings.get(id) {
-            job.stop();
-        }
-        match folder.remove(id) {
-            Ok(()) | Err(recording::Error::NotFound { .. }) => {}
-            Err(error) => return Err(unavailable(error)),
-        }
-        Ok(self.engine.propose(Command::DeleteRecording { id: id.clone() }).await?.index)
+        let deletion = async {
+            match folder.remove(id) {
+                Ok(()) | Err(recording::Error::NotFound { .. }) => {}
+                Err(error) => return Err(unavailable(error)),
+            }
+            self.engine.propose(Command::DeleteRecording { id: id.clone() }).await
+        };
+        Ok(self.local.recordings.delete(id, deletion).await?.index)
     }
 
     /// The catalog entry of a recording that starts now on this member.

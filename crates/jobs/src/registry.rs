@@ -20,6 +20,8 @@ pub struct Job {
     /// Bytes of the file so far.
     bytes: AtomicU64,
     stopped: watch::Sender<bool>,
+    /// Set when it has left its registry.
+    ended: watch::Sender<bool>,
     /// The task that is replayed, with its encoded definition.
     task: OnceLock<(Arc<Task>, Vec<u8>)>,
 }
@@ -91,6 +93,7 @@ pub struct Running {
 impl Drop for Running {
     fn drop(&mut self) {
         self.registry.0.lock().remove(&self.id);
+        self.job.ended.send_replace(true);
     }
 }
 
@@ -115,11 +118,43 @@ impl Registry {
         self.0.lock().get(id).cloned()
     }
 
+    /// Stops a job and runs `delete`. If that succeeds, waits until the ID is free for a new job.
+    pub async fn delete<T>(
+        &self,
+        id: &str,
+        delete: impl Future<Output = Result<T, TaskError>>,
+    ) -> Result<T, TaskError> {
+        let Some(job) = self.get(id) else { return delete.await };
+        job.stop();
+        let deleted = delete.await?;
+        // The sender is alive as long as the job.
+        let _ = job.ended.subscribe().wait_for(|ended| *ended).await;
+        Ok(deleted)
+    }
+
     pub fn progress(&self) -> BTreeMap<Name, Progress> {
         self.0.lock().iter().map(|(id, job)| (id.clone(), job.progress())).collect()
     }
 
     pub fn stop_all(&self) {
         self.0.lock().values().for_each(|job| job.stop());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn the_id_of_a_job_is_free_when_its_deletion_returns() {
+        let registry = Arc::new(Registry::default());
+        let running = registry.begin("a", "replays").unwrap();
+        let mut deletion = Box::pin(registry.delete("a", async { Ok(()) }));
+        assert!((&mut deletion).now_or_never().is_none());
+        assert!(running.job.is_stopped());
+        drop(running);
+        assert!(deletion.now_or_never().is_some());
+        assert!(registry.begin("a", "replays").is_ok());
     }
 }

@@ -172,10 +172,8 @@ impl Jobs {
     }
 
     pub(crate) async fn delete_own_replay(&self, id: &Name) -> Result<u64, TaskError> {
-        if let Some(job) = self.local.replays.get(id) {
-            job.stop();
-        }
-        Ok(self.engine.propose(Command::DeleteReplay { id: id.clone() }).await?.index)
+        let deletion = self.engine.propose(Command::DeleteReplay { id: id.clone() });
+        Ok(self.local.replays.delete(id, deletion).await?.index)
     }
 
     /// Starts a replay on this member, which holds the recording. Returns the index of the catalog change.
