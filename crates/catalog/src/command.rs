@@ -426,6 +426,26 @@ impl Command {
         matches!(self, Command::PublishEvents { .. } | Command::PublishEventsOfRuns { .. })
     }
 
+    /// True for the frequent commands that alerts and their notifications cause.
+    pub fn is_alert_traffic(&self) -> bool {
+        use Command::*;
+        self.publishes_events()
+            || matches!(
+                self,
+                ReceiveAlerts { .. }
+                    | EndReceived { .. }
+                    | Reconcile { .. }
+                    | CloseWindow { .. }
+                    | Delivered { .. }
+                    | DeliveredAt { .. }
+                    | DeliveredLate { .. }
+                    | DeliveryFailed { .. }
+                    | DropDelivery { .. }
+                    | GiveUp { .. }
+                    | Merge { .. }
+            )
+    }
+
     pub fn encode(&self) -> Vec<u8> {
         codec::encode(self)
     }

@@ -103,9 +103,11 @@ impl ControlMachine {
                 Content::Blank => {}
             }
         }
-        // No fsync needed: the log is durable and is replayed after a power failure.
+        // After a power failure the log is replayed only once a leader says what is committed. A member that restarts in
+        // isolation has no leader, and would drop the points of a task that it lacks.
+        let durable = !commands.iter().all(|(_, command)| command.is_alert_traffic());
         let applied =
-            self.replicated.apply(position.id.index, &commands, saved(&position), false, |catalog| {
+            self.replicated.apply(position.id.index, &commands, saved(&position), durable, |catalog| {
                 if entries.first().is_some_and(is_migrated) {
                     migrate::format1::restrict(catalog);
                 }
