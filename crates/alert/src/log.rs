@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 pub struct Sent {
     pub handler: Name,
     pub level: Level,
-    /// The time of the event.
+    /// The time of the event. If an isolated member has sent a newer event before, a time after that one.
     pub time: Time,
     /// When the delivery was reported. 0 if a build without this log made it.
     pub at: Time,

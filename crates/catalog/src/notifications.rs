@@ -103,10 +103,13 @@ impl Catalog {
             self.outbox.remove(*id, &mut self.dirty);
             if self.has_reconciler() {
                 let (handler, state) = (delivery.handler.id.clone(), &delivery.event.state);
+                let last =
+                    self.topics.get(&delivery.topic).and_then(|topic| topic.log.get(&state.id, &handler));
+                let newer = last.filter(|last| self.journal.fork.is_some() && last.time > state.time);
                 let sent = Sent {
                     handler,
                     level: state.level,
-                    time: state.time,
+                    time: newer.map_or(state.time, |newer| newer.time.saturating_add(1)),
                     at,
                     index: self.applied,
                     member,

@@ -147,7 +147,9 @@ impl Catalog {
         let id = event.state.id.as_str();
         let Some(topic) = self.topics.get(name) else { return };
         let Some(handler) = topic.handler(&sent.handler) else { return };
-        let is_group = is_group(handler);
+        // Each side has grouped only the alerts that it saw, so a group is always computed again. Events that went back in
+        // time may repeat an idempotency key, so the receiver may have dropped the last one.
+        let is_uncertain = is_group(handler) || sent.time > event.state.time;
         // If two members have notified the receiver since the fork, their clocks do not tell which was last.
         let is_earlier = |ours: &Sent| ours.index <= fork || ours.member == sent.member && ours.at <= sent.at;
         let concurrent = topic.log.get(id, &sent.handler).filter(|ours| !is_earlier(ours));
@@ -165,10 +167,9 @@ impl Catalog {
                 let [first, second] = unsettled.known.candidates(&sent.handler);
                 let other =
                     if first == second { other } else { unsettled.known.of(&sent.handler, sent.level) };
-                // Each side has grouped only the alerts that it saw, so a group is always computed again.
                 unsettled
                     .known
-                    .set(&sent.handler, if is_group { Known::UNCERTAIN } else { [sent.level, other] });
+                    .set(&sent.handler, if is_uncertain { Known::UNCERTAIN } else { [sent.level, other] });
             });
         }
         (sent.time, sent.index) = (time, self.applied);
