@@ -291,8 +291,8 @@ impl Member {
     async fn join_or_bootstrap(&self, own: &str) -> Result<(), Failure> {
         let seen = self.network.seen();
         let members: Vec<_> = seen.iter().filter(|seen| seen.alive).collect();
-        let cluster = members.iter().find(|seen| !seen.cluster.is_empty());
-        if let Some(of_cluster) = cluster
+        let in_cluster: Vec<_> = members.iter().filter(|seen| !seen.cluster.is_empty()).collect();
+        if let Some(of_cluster) = in_cluster.first()
             && self.is_only_voter()
         {
             let why = format!(
@@ -302,19 +302,8 @@ impl Member {
             self.shut_down(why.clone());
             return Err(Failure::Permanent(why));
         }
-        if let Some(of_cluster) = cluster {
-            return match self.request_join(of_cluster.about.id).await? {
-                Joined::Welcome { cluster, .. } => {
-                    // The control group sends the catalog next.
-                    self.set_cluster_id(&cluster);
-                    Ok(())
-                }
-                Joined::NotNow(why) => Err(Failure::Transient(why)),
-                Joined::Refused(why) => {
-                    self.shut_down(why.clone());
-                    Err(Failure::Permanent(why))
-                }
-            };
+        if !in_cluster.is_empty() {
+            return self.join_through(in_cluster.iter().map(|seen| seen.about.id).collect()).await;
         }
         // A member that knows a cluster ID, or votes in a group, never bootstraps another cluster.
         if !self.identity.cluster.load().is_empty()
@@ -336,6 +325,27 @@ impl Member {
         let smallest = members.iter().all(|seen| self.options.name < seen.about.name);
         let others: Vec<MemberId> = members.iter().map(|seen| seen.about.id).collect();
         if smallest { self.bootstrap(own, &others).await } else { Ok(()) }
+    }
+
+    /// Asks each of `members` in turn, since one may be unreachable or without quorum.
+    async fn join_through(&self, members: Vec<MemberId>) -> Result<(), Failure> {
+        let mut joined = Ok(());
+        for id in members {
+            joined = match self.request_join(id).await {
+                Ok(Joined::Welcome { cluster, .. }) => {
+                    // The control group sends the catalog next.
+                    self.set_cluster_id(&cluster);
+                    return Ok(());
+                }
+                Ok(Joined::Refused(why)) => {
+                    self.shut_down(why.clone());
+                    return Err(Failure::Permanent(why));
+                }
+                Ok(Joined::NotNow(why)) => Err(Failure::Transient(why)),
+                Err(why) => Err(why),
+            };
+        }
+        joined
     }
 
     /// Handles a join request. Any member can.
