@@ -50,6 +50,7 @@ impl Member {
         Report {
             accepting: shards(&|replica| self.accepts_points(replica)),
             catching_up: shards(&|replica| !replica.group.status().has_caught_up),
+            empty: shards(&|replica| replica.group.status().last_index.is_none()),
             disk_failure: self.disk_failure(),
             isolated: *self.isolated.borrow(),
             relays: self.probed_peers().into_iter().filter_map(relayed).collect(),
@@ -97,12 +98,16 @@ impl Member {
     pub(super) fn assess(&self) {
         self.record_report(self.me(), Some(self.report()));
         let unavailable = self.unavailable_shards();
+        let reports = self.observations.lock().reports.clone();
         let lost = {
             let catalog = self.catalog();
-            let is_lost = |place: &ShardPlace| {
-                !place.voters.is_empty() && !has_majority(&place.voters, |id| catalog.member(id).is_some())
+            let is_lost = |shard: &u32| {
+                let is_empty = |id| reports.get(&id).is_some_and(|report| report.empty.contains(shard));
+                let can_vote = |id| catalog.member(id).is_some() && !is_empty(id);
+                let voters = catalog.place(*shard).map(|place| &place.voters);
+                voters.is_some_and(|voters| !voters.is_empty() && !has_majority(voters, can_vote))
             };
-            unavailable.into_iter().filter(|shard| catalog.place(*shard).is_some_and(is_lost)).collect()
+            unavailable.into_iter().filter(is_lost).collect()
         };
         self.observations.lock().lost = lost;
         if !self.observations.lock().was_complete {

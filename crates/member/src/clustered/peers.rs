@@ -20,7 +20,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Relays that are tried at a time. Successive probes try the others.
 const RELAYS_MAX: usize = 3;
 
-/// Consecutive direct responses before a relay is given up, so that a lossy link does not flap.
+/// Consecutive direct responses before a relay is dropped, so that a lossy link does not flap.
 const DIRECT_RESPONSES_MIN: u32 = 5;
 
 /// The cluster version from which members serve reports and relay.
@@ -36,6 +36,8 @@ pub struct Report {
     pub accepting: Vec<u32>,
     /// Its replicas of these shards have not caught up since it started.
     pub catching_up: Vec<u32>,
+    /// Its replicas of these shards have no log, and do not vote until a leader has filled them.
+    pub empty: Vec<u32>,
     pub disk_failure: Option<String>,
     /// It runs its shards in isolation, and so leads none for the cluster.
     pub isolated: bool,

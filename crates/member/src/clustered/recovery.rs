@@ -84,7 +84,8 @@ impl Member {
         true
     }
 
-    /// The replicas of a shard on the members in `live`, and its last index that other shards know. Fails if one does not respond, since it may have the best replica.
+    /// The replicas of a shard on the members in `live`, and its last index that other shards know. Fails if one does not
+    /// respond, since it may have the best replica.
     async fn replica_states(
         &self,
         shard: u32,
@@ -112,6 +113,13 @@ impl Member {
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
         let is_live = |id: &MemberId| self.is_seen(*id) || self.status_of(*id) == Some(MemberStatus::Alive);
         let live: BTreeSet<MemberId> = members.iter().copied().filter(is_live).collect();
+        let upgraded = self.probed_peers();
+        if let Some(id) = live.iter().find(|id| **id != self.me() && !upgraded.contains(id)) {
+            let name = self.name_of(*id);
+            return Err(ClusterError::Invalid(format!(
+                "{name} runs a build that cannot recover shards: upgrade it first"
+            )));
+        }
         let (states, looped) = self.replica_states(shard, &live).await?;
         if let Some(id) = place.voters.iter().find(|id| live.contains(id) && !states.contains_key(id)) {
             let name = self.name_of(*id);
