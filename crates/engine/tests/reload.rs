@@ -53,16 +53,16 @@ async fn unchanged_nodes_go_on_and_alerts_keep_their_levels() {
     member.define("t", &script(&file, "", "one")).await;
     member.write("m,host=a v=9 1\n").await;
     let same = member.engine.reload_task("t", false).await.expect("it starts");
-    assert!(same.anew.is_empty() && same.kept.len() == 3, "{same:?}");
+    assert!(same.reset.is_empty() && same.kept.len() == 3, "{same:?}");
     member.write("m,host=a v=9 2\n").await;
 
     // The alert gets another number, text and topic.
     let edited = edit(&member, script(&file, "|stateCount(lambda: FALSE).as('x')|log()", "two")).await;
-    assert_eq!(edited.anew.len(), 2, "{edited:?}");
+    assert_eq!(edited.reset.len(), 2, "{edited:?}");
     let edited = edit(&member, script(&file, "|log()", "two")).await;
-    assert_eq!(edited.anew.len(), 1, "{edited:?}");
+    assert_eq!(edited.reset.len(), 1, "{edited:?}");
     let edited = edit(&member, script(&file, "", "three")).await;
-    assert!(edited.anew.is_empty(), "{edited:?}");
+    assert!(edited.reset.is_empty(), "{edited:?}");
     let topics = || {
         let catalog = member.engine.catalog();
         catalog.topics().map(|(topic, _)| topic.to_string()).collect::<Vec<_>>()

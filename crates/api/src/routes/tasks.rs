@@ -153,7 +153,7 @@ pub async fn reload(call: Call) -> Result<Reply, Reply> {
 }
 
 pub(super) fn show_reloaded(reloaded: &Reloaded) -> api_types::Reloaded {
-    api_types::Reloaded { kept: strings(&reloaded.kept), new: strings(&reloaded.anew) }
+    api_types::Reloaded { kept: strings(&reloaded.kept), new: strings(&reloaded.reset) }
 }
 
 /// DELETE /tasks/ID

@@ -20,7 +20,7 @@ pub struct Reloaded {
     /// Nodes that keep their state.
     pub kept: Vec<Name>,
     /// Nodes that start from scratch.
-    pub anew: Vec<Name>,
+    pub reset: Vec<Name>,
 }
 
 impl Engine {
@@ -182,6 +182,6 @@ impl Reloaded {
         let (kept, reset): (Vec<_>, Vec<_>) =
             stateful.map(|((_, name), from)| (name.clone(), from)).partition(|(_, from)| from.is_some());
         let names = |nodes: Vec<(Name, _)>| nodes.into_iter().map(|(name, _)| name).collect();
-        Reloaded { kept: names(kept), anew: names(reset) }
+        Reloaded { kept: names(kept), reset: names(reset) }
     }
 }

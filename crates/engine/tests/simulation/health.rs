@@ -2,12 +2,14 @@
 
 use super::ending::rows;
 use super::member::{Client, Member, REPLACED, SHARDS, name};
-use super::points::VISITORS;
+use super::points::{self, DATA_CENTERS, VISITORS, WRITERS};
 use super::scenes::{end, leader, open_with};
 use super::story::Story;
 use super::writers::{write, write_lines};
+use crate::support::receivers::TOPIC;
 use engine::status::{ClusterError, ClusterStatus, Health, RecoverySource, ShardRecovery};
 use futures::future::join_all;
+use model::Level;
 use std::fmt::Write;
 use std::time::{Duration, Instant};
 use store::Sync;
@@ -315,6 +317,30 @@ fn a_shard_without_any_replica_restarts_empty_after_its_last_event() {
         });
         let (published, first) = asked.await.unwrap();
         assert!(published > 0 && first > published / 2, "the log was padded from {first} to {published}");
+        story.close().await;
+    });
+}
+
+#[test]
+fn a_firing_alert_resolves_after_its_shard_restarted_empty() {
+    super::scene(async || {
+        let (story, client) = lose_shards(3).await;
+        let firing = async || {
+            let asked = client.ask(|engine| async move {
+                engine.catalog().topic(TOPIC).map_or(0, |topic| topic.events(Level::Info).count())
+            });
+            asked.await.expect("it runs")
+        };
+        assert!(firing().await > 0);
+        for shard in 0..SHARDS {
+            recover(&client, shard, true).await.unwrap();
+        }
+        let calm =
+            |host| format!("cpu,dc=d{},host=h{host} value=1i,number=0i 1700000200\n", host % DATA_CENTERS);
+        let lines: String = (0..WRITERS * points::HOSTS).map(calm).collect();
+        until_async("a write", async || write_lines(&client, "calm".to_owned(), lines.clone()).await).await;
+        until_async("the recoveries", async || firing().await == 0).await;
+        until_async("their notifications", async || story.check_receivers().await).await;
         story.close().await;
     });
 }

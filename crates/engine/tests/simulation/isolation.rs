@@ -426,3 +426,23 @@ fn an_isolated_member_reports_itself_accepts_prometheus_alerts_and_obeys_silence
         scene.story.close().await;
     });
 }
+
+#[test]
+fn a_receiver_that_drops_duplicates_has_the_level_after_old_points_were_resent_in_isolation() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.kill_majority().await;
+        let client = scene.client(3);
+        for (key, level, seconds) in [("a", CRITICAL, 20), ("b", OK, 10), ("c", CRITICAL, 20)] {
+            let line = point("m", "h", level, 1_700_000_000 + seconds);
+            write_lines(&client, key.to_owned(), line).await.unwrap();
+            scene.wait_for(&["h"], level).await;
+        }
+        scene.settle().await;
+        let mut keys = BTreeSet::new();
+        let mut distinct = scene.story.receivers.accepted("script");
+        distinct.retain(|one| keys.insert((one.level.clone(), one.time)));
+        assert_eq!(distinct.last().unwrap().level, CRITICAL);
+        scene.story.close().await;
+    });
+}

@@ -65,6 +65,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use story::Story;
 use test_support::chance::Chance;
+use tracing_subscriber::{filter::Targets, fmt, prelude::*};
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -86,9 +87,10 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 /// Runs the body of a simulation, with the members' log if `FARAD_LOG` asks for it.
 fn simulate(body: impl Future<Output = ()>) {
     if let Ok(filter) = std::env::var("FARAD_LOG") {
-        let format =
-            tracing_subscriber::fmt().with_timer(tracing_subscriber::fmt::time::uptime()).with_ansi(false);
-        format.with_env_filter(filter).with_thread_names(true).with_writer(std::io::stderr).init();
+        // `EnvFilter` creates hash tables, which would change the random numbers of the run.
+        let filter: Targets = filter.parse().expect("FARAD_LOG lists targets and levels");
+        let format = fmt::layer().with_timer(fmt::time::uptime()).with_ansi(false).with_thread_names(true);
+        tracing_subscriber::registry().with(filter).with(format.with_writer(std::io::stderr)).init();
     }
     block_on(body);
 }

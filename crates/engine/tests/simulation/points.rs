@@ -10,10 +10,10 @@ use test_support::chance::Chance;
 pub const WRITERS: u64 = 3;
 
 /// Hosts of a writer.
-const HOSTS: u64 = 3;
+pub const HOSTS: u64 = 3;
 
 /// Each has hosts of several writers.
-const DATA_CENTERS: u64 = 4;
+pub const DATA_CENTERS: u64 = 4;
 
 /// Hosts that a body names and no other one does. Later checkpoints do not have their state again, so it is missing in
 /// the end if one that had it was lost.

@@ -343,3 +343,36 @@ fn a_retried_write_is_not_acknowledged_before_its_original_is_flushed() {
         story.close().await;
     });
 }
+
+/// The log of the control group does not say which of its entries are committed.
+#[test]
+fn a_member_that_restarts_in_isolation_after_a_power_failure_has_all_tasks() {
+    super::scene(async || {
+        let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
+        story.prepare().await.unwrap();
+        story.define_tasks().await.unwrap();
+        (1..=3).for_each(|id| story.cut_off(id));
+        story.black_out().await.unwrap();
+        let clients = story.clients.lock().clone();
+        for client in clients {
+            client.until_isolated().await;
+            assert_eq!(client.ask(|engine| async move { engine.catalog().tasks().count() }).await, Some(3));
+        }
+        story.close().await;
+    });
+}
+
+#[test]
+fn a_member_joins_although_the_first_one_that_it_sees_cannot_admit_it() {
+    super::scene(async || {
+        let mut story = open(3, Sync::Always).await;
+        story.define_tasks().await.unwrap();
+        assert!(story.catch_up().await);
+        // Gossip reaches it through the others, but requests do not.
+        story.cluster.net.cut(4, 1, true);
+        story.join().await.unwrap();
+        let newcomer = story.members[3].client().expect("it runs");
+        until_async("the cluster's id", async || cluster_id(&newcomer).await).await;
+        story.close().await;
+    });
+}
