@@ -12,6 +12,8 @@ pub enum Precision {
     Second,
     Minute,
     Hour,
+    /// Inferred from the magnitude of each timestamp, as in InfluxDB 3.
+    Auto,
 }
 
 impl Precision {
@@ -28,10 +30,24 @@ impl Precision {
         }
     }
 
-    /// Length of the unit in nanoseconds.
+    /// The unit of the timestamp `count`. [`Self::Auto`] picks the largest in which it is within about 158 years of 1970.
+    #[inline]
+    pub(crate) fn of(self, count: i64) -> Precision {
+        if self != Precision::Auto {
+            return self;
+        }
+        match count.unsigned_abs() {
+            0..5_000_000_000 => Precision::Second,
+            5_000_000_000..5_000_000_000_000 => Precision::Milli,
+            5_000_000_000_000..5_000_000_000_000_000 => Precision::Micro,
+            _ => Precision::Nano,
+        }
+    }
+
+    /// Length of the unit in nanoseconds; the smallest for [`Self::Auto`].
     pub fn nanos(self) -> i64 {
         match self {
-            Precision::Nano => 1,
+            Precision::Nano | Precision::Auto => 1,
             Precision::Micro => 1_000,
             Precision::Milli => 1_000_000,
             Precision::Second => 1_000_000_000,
@@ -67,6 +83,19 @@ mod tests {
         for (text, nanos) in cases {
             assert_eq!(Precision::parse(text).nanos(), nanos, "{text}");
         }
+    }
+
+    #[test]
+    fn auto_follows_the_magnitude() {
+        for (limit, below, from) in [
+            (5_000_000_000, Precision::Second, Precision::Milli),
+            (5_000_000_000_000, Precision::Milli, Precision::Micro),
+            (5_000_000_000_000_000, Precision::Micro, Precision::Nano),
+        ] {
+            let found = [limit - 1, 1 - limit, limit, -limit].map(|count| Precision::Auto.of(count));
+            assert_eq!(found, [below, below, from, from], "{limit}");
+        }
+        assert_eq!(Precision::Auto.of(i64::MIN), Precision::Nano);
     }
 
     #[test]

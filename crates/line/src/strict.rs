@@ -174,6 +174,6 @@ pub(crate) fn time(line: &[u8], fields_end: usize, precision: Precision) -> Resu
 /// `count` units since the epoch. `None` if a point cannot have that time.
 #[inline]
 pub(crate) fn scale(count: i64, precision: Precision) -> Option<Time> {
-    let time = count.checked_mul(precision.nanos())?;
+    let time = count.checked_mul(precision.of(count).nanos())?;
     (TIME_MIN..=TIME_MAX).contains(&time).then_some(time)
 }
