@@ -45,8 +45,14 @@ objects! {
         db: String,
         /// Retention policy
         rp: String,
-        /// Unit of the times
+        /// Unit of the times. `auto` and the full names are for the InfluxDB 3 API
         precision: Precision,
+        /// Keeps the valid lines of a write that has invalid ones; true by default
+        #[schemars(rename = "accept_partial")]
+        accept_partial: bool,
+        /// Accepted for compatibility with InfluxDB 3; has no effect
+        #[schemars(rename = "no_sync")]
+        no_sync: bool,
         /// DATABASE or DATABASE/POLICY
         bucket: String,
         /// Statements that create databases

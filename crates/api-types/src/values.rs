@@ -91,7 +91,7 @@ words! {
     ScriptFormat "lowercase" { Formatted Raw }
     DotView "lowercase" { Attributes Labels }
     Consistency "lowercase" { Local Linearizable }
-    Precision "lowercase" { N U Ms S M H }
+    Precision "lowercase" { N U Ms S M H Ns Us Auto Nanosecond Microsecond Millisecond Second }
     Rebuild "lowercase" { Rebuild }
     HealthStatus "lowercase" { Pass Warn Fail }
     PatchOperation "lowercase" { Add Remove Replace Move Copy Test }

@@ -180,6 +180,7 @@ static ROUTES: &[Route] = &[
     route!(GET "/api/v2/silence/" alertmanager::silences::show),
     route!(DELETE "/api/v2/silence/" alertmanager::silences::expire),
     route!(POST "/api/v2/write" write::v2::write),
+    route!(POST "/api/v3/write_lp" write::v3::write),
     route!(POST "/api/v1/prom/write" inputs::prometheus),
     route!(POST "/v1/metrics" inputs::otlp),
     route!(GET "/health" admin::health),

@@ -35,6 +35,8 @@ pub fn of(parts: &Parts) -> Result<Credentials, String> {
 fn in_header(header: &str) -> Option<Credentials> {
     let (scheme, value) = header.split_once(' ')?;
     let pair = match scheme {
+        // Clients of InfluxDB 3 send their token with this scheme. A JWT has no colon.
+        "Bearer" if value.contains(':') => value.to_owned(),
         "Bearer" if !value.contains(' ') => return Some(Credentials::Bearer(value.to_owned())),
         // Clients of InfluxDB 2 have one field for user and password.
         "Token" => value.to_owned(),
@@ -65,6 +67,7 @@ mod tests {
             ("basic YW5uOmE6Yg==", "u=bob&p=x", password("ann", "a:b")),
             ("Basic rubbish", "u=bob&p=%26", password("bob", "&")),
             ("Token ann:x", "", password("ann", "x")),
+            ("Bearer ann:x y", "", password("ann", "x y")),
             ("Bearer a.b.c", "", Some(Credentials::Bearer("a.b.c".into()))),
             ("Basic fnN1YnNjcmliZXI6MDE=", "", Some(Credentials::Subscription("01".into()))),
             ("", "u=bob", None),

@@ -114,8 +114,10 @@ fn failed(why: &str) -> Reply {
 fn database(parts: &Parts) -> String {
     let query = parts.uri.query().unwrap_or_default();
     let value = |key| query::get(query, key).unwrap_or_default();
+    let without_policy = |key| value(key).split('/').next().unwrap_or_default().to_owned();
     match parts.uri.path() {
-        "/api/v2/write" => value("bucket").split('/').next().unwrap_or_default().to_owned(),
+        "/api/v2/write" => without_policy("bucket"),
+        "/api/v3/write_lp" => without_policy("db"),
         _ => value("db").into_owned(),
     }
 }

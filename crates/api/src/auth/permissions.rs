@@ -8,7 +8,8 @@ use http::Method;
 pub const WRITE: &str = "/write";
 
 /// Routes for points outside of Kapacitor's API.
-const WRITES: [&str; 4] = ["/write", "/api/v2/write", "/api/v1/prom/write", "/v1/metrics"];
+const WRITES: [&str; 5] =
+    ["/write", "/api/v2/write", "/api/v3/write_lp", "/api/v1/prom/write", "/v1/metrics"];
 
 pub fn resource(path: &str) -> &str {
     if WRITES.contains(&path) { WRITE } else { path.strip_prefix(BASE).unwrap_or(path) }
@@ -64,6 +65,7 @@ mod tests {
             ("POST", "/kapacitor/v1/write", vec![WritePoints]),
             ("POST", "/write", vec![WritePoints]),
             ("POST", "/api/v2/write", vec![WritePoints]),
+            ("POST", "/api/v3/write_lp", vec![WritePoints]),
             ("POST", "/v1/metrics", vec![WritePoints]),
             ("GET", "/kapacitor/v1/config/slack", vec![ConfigApi]),
             ("GET", "/kapacitor/v1/users", vec![]),

@@ -3,6 +3,7 @@
 mod check;
 mod read;
 pub mod v2;
+pub mod v3;
 
 use self::check::Check;
 use self::read::{Reader, Text};
@@ -31,6 +32,16 @@ struct Destination {
     db: String,
     rp: String,
     precision: Precision,
+}
+
+/// Decides what invalid lines do to a write, and how they are reported.
+#[derive(Clone, Copy)]
+enum Dialect {
+    /// Also for InfluxDB 1 and 2. `[farad] partial-writes` applies.
+    Kapacitor,
+    InfluxDb3 {
+        accept_partial: bool,
+    },
 }
 
 enum Refusal {
@@ -71,16 +82,22 @@ impl Target<'_> {
 pub async fn write(call: Call) -> Reply {
     let (db, rp) = (call.param("db").into_owned(), call.param("rp").into_owned());
     let precision = Precision::parse(&call.param("precision"));
-    write_to(call, Destination { db, rp, precision }).await
+    write_to(call, Destination { db, rp, precision }, Dialect::Kapacitor).await
 }
 
-async fn write_to(mut call: Call, destination: Destination) -> Reply {
+/// Splits `DATABASE/POLICY`, or `DATABASE` with an empty policy. `None` if a part is missing.
+fn split_policy(name: &str) -> Option<(String, String)> {
+    let (db, rp) = name.split_once('/').unwrap_or((name, ""));
+    (!db.is_empty() && !name.ends_with('/')).then(|| (db.to_owned(), rp.to_owned()))
+}
+
+async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) -> Reply {
     let Destination { db, rp, .. } = &destination;
     let max = call.server.settings.max_body_bytes;
     let announced = call.content_length().is_some_and(|bytes| max > 0 && bytes > max);
     let refusal = match announced {
         true => Refusal::TooLong(max),
-        false => match take(&mut call, max, &destination).await {
+        false => match take(&mut call, max, &destination, dialect).await {
             Ok(summary) => {
                 call.server.health.log_written();
                 if call.server.settings.write_tracing {
@@ -113,18 +130,24 @@ async fn write_to(mut call: Call, destination: Destination) -> Reply {
         call.server.health.log_written();
         tracing::warn!(%db, client = %call.address(), lines = count, "dropped the invalid lines of a write");
     }
-    let mut reply = explain(refusal);
-    if !call.path.starts_with(BASE) {
+    let reply = match (dialect, refusal) {
+        (Dialect::InfluxDb3 { .. }, Refusal::Write(WriteError::Line(error))) => v3::invalid_lines(&error),
+        (_, refusal) if call.path.starts_with(BASE) => explain(refusal),
         // Telegraf sends a batch again and again if it was refused without JSON, and nothing behind it.
-        reply = reply.into_json();
-    }
+        (_, refusal) => explain(refusal).into_json(),
+    };
     if call.server.settings.write_tracing {
         tracing::info!(%db, status = reply.status.as_u16(), "rejected a write");
     }
     reply
 }
 
-async fn take(call: &mut Call, max: u64, destination: &Destination) -> Result<Summary, Refusal> {
+async fn take(
+    call: &mut Call,
+    max: u64,
+    destination: &Destination,
+    dialect: Dialect,
+) -> Result<Summary, Refusal> {
     let gzip = call.header(CONTENT_ENCODING) == "gzip";
     let Destination { db, rp, precision } = destination;
     let engine = call.server.engine.clone();
@@ -139,7 +162,11 @@ async fn take(call: &mut Call, max: u64, destination: &Destination) -> Result<Su
             if !name.is_empty() {
                 write.name(name);
             }
-            if call.server.settings.partial_writes {
+            let accept_partial = match dialect {
+                Dialect::Kapacitor => call.server.settings.partial_writes,
+                Dialect::InfluxDb3 { accept_partial } => accept_partial,
+            };
+            if accept_partial {
                 write.keep_valid_lines();
             }
             Target::Write(write)

@@ -94,6 +94,8 @@ async fn a_meta_node_knows_the_users() {
         ("u=cpu&p=c", "POST", "/write?db=telegraf", 204),
         ("u=cpu&p=c", "POST", "/api/v2/write?bucket=telegraf/a", 204),
         ("u=cpu&p=c", "POST", "/api/v2/write?db=telegraf&bucket=other/a", 401),
+        ("u=cpu&p=c", "POST", "/api/v3/write_lp?db=telegraf/a", 204),
+        ("u=cpu&p=c", "POST", "/api/v3/write_lp?db=other/telegraf", 401),
         ("u=cpu&p=c", "POST", "/write?db=other", 401),
         ("u=cpu&p=c", "GET", "/kapacitor/v1/tasks", 403),
         ("u=all&p=d", "POST", "/write?db=other", 204),

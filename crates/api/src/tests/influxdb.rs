@@ -69,6 +69,62 @@ async fn telegrafs_output_for_influxdb_2() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
+    let server = Fixture::start(0).await;
+    let (script, dbrps) = ("stream|from().groupBy('case')|httpOut('x')", json!([{"db": "d", "rp": "r"}]));
+    let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": dbrps});
+    assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+    // Each timestamp is 1,000,000 seconds, which only the given precision can tell.
+    let given = [("second", ""), ("millisecond", "000"), ("us", "000000"), ("nanosecond", "000000000")];
+    for (precision, zeros) in given {
+        let target = format!("/api/v3/write_lp?db=d%2Fr&precision={precision}&no_sync=true");
+        assert_eq!(server.post(&target, &format!("m,case={precision} v=1 1000000{zeros}")).await.status, 204);
+    }
+    let inferred = given.map(|(_, zeros)| format!("m,case=auto{zeros} v=1 1700000000{zeros}")).join("\n");
+    assert_eq!(server.post("/api/v3/write_lp?db=d/r", &inferred).await.status, 204);
+    server.settle().await;
+    let output = json_of(&server.get("/kapacitor/v1/tasks/t/x").await);
+    let series = output["series"].as_array().expect("series");
+    let mut times: Vec<&str> = series.iter().filter_map(|one| one["values"][0][0].as_str()).collect();
+    times.sort_unstable();
+    assert_eq!(times, [["1970-01-12T13:46:40Z"; 4], ["2023-11-14T22:13:20Z"; 4]].concat());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn influxdb_3_writes_are_partial_by_default() {
+    let server = Fixture::start(0).await;
+    let (body, detail) = ("m v=1\ncpu\n", json!({"error_message": "unable to parse 'cpu': missing fields"}));
+    for (query, error, data, points) in [
+        ("db=d&accept_partial=false", "parsing failed for write_lp endpoint", detail.clone(), 0),
+        ("db=d", "partial write of line protocol occurred", json!([detail]), 1),
+    ] {
+        let response = server.post(&format!("/api/v3/write_lp?{query}"), body).await;
+        let found = json_of(&response);
+        assert_eq!((response.status, &found["error"], &found["data"]), (400, &json!(error), &data));
+        assert_eq!(server.points(), points);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn influxdb_3_writes_with_invalid_parameters_are_rejected() {
+    let server = Fixture::start(0).await;
+    for (query, name) in [
+        ("bucket=d", "db"),
+        ("db=d/", "db"),
+        ("db=d&precision=h", "precision"),
+        ("db=d&accept_partial=yes", "accept_partial"),
+        ("db=d&no_sync=1", "no_sync"),
+    ] {
+        let response = server.post(&format!("/api/v3/write_lp?{query}"), "m v=1").await;
+        assert!(
+            response.status == 400 && response.text().contains(&format!("invalid {name} ")),
+            "{response:?}"
+        );
+    }
+    assert_eq!(server.points(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pings_and_queries() {
     let server = Fixture::start(0).await;
     for method in ["GET", "HEAD"] {

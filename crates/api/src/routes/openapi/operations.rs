@@ -228,6 +228,7 @@ pub fn all() -> Vec<Operation> {
         delete("/api/v2/silence/{id}", "End a silence as in Alertmanager").answer(200, Content::Nothing).errors(json::<String>()),
 
         post("/api/v2/write", "Write points with the InfluxDB 2 API").query("bucket precision").takes_other(TEXT).done(),
+        post("/api/v3/write_lp", "Write points with the InfluxDB 3 API").query("db precision accept_partial no_sync").takes_other(TEXT).done(),
         post("/api/v1/prom/write", "Receive points by Prometheus remote write").query("db rp").takes_other(PROTOBUF).done(),
         post("/v1/metrics", "Receive OpenTelemetry metrics").query("db rp").takes::<Object>().gives::<Object>(),
         get("/ready", "Check that the member has its replicas and has caught up").gives::<Health>().answer(503, json::<Health>()),

@@ -1,14 +1,14 @@
 //! POST /api/v2/write: the route to which clients of InfluxDB 2 write. As in InfluxDB 1.8 the bucket is `DATABASE/POLICY`, or
 //! `DATABASE` for the default retention policy, and the organisation does not matter.
 
-use super::{Destination, write_to};
+use super::{Destination, Dialect, split_policy, write_to};
 use crate::call::Call;
 use crate::reply::Reply;
 use line::Precision;
 
 pub async fn write(call: Call) -> Reply {
     match destination(&call.param("bucket"), &call.param("precision")) {
-        Ok(destination) => write_to(call, destination).await,
+        Ok(destination) => write_to(call, destination, Dialect::Kapacitor).await,
         Err(text) => Reply::bad_request(&text).closing(),
     }
 }
@@ -21,11 +21,10 @@ fn destination(bucket: &str, precision: &str) -> Result<Destination, String> {
         "s" => Precision::Second,
         other => return Err(format!("invalid precision {other:?} (use ns, us, ms or s)")),
     };
-    let (db, rp) = bucket.split_once('/').unwrap_or((bucket, ""));
-    if db.is_empty() || bucket.ends_with('/') {
+    let Some((db, rp)) = split_policy(bucket) else {
         return Err(format!("invalid bucket {bucket:?}: write DATABASE/RETENTION-POLICY, or DATABASE"));
-    }
-    Ok(Destination { db: db.to_owned(), rp: rp.to_owned(), precision })
+    };
+    Ok(Destination { db, rp, precision })
 }
 
 #[cfg(test)]

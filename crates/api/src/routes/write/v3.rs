@@ -1,0 +1,51 @@
+//! POST /api/v3/write_lp: InfluxDB 3's write API. It has no retention policies, so `db` is `DATABASE/POLICY`, or `DATABASE`
+//! for the default retention policy.
+
+use super::{Destination, Dialect, split_policy, write_to};
+use crate::call::{Call, one_of};
+use crate::reply::Reply;
+use http::StatusCode;
+use line::Precision;
+use serde_json::{Value, json};
+
+pub async fn write(call: Call) -> Reply {
+    match parameters(&call) {
+        Ok((destination, dialect)) => write_to(call, destination, dialect).await,
+        Err(reply) => reply.closing(),
+    }
+}
+
+fn parameters(call: &Call) -> Result<(Destination, Dialect), Reply> {
+    let precision = match &*call.param("precision") {
+        "" | "auto" => Precision::Auto,
+        "nanosecond" | "ns" => Precision::Nano,
+        "microsecond" | "us" => Precision::Micro,
+        "millisecond" | "ms" => Precision::Milli,
+        "second" | "s" => Precision::Second,
+        other => {
+            let valid = "auto, nanosecond, microsecond, millisecond or second";
+            return Err(Reply::bad_request(&format!("invalid precision {other:?} (use {valid})")));
+        }
+    };
+    let accept_partial = one_of(call, "accept_partial", &["true", "false"])? == "true";
+    // It permits an earlier response but does not require one: `[farad] sync` decides for all writes.
+    one_of(call, "no_sync", &["false", "true"])?;
+    let name = call.param("db");
+    let (db, rp) = split_policy(&name).ok_or_else(|| {
+        Reply::bad_request(&format!("invalid db {name:?}: write DATABASE/RETENTION-POLICY, or DATABASE"))
+    })?;
+    Ok((Destination { db, rp, precision }, Dialect::InfluxDb3 { accept_partial }))
+}
+
+/// The response to invalid lines. Clients recognize InfluxDB's wording in `error`, and read the details from `data`.
+pub(super) fn invalid_lines(error: &line::Error) -> Reply {
+    let detail = |text: &str| json!({ "error_message": text });
+    let (summary, data) = match error {
+        line::Error::Partial { message, .. } => {
+            ("partial write of line protocol occurred", message.lines().map(detail).collect::<Value>())
+        }
+        _ => ("parsing failed for write_lp endpoint", detail(&error.to_string())),
+    };
+    let body = json!({"error": summary, "message": error.to_string(), "data": data});
+    Reply { status: StatusCode::BAD_REQUEST, ..Reply::json(&body) }
+}
