@@ -1,23 +1,26 @@
 //! The addresses at which an InfluxDB reaches the members. Each member has its own `kapacitor-hostname` and `http-port`, which
-//! the catalog does not store, so members ask each other.
+//! the catalog does not store, so members ask each other. A request also shows whether its sender has restarted or was
+//! reconfigured, so nobody has to poll.
 
+use crate::Listeners;
 use catalog::{Member, MemberId, MemberStatus};
 use engine::Engine;
 use futures::future::join_all;
 use member::calls::{Call, Envelope};
+use member::clustered::PEER_QUERIES_VERSION;
 use member::membership::CALL_TIMEOUT;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The cluster version from which members serve [`GetAddress`].
-const GET_ADDRESS_VERSION: u32 = 3;
-
 /// Asks at which `host:port` an InfluxDB reaches the member. The response is `None` if the member does not subscribe to it.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct GetAddress {
-    influxdb: String,
+    pub(crate) influxdb: String,
+    pub(crate) sender: MemberId,
+    /// Changes when the sender restarts or its InfluxDB configuration changes. Only compared for equality.
+    pub(crate) generation: i64,
 }
 
 impl Call for GetAddress {
@@ -25,46 +28,64 @@ impl Call for GetAddress {
     const ENVELOPE: Envelope = Envelope::Own(cluster::carrier::kind::SUBSCRIPTION_ADDRESS);
 }
 
-pub(crate) fn serve(engine: &Arc<Engine>) {
-    engine.host.calls.serve(engine, |engine, GetAddress { influxdb }| async move {
-        let clusters = engine.host.effects.influx.load_full();
-        let settings = clusters.get(&influxdb).and_then(|named| named.subscriptions.as_ref());
-        settings.map(|settings| settings.address.clone())
-    });
+pub(crate) fn serve(listeners: &Arc<Listeners>) {
+    listeners.engine.host.calls.serve(
+        listeners,
+        |own, GetAddress { influxdb, sender, generation }| async move {
+            let clusters = own.engine.host.effects.influx.load_full();
+            let address = clusters.get(&influxdb)?.subscriptions.as_ref()?.address.clone();
+            own.addresses.generations.lock().entry(influxdb).or_default().insert(sender, generation);
+            Some(address)
+        },
+    );
 }
 
 /// The last response of each member to [`GetAddress`].
 type Reported = BTreeMap<MemberId, Option<String>>;
 
-/// What the other members have reported, by InfluxDB. A response outlives an outage of its member, because InfluxDB loses points
-/// whenever the destinations of a subscription change.
+/// The generation in each member's last [`GetAddress`].
+pub(crate) type Generations = BTreeMap<MemberId, i64>;
+
+/// What is known of the other members, by InfluxDB.
 #[derive(Default)]
-pub(crate) struct Addresses(Mutex<BTreeMap<String, Reported>>);
+pub(crate) struct Addresses {
+    /// A response outlives an outage of its member, because InfluxDB loses points whenever the destinations of a subscription
+    /// change.
+    reported: Mutex<BTreeMap<String, Reported>>,
+    generations: Mutex<BTreeMap<String, Generations>>,
+}
 
 impl Addresses {
-    /// Asks the other live members for their addresses. Returns those that responded.
-    pub(crate) async fn refresh(&self, engine: &Engine, influxdb: &str) -> Vec<MemberId> {
+    /// Sends `call` to the other live members, except those in `responded`. Returns that set with those that respond now.
+    pub(crate) async fn refresh(
+        &self,
+        engine: &Engine,
+        call: &GetAddress,
+        mut responded: BTreeSet<MemberId>,
+    ) -> BTreeSet<MemberId> {
         let members: Vec<Member> = engine.catalog().members().cloned().collect();
-        let me = engine.host.replicated.me;
-        let peers: Vec<MemberId> = members
-            .iter()
-            .filter(|member| member.id != me && member.status == MemberStatus::Alive && can_be_asked(member))
-            .map(|member| member.id)
-            .collect();
-        let call = GetAddress { influxdb: influxdb.to_owned() };
+        let peers = peers_to_ask(&members, call.sender, &responded);
         let responses =
-            join_all(peers.iter().map(|id| engine.membership.call(*id, &call, CALL_TIMEOUT))).await;
+            join_all(peers.iter().map(|id| engine.membership.call(*id, call, CALL_TIMEOUT))).await;
         let received: Reported = peers
             .into_iter()
             .zip(responses)
             .filter_map(|(id, response)| Some((id, response.ok()?)))
             .collect();
-        let responded = received.keys().copied().collect();
-        let mut all = self.0.lock();
-        let reported = all.entry(call.influxdb).or_default();
-        reported.retain(|id, _| members.iter().any(|member| member.id == *id));
+        responded.extend(received.keys());
+        let is_member = |id: &MemberId| members.iter().any(|member| member.id == *id);
+        if let Some(generations) = self.generations.lock().get_mut(&call.influxdb) {
+            generations.retain(|id, _| is_member(id));
+        }
+        let mut all = self.reported.lock();
+        let reported = all.entry(call.influxdb.clone()).or_default();
+        reported.retain(|id, _| is_member(id));
         reported.extend(received);
         responded
+    }
+
+    pub(crate) fn generations(&self, influxdb: &str) -> Generations {
+        self.generations.lock().get(influxdb).cloned().unwrap_or_default()
     }
 
     /// The distinct addresses of the members that run tasks. `own` is the address of `me`.
@@ -75,7 +96,7 @@ impl Addresses {
         me: MemberId,
         own: &str,
     ) -> Vec<String> {
-        let all = self.0.lock();
+        let all = self.reported.lock();
         let uses_api_address = members.iter().any(|member| member.id == me && member.api == own);
         let address = |member: &Member| match all.get(influxdb).and_then(|reported| reported.get(&member.id))
         {
@@ -90,8 +111,13 @@ impl Addresses {
     }
 }
 
+fn peers_to_ask(members: &[Member], me: MemberId, responded: &BTreeSet<MemberId>) -> Vec<MemberId> {
+    let live = members.iter().filter(|member| member.status == MemberStatus::Alive && can_be_asked(member));
+    live.map(|member| member.id).filter(|id| *id != me && !responded.contains(id)).collect()
+}
+
 fn can_be_asked(member: &Member) -> bool {
-    member.supported_version() >= GET_ADDRESS_VERSION
+    member.supported_version() >= PEER_QUERIES_VERSION
 }
 
 #[cfg(test)]
@@ -111,6 +137,16 @@ mod tests {
             joined: 0,
             status: MemberStatus::Alive,
             status_since: 0,
+        }
+    }
+
+    #[test]
+    fn only_live_peers_that_have_not_responded_are_asked() {
+        let old = Member { version: "0.1.0".to_owned(), ..member(4) };
+        let down = Member { status: MemberStatus::Down, ..member(5) };
+        let members = [member(1), member(2), member(3), old, down];
+        for (responded, expected) in [(vec![], vec![2, 3]), (vec![2], vec![3]), (vec![2, 3], vec![])] {
+            assert_eq!(peers_to_ask(&members, 1, &BTreeSet::from_iter(responded)), expected);
         }
     }
 
@@ -136,7 +172,8 @@ mod tests {
         ] {
             let reported: Reported =
                 response.map(|address| (2, address.map(str::to_owned))).into_iter().collect();
-            let addresses = Addresses(Mutex::new(BTreeMap::from([("main".to_owned(), reported)])));
+            let addresses = Addresses::default();
+            addresses.reported.lock().insert("main".to_owned(), reported);
             let found = addresses.of_workers("main", &[&member(1), &other], 1, own);
             assert_eq!(found.join(" "), expected, "{own} {other:?} {response:?}");
         }

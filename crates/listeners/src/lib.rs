@@ -75,7 +75,7 @@ impl Listeners {
             subscription_ports: udp::Ports::default(),
             addresses: addresses::Addresses::default(),
         });
-        addresses::serve(engine);
+        addresses::serve(&listeners);
         subscriptions::start(&listeners);
         listeners
     }

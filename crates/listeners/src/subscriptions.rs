@@ -3,6 +3,7 @@
 
 use crate::Listeners;
 use crate::Place;
+use crate::addresses::{Generations, GetAddress};
 use catalog::{Duty, Member, MemberId};
 use effects::clusters::{Clusters, Named, Subscriptions, failure};
 use effects::influx::watch;
@@ -10,7 +11,7 @@ use engine::SUBSCRIBER;
 use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, Wanted};
 use limits::Failure;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -24,7 +25,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay after the first failure. Later retries use the configured interval.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Interval between checks for changes of the members and their addresses.
+/// Interval between local checks for changes of the members, and between calls to a member that has not responded.
 const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A subscription that this member maintains.
@@ -38,13 +39,16 @@ struct Subscribers {
 }
 
 /// What the subscriptions of an InfluxDB depend on, apart from its databases.
-#[derive(PartialEq)]
+#[derive(Default, PartialEq)]
 struct Topology {
     subscribers: Option<Subscribers>,
     /// The other live members. UDP subscriptions omit the rest.
     live: Vec<(MemberId, String)>,
-    /// Those of them that serve calls, which a starting member does not yet.
-    responding: Vec<MemberId>,
+    /// The members that gossip sees, which changes even without quorum.
+    reachable: Vec<String>,
+    generations: Generations,
+    /// The members that have reported their address since the last synchronization began. A starting member cannot yet.
+    responded: BTreeSet<MemberId>,
 }
 
 /// Opens a UDP port per database and retention policy of an InfluxDB. The response has their URLs, empty on failure.
@@ -103,6 +107,7 @@ async fn follow_configuration(listeners: Weak<Listeners>) {
 
 /// Keeps the subscriptions of one InfluxDB in sync until the engine stops or the InfluxDB configuration changes.
 async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster: String) {
+    let generation = engine::clock::wall();
     let mut has_failed = false;
     while let Some(running) = listeners.upgrade() {
         if running.engine.host.is_stopping() {
@@ -126,7 +131,9 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
-        let topology = running.topology(&cluster, settings).await;
+        let call =
+            GetAddress { influxdb: cluster.clone(), sender: running.engine.host.replicated.me, generation };
+        let topology = running.topology(&call, settings, BTreeSet::new()).await;
         let result = running.subscribe(&cluster, named, settings, true).await;
         drop(running);
         if let Err(error) = &result {
@@ -139,21 +146,23 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
         let wait = if result.is_err() && !has_failed { RETRY_DELAY.min(interval) } else { interval };
         has_failed = result.is_err();
         // A timeout only means that the next regular synchronization is due.
-        let _ = tokio::time::timeout(wait, topology_changed(&listeners, &cluster, settings, &topology)).await;
+        let _ = tokio::time::timeout(wait, topology_changed(&listeners, &call, settings, &topology)).await;
     }
 }
 
 /// Returns when the topology differs from `known`, or the engine stops.
 async fn topology_changed(
     listeners: &Weak<Listeners>,
-    cluster: &str,
+    call: &GetAddress,
     settings: &Subscriptions,
     known: &Topology,
 ) {
     loop {
         tokio::time::sleep(MEMBERS_POLL_INTERVAL).await;
         let Some(running) = listeners.upgrade() else { return };
-        if running.engine.host.is_stopping() || running.topology(cluster, settings).await != *known {
+        if running.engine.host.is_stopping()
+            || running.topology(call, settings, known.responded.clone()).await != *known
+        {
             return;
         }
     }
@@ -161,12 +170,22 @@ async fn topology_changed(
 
 impl Listeners {
     /// Every member asks for the addresses, so that it knows those of failed members when it takes over the subscriptions.
-    async fn topology(&self, cluster: &str, settings: &Subscriptions) -> Topology {
-        let (live, responding) = match settings.of_each_member {
-            true => (Vec::new(), Vec::new()),
-            false => (self.engine.membership.peers(), self.addresses.refresh(&self.engine, cluster).await),
-        };
-        Topology { subscribers: self.subscribers(cluster, settings), live, responding }
+    /// Members in `responded` are not asked again.
+    async fn topology(
+        &self,
+        call: &GetAddress,
+        settings: &Subscriptions,
+        responded: BTreeSet<MemberId>,
+    ) -> Topology {
+        let (cluster, membership) = (&call.influxdb, &self.engine.membership);
+        if settings.of_each_member {
+            return Topology { subscribers: self.subscribers(cluster, settings), ..Topology::default() };
+        }
+        // Read before the calls, so that a change during them causes another synchronization.
+        let (live, reachable) = (membership.peers(), membership.reachable());
+        let generations = self.addresses.generations(cluster);
+        let responded = self.addresses.refresh(&self.engine, call, responded).await;
+        Topology { subscribers: self.subscribers(cluster, settings), live, reachable, generations, responded }
     }
 
     /// Updates the subscriptions of all InfluxDBs immediately, whichever member maintains them.

@@ -32,6 +32,7 @@ mod shards;
 mod unsent;
 
 pub use machine::is_clustered;
+pub use peers::PEER_QUERIES_VERSION;
 
 use crate::error::Error;
 use crate::host::Host;

@@ -23,8 +23,8 @@ const RELAYS_MAX: usize = 3;
 /// Consecutive direct responses before a relay is given up, so that a lossy link does not flap.
 const DIRECT_RESPONSES_MIN: u32 = 5;
 
-/// The cluster version from which members serve reports and relay.
-const PROBES_VERSION: u32 = 3;
+/// The cluster version from which members relay, and serve reports and their subscription addresses.
+pub const PEER_QUERIES_VERSION: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
 pub struct GetReport;
@@ -114,7 +114,7 @@ impl Member {
             versions.insert(seen.about.id, version::split(&seen.about.version).1);
         }
         versions.retain(|id, version| {
-            *id != self.me() && *version >= PROBES_VERSION && catalog.removed(*id).is_none()
+            *id != self.me() && *version >= PEER_QUERIES_VERSION && catalog.removed(*id).is_none()
         });
         versions.into_keys().collect()
     }
