@@ -96,14 +96,12 @@ fn kubernetes(clusters: &[Kubernetes], checks: &mut Checks) {
             continue;
         }
         if cluster.in_cluster {
-            let alone = cluster.api_servers.is_empty()
-                && cluster.token.is_empty()
-                && cluster.ca_path.is_empty()
-                && cluster.namespace.is_empty();
+            let alone =
+                cluster.api_servers.is_empty() && cluster.token.is_empty() && cluster.ca_path.is_empty();
             checks.require(
                 alone,
                 &key("in-cluster"),
-                "cannot be combined with api-servers, token, ca-path or namespace",
+                "cannot be combined with api-servers, token or ca-path",
             );
         } else {
             checks.require(
@@ -132,7 +130,20 @@ fn is_target_file(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::is_target_file;
+    use super::{Checks, Kubernetes, is_target_file, kubernetes};
+
+    #[test]
+    fn in_cluster_accepts_a_namespace_but_no_credentials() {
+        let base = Kubernetes { enabled: true, in_cluster: true, ..Kubernetes::default() };
+        for (section, problems) in [
+            (Kubernetes { namespace: "shop".into(), ..base.clone() }, 0),
+            (Kubernetes { token: "t".into(), ..base }, 1),
+        ] {
+            let mut checks = Checks { problems: Vec::new() };
+            kubernetes(&[section], &mut checks);
+            assert_eq!(checks.problems.len(), problems);
+        }
+    }
 
     #[test]
     fn target_files() {
