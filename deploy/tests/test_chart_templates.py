@@ -62,8 +62,17 @@ class Templates(unittest.TestCase):
         self.assertEqual(self.variables()["KAPACITOR_INFLUXDB_0_ENABLED"], "false")
         self.assertNotIn("KAPACITOR_INFLUXDB_0_ENABLED", self.variables(config="[[influxdb]]\n"))
         variables = self.variables(influxURL="http://influxdb:8086", existingSecret="influxdb")
-        self.assertEqual(variables["KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME"], "kapacitor.default")
+        # The subscription's destinations are the pods.
+        self.assertEqual(variables["KAPACITOR_HOSTNAME"], "$(POD_NAME).kapacitor-members.default")
+        self.assertNotIn("KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME", variables)
         self.assertIn("KAPACITOR_INFLUXDB_0_PASSWORD", variables)
+
+    def test_only_scope_to_namespace_narrows_discovery(self) -> None:
+        rbac = {"namespaced": True, "discovery": True}
+        self.assertNotIn("KAPACITOR_KUBERNETES_NAMESPACE", self.variables(rbac=rbac))
+        self.assertIn("nodes", self.render(rbac=rbac)["ClusterRole"]["rules"][0]["resources"])
+        self.assertEqual(self.variables(scopeToNamespace=True)["KAPACITOR_KUBERNETES_NAMESPACE"], "default")
+        self.assertNotIn("ClusterRole", self.render(PRODUCTION, rbac=rbac))
 
     def test_output_is_reproducible_with_existing_secrets(self) -> None:
         values = {"existingSharedSecret": "own", "auth": {"existingSecret": "own"}}

@@ -131,6 +131,7 @@ class Chart(unittest.TestCase):
         self.assertIn("lvl=debug", pod.output())
         series = self.cluster.wait("scrape", lambda: release.request("/tasks/up/up")["series"])
         self.assertIn(pod.address, series[0]["tags"]["instance"])
+        self.assertFalse(self.may(release, "default", "list", "", "pods"))
         self.assertFalse(self.may(release, "default", "patch", "apps", "deployments", "scale"))
         self.assert_hooks_reach_the_server(pod)
 

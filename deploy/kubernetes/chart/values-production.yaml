@@ -8,5 +8,7 @@ disableHandlers: [exec]
 networkPolicy:
   enabled: true
 
+scopeToNamespace: true
+
 rbac:
   namespaced: true

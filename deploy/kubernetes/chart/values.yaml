@@ -84,12 +84,15 @@ networkPolicy:
   # Further ingress rules, for example for input ports.
   extraIngress: []
 
+# Makes the release's namespace the default of k8sAutoscale, and the only one in which scrapers discover targets.
+scopeToNamespace: false
+
 rbac:
   # Allows k8sAutoscale to scale workloads.
   create: true
   # Grants rights only in the release's namespace.
   namespaced: false
-  # Also allows scrapers to list nodes, pods, services and endpoints: in all namespaces, even if `namespaced` is set.
+  # Also allows scrapers to list their targets: in all namespaces, even if `namespaced` is set, unless `scopeToNamespace` is.
   discovery: false
 
 serviceAccount:

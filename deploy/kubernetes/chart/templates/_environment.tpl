@@ -36,14 +36,15 @@
 {{- if not (regexMatch `(?m)^\s*\[\[?kubernetes\]` $config) }}
 - {name: KAPACITOR_KUBERNETES_ENABLED, value: "true"}
 - {name: KAPACITOR_KUBERNETES_IN_CLUSTER, value: "true"}
+{{- if .Values.scopeToNamespace }}
+- {name: KAPACITOR_KUBERNETES_NAMESPACE, value: {{ include "kapacitor.namespace" . | quote }}}
+{{- end }}
 {{- end }}
 
+{{- /* No kapacitor-hostname: each pod is a destination of the subscription, so InfluxDB can retry a write on another. */}}
 {{- if .Values.influxURL }}
 - name: KAPACITOR_INFLUXDB_0_URLS_0
   value: {{ .Values.influxURL | quote }}
-{{- /* InfluxDB writes to the Service, and so to any ready member. */}}
-- name: KAPACITOR_INFLUXDB_0_KAPACITOR_HOSTNAME
-  value: {{ $name }}.{{ include "kapacitor.namespace" . }}
 {{- else if not (regexMatch `(?m)^\s*\[\[influxdb\]\]` $config) }}
 - {name: KAPACITOR_INFLUXDB_0_ENABLED, value: "false"}
 {{- end }}

@@ -55,32 +55,39 @@ roleRef:
   name: {{ $name }}
 {{ include "kapacitor.subjects" . }}
 {{- if .Values.rbac.discovery }}
+{{- /* Without scopeToNamespace, discovery lists all namespaces, so a Role would not do. */}}
+{{- $prefix := ternary "Cluster" "" (not .Values.scopeToNamespace) }}
 {{- $name := printf "%s:%s:discovery" (include "kapacitor.name" .) (include "kapacitor.namespace" .) }}
 ---
-# In-cluster discovery lists all namespaces, so a Role would not do.
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
+kind: {{ $prefix }}Role
 metadata:
   name: {{ $name }}
+  {{- if not $prefix }}
+  namespace: {{ include "kapacitor.namespace" . | quote }}
+  {{- end }}
   labels:
     {{- include "kapacitor.labels" . | nindent 4 }}
 rules:
   - apiGroups: [""]
-    resources: [endpoints, nodes, pods, services]
+    resources: [endpoints, {{ if $prefix }}nodes, {{ end }}pods, services]
     verbs: [list]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
+kind: {{ $prefix }}RoleBinding
 metadata:
   name: {{ $name }}
+  {{- if not $prefix }}
+  namespace: {{ include "kapacitor.namespace" . | quote }}
+  {{- end }}
   labels:
     {{- include "kapacitor.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
+  kind: {{ $prefix }}Role
   name: {{ $name }}
 {{ include "kapacitor.subjects" . }}
 {{- end }}
