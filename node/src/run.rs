@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use store::DataDir;
+use watchdog::Heartbeat;
 
 /// Farad's version. Members compare theirs, and `kapacitord version` prints it.
 pub const VERSION: &str = match option_env!("FARAD_VERSION") {
@@ -188,6 +189,12 @@ async fn serve(
     };
     let listener = listener.with_opentsdb(ports::open(config, &backend.listeners)?);
     scraper::start(&engine, options::scraped_bytes_max(config));
+    watchdog::start(&engine, config.farad.self_alert_delay);
+    if !config.farad.heartbeat_url.is_empty() {
+        let heartbeat = Heartbeat::new(&config.farad.heartbeat_url, config.farad.heartbeat_interval)?;
+        let backend = backend.clone();
+        engine.host.spawn(heartbeat.run(move || backend.accepts_writes()));
+    }
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let serving = tokio::spawn(api::serve(listener, backend.clone(), settings, Arc::new(log), stopped));
     tracing::info!(address = config.http.bind_address, version = VERSION, "listening");

@@ -19,3 +19,4 @@ mod repository;
 mod subscriptions;
 mod support;
 mod surface;
+mod watchdog;

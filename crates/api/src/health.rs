@@ -1,5 +1,6 @@
 //! Collects the failures that make `/health` report the member as unhealthy.
 
+use engine::{Engine, status};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -54,6 +55,16 @@ impl Health {
         if self.disk_full.load(Relaxed) && self.disk_full.swap(false, Relaxed) {
             tracing::warn!("there is space for the log again: writes are accepted");
         }
+    }
+
+    /// Whether this member accepts writes now: the engine's health, and the failures of its own disk.
+    pub fn assess(&self, engine: &Engine) -> status::Health {
+        let mut health = engine.health();
+        // A member whose own log fails can still forward writes to the others.
+        let forwards = engine.options().cluster.is_some() && !engine.is_isolated();
+        let local = if forwards { &mut health.warnings } else { &mut health.failures };
+        local.splice(0..0, self.reasons());
+        health
     }
 
     /// Why the member cannot do its work; empty when it can.

@@ -24,6 +24,7 @@ pub struct Backend {
     pub engine: Arc<Engine>,
     pub jobs: Arc<Jobs>,
     pub listeners: Arc<Listeners>,
+    health: Arc<Health>,
 }
 
 impl Backend {
@@ -33,7 +34,13 @@ impl Backend {
             engine: engine.clone(),
             jobs: Jobs::start(engine).await,
             listeners: Listeners::start(engine),
+            health: Arc::default(),
         }
+    }
+
+    /// False while `/health` fails.
+    pub fn accepts_writes(&self) -> bool {
+        self.health.assess(&self.engine).failures.is_empty()
     }
 }
 
@@ -48,7 +55,7 @@ pub struct Shared {
     pub listeners: Arc<Listeners>,
     pub settings: Settings,
     pub log: Arc<dyn Log>,
-    pub health: Health,
+    pub health: Arc<Health>,
     pub body_memory: Arc<MemoryBudget>,
     pub answer_memory: AnswerMemory,
     pub cpu: CpuLimiter,
@@ -75,7 +82,7 @@ impl Deref for Server {
 
 impl Server {
     pub fn new(
-        Backend { engine, jobs, listeners }: Backend,
+        Backend { engine, jobs, listeners, health }: Backend,
         settings: Settings,
         log: Arc<dyn Log>,
         has_tls: bool,
@@ -93,7 +100,7 @@ impl Server {
             listeners,
             settings,
             log,
-            health: Health::default(),
+            health,
             body_memory,
             answer_memory,
             cpu,

@@ -35,6 +35,7 @@ pub use quote::{name as quote_name, text as quote_text};
 pub use series::{Answer, Room, Series};
 pub use subscriptions::{
     Changes, Destinations, Existing, PREFIX as SUBSCRIPTION_PREFIX, Subscription, Wanted, changes,
+    is_selected,
 };
 pub use version::Version;
 pub use write::Write;

@@ -43,21 +43,27 @@ pub struct Wanted<'a> {
     pub destinations: Destinations<'a>,
 }
 
+/// Whether to subscribe to a retention policy: it is included, or none is, and it is not excluded.
+pub fn is_selected(
+    included: &BTreeMap<String, Vec<String>>,
+    excluded: &BTreeMap<String, Vec<String>>,
+    database: &str,
+    policy: &str,
+) -> bool {
+    let lists = |map: &BTreeMap<String, Vec<String>>| {
+        map.get(database).is_some_and(|policies| policies.iter().any(|listed| listed == policy))
+    };
+    (included.values().all(Vec::is_empty) || lists(included)) && !lists(excluded)
+}
+
 impl Existing {
-    /// The databases with their retention policies to subscribe to: those that are included, or all if none is named,
-    /// without those that are excluded.
+    /// The databases with their retention policies to subscribe to.
     pub fn places<'e>(
         &'e self,
         included: &'e BTreeMap<String, Vec<String>>,
         excluded: &'e BTreeMap<String, Vec<String>>,
     ) -> impl Iterator<Item = &'e (String, String)> {
-        let lists = |map: &BTreeMap<String, Vec<String>>, (database, policy): &(String, String)| {
-            map.get(database).is_some_and(|policies| policies.contains(policy))
-        };
-        let all = included.values().all(Vec::is_empty);
-        let is_wanted =
-            move |place: &&(String, String)| (all || lists(included, place)) && !lists(excluded, place);
-        self.policies.iter().filter(is_wanted)
+        self.policies.iter().filter(|(database, policy)| is_selected(included, excluded, database, policy))
     }
 }
 

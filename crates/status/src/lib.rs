@@ -83,6 +83,24 @@ pub struct Problem {
     pub what: String,
     /// The remedy, with the command to run.
     pub advice: String,
+    /// Not serialized, because the encoding of this type between members is released.
+    #[serde(skip)]
+    pub subject: Option<Subject>,
+}
+
+impl Problem {
+    pub(crate) fn about(self, subject: Subject) -> Problem {
+        Problem { subject: Some(subject), ..self }
+    }
+}
+
+/// The stable identity of a problem that the built-in topic reports. A problem's text changes while it lasts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// The member with this name is down or stopped.
+    MemberDown(String),
+    /// Shards are lost or have no leader.
+    ShardsUnavailable,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

@@ -22,13 +22,7 @@ pub async fn routes(_: Call) -> Reply {
 
 /// GET /health: whether this member accepts writes now.
 pub async fn health(call: Call) -> Reply {
-    let engine = &call.server.engine;
-    let mut health = engine.health();
-    // A member whose own log fails can still forward writes to the others.
-    let forwards = engine.options().cluster.is_some() && !engine.is_isolated();
-    let local = if forwards { &mut health.warnings } else { &mut health.failures };
-    local.splice(0..0, call.server.health.reasons());
-    respond(&call, health)
+    respond(&call, call.server.health.assess(&call.server.engine))
 }
 
 /// GET /ready: whether this member should get traffic, and a rollout may continue with the next one.

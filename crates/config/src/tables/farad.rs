@@ -66,6 +66,14 @@ tables! {
         /// Size of the write-ahead log that triggers an immediate checkpoint, so that the log can be
         /// truncated; 0 means no limit.
         log_bytes_max "log-bytes-max": Size = Size(4 << 30), own;
+        /// How long a problem, or its end, must last before the built-in topic farad reports it. That topic is
+        /// used only if it has a handler.
+        self_alert_delay "self-alert-delay": Duration = minutes(1), own, filled;
+        /// URL of an external dead man's switch, requested with GET while this server accepts writes. If empty,
+        /// no heartbeat is sent.
+        heartbeat_url "heartbeat-url": String = "", own, redacted;
+        /// Interval between requests to heartbeat-url.
+        heartbeat_interval "heartbeat-interval": Duration = minutes(1), own, filled;
     }
 
     /// Clustering for high availability. Unless enabled is true, only shards has an effect. Use the same

@@ -57,6 +57,7 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     influxdb(&config.influxdb, checks);
     inputs(config, checks);
     statistics(config, checks);
+    heartbeat(&config.farad.heartbeat_url, checks);
     functions(config, checks);
     cluster(config, checks);
 }
@@ -129,6 +130,16 @@ fn statistics(config: &Config, checks: &mut Checks) {
     checks.require(share, "stats.timing-sample-rate", "must be from 0 to 1");
     let deadman = !config.deadman.global || config.deadman.interval > Duration::ZERO;
     checks.require(deadman, "deadman.interval", "must be more than 0");
+}
+
+fn heartbeat(address: &str, checks: &mut Checks) {
+    let is_http = ["http://", "https://"].iter().any(|scheme| address.starts_with(scheme));
+    checks.require(
+        address.is_empty() || is_http,
+        "farad.heartbeat-url",
+        "must start with http:// or https://",
+    );
+    checks.accept("farad.heartbeat-url", url(address));
 }
 
 fn functions(config: &Config, checks: &mut Checks) {

@@ -6,11 +6,11 @@ use crate::{MemberStatus, MemberView, Problem, Severity};
 const LISTED_MAX: usize = 8;
 
 pub fn critical(what: impl Into<String>, advice: impl Into<String>) -> Problem {
-    Problem { severity: Severity::Critical, what: what.into(), advice: advice.into() }
+    Problem { severity: Severity::Critical, what: what.into(), advice: advice.into(), subject: None }
 }
 
 pub fn warning(what: impl Into<String>, advice: impl Into<String>) -> Problem {
-    Problem { severity: Severity::Warning, what: what.into(), advice: advice.into() }
+    Problem { severity: Severity::Warning, what: what.into(), advice: advice.into(), subject: None }
 }
 
 /// True if a member is believed able to vote. An unresponsive member cannot, whatever its status: without quorum it cannot be

@@ -1,7 +1,7 @@
 //! Rules about Raft groups: leaders, quorum, replicas and lag.
 
 use super::format::{are, count, critical, is_available, list, shard_list, span, warning};
-use crate::{ClusterStatus, GroupView, Problem, ShardView, State};
+use crate::{ClusterStatus, GroupView, Problem, ShardView, State, Subject};
 use std::collections::BTreeMap;
 
 /// Warning threshold for a follower's lag, in entries.
@@ -90,7 +90,7 @@ fn any_isolated(status: &ClusterStatus) -> bool {
 pub(super) fn lost_shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let lost: Vec<u32> = status.details.lost_shards.iter().copied().collect();
     if !lost.is_empty() {
-        found.push(critical(
+        let problem = critical(
             format!(
                 "{} {} lost: too many replicas were on members that were replaced or removed; writes to {} fail",
                 shard_list(&lost),
@@ -98,7 +98,8 @@ pub(super) fn lost_shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
                 them(lost.len())
             ),
             recovery_command(lost),
-        ));
+        );
+        found.push(problem.about(Subject::ShardsUnavailable));
     }
 }
 
@@ -121,9 +122,9 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
     }
     for ((needed, missing), shards) in causes {
         let what = format!("{} without a leader: points for {} wait", numbered(&shards), them(shards.len()));
-        if needed == 0 {
+        let problem = if needed == 0 {
             let advice = "an election is under way or the shards are being set up: wait a few seconds and check again (kapacitorctl shards); if it persists, check the logs of their members";
-            found.push(critical(what, advice));
+            critical(what, advice)
         } else {
             let missed = list(&missing, "and");
             let mut advice = restart_advice(needed, &missing);
@@ -131,8 +132,9 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
                 let command = recovery_command(shards.iter().map(|shard| shard.shard));
                 advice += &format!("; if their data is lost: {command}");
             }
-            found.push(critical(format!("{what}; too many of their members are missing: {missed}"), advice));
-        }
+            critical(format!("{what}; too many of their members are missing: {missed}"), advice)
+        };
+        found.push(problem.about(Subject::ShardsUnavailable));
     }
 }
 

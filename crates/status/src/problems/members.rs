@@ -2,7 +2,7 @@
 
 use super::format::{count, critical, is_available, list, span, warning};
 use super::groups::lacks_quorum;
-use crate::{ClusterStatus, MemberStatus, MemberView, Problem, State};
+use crate::{ClusterStatus, MemberStatus, MemberView, Problem, State, Subject};
 use std::collections::BTreeMap;
 
 /// Seconds that a member may take to join.
@@ -38,13 +38,12 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
             advice += &format!("; if it will never come back: kapacitorctl member remove {}", member.id);
         }
         let name = status.name(&member.id);
-        match member.status {
-            MemberStatus::Down => found.push(critical(format!("{name} has been down{since}{holds}"), advice)),
-            MemberStatus::Left => {
-                found.push(warning(format!("{name} has been stopped{since}{holds}"), advice));
-            }
-            MemberStatus::Alive | MemberStatus::Joining => {}
-        }
+        let problem = match member.status {
+            MemberStatus::Down => critical(format!("{name} has been down{since}{holds}"), advice),
+            MemberStatus::Left => warning(format!("{name} has been stopped{since}{holds}"), advice),
+            MemberStatus::Alive | MemberStatus::Joining => continue,
+        };
+        found.push(problem.about(Subject::MemberDown(name.to_owned())));
     }
 }
 
