@@ -39,6 +39,8 @@ pub struct Write<'e> {
     has_begun: bool,
     /// It names no retention policy, and has the default one.
     lacks_policy: bool,
+    /// The part of the write timeout that was spent before the write began.
+    waited: Duration,
 }
 
 impl Engine {
@@ -55,6 +57,7 @@ impl Engine {
             destination: destination(db, rp),
             has_begun: false,
             lacks_policy,
+            waited: Duration::ZERO,
         }
     }
 
@@ -69,9 +72,14 @@ impl Engine {
     }
 
     /// Waits for queue capacity, then logs the builder's points.
-    async fn admit(&self, builder: &mut Builder, key: Option<Key>) -> Result<Option<Position>, WriteError> {
+    async fn admit(
+        &self,
+        builder: &mut Builder,
+        key: Option<Key>,
+        waited: Duration,
+    ) -> Result<Option<Position>, WriteError> {
         let (limit, backlog) = (self.host.options.write_timeout, &self.host.backlog);
-        let deadline = tokio::time::Instant::now() + limit;
+        let deadline = tokio::time::Instant::now() + limit.saturating_sub(waited);
         let room = async {
             // Loopback writes drain the queue, so waiting here would deadlock.
             if !matches!(key, Some(Key::Loopback(_))) {
@@ -129,6 +137,11 @@ impl Write<'_> {
         self.key = Some(Key::Name(sender(&self.engine.catalog(), self.destination, name)));
     }
 
+    /// Counts the time that the client has waited for [`Engine::ready`] against the write timeout.
+    pub fn count_wait(&mut self, waited: Duration) {
+        self.waited = waited;
+    }
+
     /// Accepts the valid lines even if others are bad. [`Self::finish`] then logs them, and returns
     /// [`line::Error::Partial`]. Call this before the first chunk.
     pub fn keep_valid_lines(&mut self) {
@@ -152,7 +165,7 @@ impl Write<'_> {
             Err(error) => return Err(error.into()),
         };
         let counts = self.builder.counts_by_plan().collect();
-        let position = self.engine.admit(&mut self.builder, self.key).await?;
+        let position = self.engine.admit(&mut self.builder, self.key, self.waited).await?;
         self.count(counts);
         if let Some(position) = position
             && self.engine.host.options.sync == store::Sync::Always

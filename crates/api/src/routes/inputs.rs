@@ -15,6 +15,7 @@ use limits::budget::Reservation;
 use line::Precision;
 use serde_json::{Value, json};
 use std::borrow::Cow;
+use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Longest body, before and after it is unpacked.
@@ -204,10 +205,13 @@ async fn take<T: Send>(
     let body = call.read_body(BODY_BYTES_MAX).await?;
     let bytes_max = call.body_length_max(BODY_BYTES_MAX);
     let engine: &Engine = &call.server.engine;
+    let begun = Instant::now();
     engine.ready().await.map_err(|error| not_taken(&error))?;
+    let waited = begun.elapsed();
     let mut memory = call.server.body_memory.reserve();
     let mut convert = |is_short: bool| {
         let mut write = engine.write(&db, &rp, Precision::Nano);
+        write.count_wait(waited);
         let converted = convert(packed(&body)?, bytes_max, is_short, &mut memory, &parse, &mut write);
         converted.map(|converted| (write, converted))
     };

@@ -17,6 +17,7 @@ use http::header::{CONTENT_ENCODING, EXPECT};
 use http::{HeaderName, StatusCode};
 use limits::budget::NoRoom;
 use line::{Precision, Summary};
+use std::time::Instant;
 
 /// Seconds after which a write that was refused for lack of room is worth another try.
 const RETRY_AFTER: u32 = 1;
@@ -151,6 +152,7 @@ async fn take(
     let gzip = call.header(CONTENT_ENCODING) == "gzip";
     let Destination { db, rp, precision } = destination;
     let engine = call.server.engine.clone();
+    let begun = Instant::now();
     if !db.is_empty() {
         engine.ready().await.map_err(Refusal::Write)?;
     }
@@ -158,6 +160,7 @@ async fn take(
         true => Target::Check(Box::new(Check::new(*precision))),
         false => {
             let mut write = engine.write(db, rp, *precision);
+            write.count_wait(begun.elapsed());
             let name = call.header(IDEMPOTENCY_KEY);
             if !name.is_empty() {
                 write.name(name);
