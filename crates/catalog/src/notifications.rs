@@ -90,8 +90,8 @@ impl Catalog {
         }
     }
 
-    /// The identity for the next event that the current command makes.
-    pub(crate) fn next_identity(&self) -> Identity {
+    /// The identity for the next event that does not come from a shard.
+    pub fn next_identity(&self) -> Identity {
         let last = self.topics.taken_of(NO_SHARD).filter(|last| last.index == self.applied);
         Identity { shard: NO_SHARD, index: self.applied, sequence: last.map_or(0, |last| last.sequence + 1) }
     }

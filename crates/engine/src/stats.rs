@@ -2,10 +2,12 @@
 
 use crate::engine::Engine;
 use catalog::Duty;
+use catalog::MemberId;
 use member::host::queries::GetTaskStats;
 use member::task_stats::Ingress;
 use shard::entry::group;
 use status::InfluxView;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -63,20 +65,24 @@ impl Waiting {
 impl Engine {
     /// Accepted points, by measurement, over all members.
     pub async fn ingress(&self) -> Vec<Ingress> {
-        let mut all = self.local_ingress();
-        // No task has an empty id, so this requests only the ingress.
-        for (_, ingress) in self.membership.call_all(&GetTaskStats(vec![String::new()])).await.values() {
-            for other in ingress {
-                let same = |one: &&mut Ingress| {
-                    (&one.db, &one.rp, &one.measurement) == (&other.db, &other.rp, &other.measurement)
-                };
-                match all.iter_mut().find(same) {
-                    Some(one) => one.points += other.points,
-                    None => all.push(other),
-                }
+        let (mut all, mut positions) = (Vec::<Ingress>::new(), BTreeMap::new());
+        for one in self.ingress_by_member().await.into_iter().flat_map(|(_, ingress)| ingress) {
+            let key = (one.db.clone(), one.rp.clone(), one.measurement.clone());
+            let position = *positions.entry(key).or_insert(all.len());
+            match all.get_mut(position) {
+                Some(sum) => sum.points += one.points,
+                None => all.push(one),
             }
         }
         all
+    }
+
+    /// Points accepted by this member and by each other one that responds.
+    pub async fn ingress_by_member(&self) -> Vec<(MemberId, Vec<Ingress>)> {
+        // No task has an empty id, so this requests only the ingress.
+        let others = self.membership.call_all(&GetTaskStats(vec![String::new()])).await.received;
+        let others = others.into_iter().map(|(id, (_, ingress))| (id, ingress));
+        std::iter::once((self.host.replicated.me, self.local_ingress())).chain(others).collect()
     }
 
     /// Points accepted by this member, by measurement.

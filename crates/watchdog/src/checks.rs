@@ -1,6 +1,6 @@
 //! Turns what the status, the task views and the counters report into findings.
 
-use crate::counters::{Counters, Key};
+use crate::counters::{Counters, Key, MemberCounts};
 use crate::finding::{Finding, Kind, REPORTER_TAG};
 use crate::transitions::FiringAlerts;
 use alert::DropReason;
@@ -110,19 +110,19 @@ fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
 /// Subscribed databases of which no member has received a point within `window`.
 pub async fn subscriptions(
     engine: &Engine,
-    received: &mut Counters,
+    (by_member, received): &mut (MemberCounts, Counters),
     firing: &FiringAlerts,
     window: Duration,
     now: Instant,
 ) -> Vec<Finding> {
     let sources = subscribed(engine);
-    let mut points: BTreeMap<Key, u64> = sources.keys().map(|key| (key.clone(), 0)).collect();
-    if !points.is_empty() {
-        for ingress in engine.ingress().await {
-            points.entry((ingress.db.into(), ingress.rp.into())).and_modify(|sum| *sum += ingress.points);
+    if !sources.is_empty() {
+        for (member, ingress) in engine.ingress_by_member().await {
+            by_member
+                .report(member, ingress.into_iter().map(|one| ((one.db.into(), one.rp.into()), one.points)));
         }
     }
-    received.update(points, now);
+    received.update(sources.keys().map(|key| (key.clone(), by_member.sum(key))), now);
     let silent = sources.iter().filter_map(|(key @ (db, rp), influxdbs)| {
         let finding = Finding::new(
             Kind::SubscriptionSilent,

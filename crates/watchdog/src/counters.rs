@@ -1,5 +1,6 @@
 //! Tracks when counters last increased.
 
+use catalog::MemberId;
 use model::Name;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -49,9 +50,38 @@ impl Counters {
     }
 }
 
+/// The counts that each member last reported. A member that misses a call keeps its own, or its next response would look
+/// like an increase.
+#[derive(Default)]
+pub struct MemberCounts(BTreeMap<MemberId, BTreeMap<Key, u64>>);
+
+impl MemberCounts {
+    /// Counts with the same key add up.
+    pub fn report(&mut self, member: MemberId, counts: impl IntoIterator<Item = (Key, u64)>) {
+        let sums = self.0.entry(member).or_default();
+        sums.clear();
+        for (key, count) in counts {
+            *sums.entry(key).or_default() += count;
+        }
+    }
+
+    pub fn sum(&self, key: &Key) -> u64 {
+        self.0.values().filter_map(|counts| counts.get(key)).sum()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_member_that_misses_a_call_keeps_its_counts() {
+        let (key, mut counts): (Key, _) = (("db".into(), "rp".into()), MemberCounts::default());
+        counts.report(1, [(key.clone(), 1), (key.clone(), 2)]);
+        counts.report(2, [(key.clone(), 10)]);
+        counts.report(1, [(key.clone(), 3)]);
+        assert_eq!(counts.sum(&key), 13);
+    }
 
     #[test]
     fn a_counter_is_active_for_a_window_after_an_increase() {

@@ -68,7 +68,7 @@ impl Finding {
             id: format!("{}{separator}{}", kind.name(), pairs.join(",")),
             tags: TagSet::new(subject.iter().copied().chain([(KIND_TAG, kind.name())])),
             level,
-            message: format!("Farad: {}", &message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)]),
+            message: format!("Farad: {}", alert::clip(message, MESSAGE_BYTES_MAX)),
             advice: advice.to_owned(),
         }
     }

@@ -2,7 +2,7 @@
 //! member checks what only it can see. The topic holds the state, so a restart or a new owner loses no alert.
 
 use crate::checks;
-use crate::counters::Counters;
+use crate::counters::{Counters, MemberCounts};
 use crate::finding::{Finding, Kind, REPORTER_TAG};
 use crate::transitions::{Firing, FiringAlerts, Transitions};
 use catalog::rejoin::BUILT_IN;
@@ -92,7 +92,7 @@ struct Monitor {
 #[derive(Default)]
 struct ClusterCounters {
     dropped_deliveries: Counters,
-    received_points: Counters,
+    received_points: (MemberCounts, Counters),
 }
 
 impl Monitor {
@@ -127,9 +127,7 @@ async fn publish(engine: &Engine, mut events: Vec<Event>) {
         let level =
             |id: &str| catalog.topic(BUILT_IN).and_then(|topic| topic.event(id)).map(|state| state.level);
         events.retain(|event| level(&event.state.id).unwrap_or_default() == event.previous_level);
-        let index = catalog.applied();
-        let last = catalog.taken_of(alert::NO_SHARD).filter(|last| last.index == index);
-        Identity { shard: alert::NO_SHARD, index, sequence: last.map_or(0, |last| last.sequence + 1) }
+        catalog.next_identity()
     };
     if events.is_empty() {
         return;
