@@ -83,10 +83,10 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
     missing.retain(|_, destinations| !destinations.is_empty());
     let total = missing.len();
     let wanted_urls = missing.clone();
-    // It would send each point a second time. A Kapacitor that ran here has left it, or this server before it had its name.
+    // It would send points a second time. A Kapacitor that ran here has left it, or this cluster under an earlier ID.
     let is_double = |found: &Subscription| {
         let urls = wanted_urls.get(&(&found.database, &found.retention_policy));
-        let sends_here = urls.is_some_and(|urls| found.destinations.iter().all(|url| urls.contains(url)));
+        let sends_here = urls.is_some_and(|urls| found.destinations.iter().any(|url| urls.contains(url)));
         found.name.starts_with(PREFIX) && sends_here
     };
     let mut statements = Vec::new();
@@ -221,6 +221,13 @@ mod tests {
             // Each point would come twice.
             (
                 &["t.auto k-1 ANY http://a,http://b", "t.auto kapacitor-2 ANY http://b"],
+                "t.auto",
+                "",
+                vec![drop("kapacitor-2")],
+                1,
+            ),
+            (
+                &["t.auto k-1 ANY http://a,http://b", "t.auto kapacitor-2 ANY http://b,http://c"],
                 "t.auto",
                 "",
                 vec![drop("kapacitor-2")],
