@@ -99,6 +99,8 @@ impl Problem {
 pub enum Subject {
     /// The member with this name is down or stopped.
     MemberDown(String),
+    /// The member with this name cannot write to its disk.
+    DiskFailure(String),
     /// Shards are lost or have no leader.
     ShardsUnavailable,
 }

@@ -13,7 +13,7 @@ use model::Level;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// Members that are down, and one finding for all shards that accept no writes.
+/// Members that are down or have a full disk, and one finding for all shards that accept no writes.
 pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
     let (mut findings, mut shards) = (Vec::new(), Vec::new());
     for problem @ Problem { severity, what, advice, subject } in problems {
@@ -21,6 +21,15 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
         match subject {
             Some(Subject::MemberDown(name)) => {
                 findings.push(Finding::new(Kind::MemberDown, &[("member", name)], level, what, advice));
+            }
+            Some(Subject::DiskFailure(name)) => {
+                findings.push(Finding::new(
+                    Kind::DiskFull,
+                    &[("member", name)],
+                    Level::Critical,
+                    what,
+                    advice,
+                ));
             }
             Some(Subject::ShardsUnavailable) => shards.push(problem),
             None => {}

@@ -14,6 +14,7 @@ const MESSAGE_BYTES_MAX: usize = 2000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     MemberDown,
+    DiskFull,
     ShardsUnavailable,
     TaskFailing,
     ReceiverFailing,
@@ -22,8 +23,9 @@ pub enum Kind {
 }
 
 impl Kind {
-    const ALL: [Kind; 6] = [
+    const ALL: [Kind; 7] = [
         Kind::MemberDown,
+        Kind::DiskFull,
         Kind::ShardsUnavailable,
         Kind::TaskFailing,
         Kind::ReceiverFailing,
@@ -34,6 +36,7 @@ impl Kind {
     fn name(self) -> &'static str {
         match self {
             Kind::MemberDown => "member-down",
+            Kind::DiskFull => "disk-full",
             Kind::ShardsUnavailable => "shards-unavailable",
             Kind::TaskFailing => "task-failing",
             Kind::ReceiverFailing => "receiver-failing",

@@ -82,10 +82,10 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
 
 pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
     for (id, error) in &status.details.disk_failures {
-        found.push(warning(
-            format!("{} cannot write to its disk: {error}", status.name(id)),
-            "free space in its data directory; it resumes by itself",
-        ));
+        let name = status.name(id);
+        let what = format!("{name} cannot write to its disk: {error}");
+        let problem = warning(what, "free space in its data directory; it resumes by itself");
+        found.push(problem.about(Subject::DiskFailure(name.to_owned())));
     }
 }
 

@@ -39,8 +39,9 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
         ),
     };
     let (working, voters) = (working(status, control), control.voters.len());
+    let state = if status.details.disk_failures.is_empty() { "are up" } else { "can write" };
     found.push(critical(
-        format!("the control group {tolerance}: {working} of {voters} voters are up"),
+        format!("the control group {tolerance}: {working} of {voters} voters {state}"),
         advice,
     ));
 }
