@@ -44,7 +44,7 @@ impl Catalog {
             id: format!("isolated:member={member}"),
             message: format!("Farad member {member} is isolated from its cluster"),
             details: "It alerts only on the points that it receives itself. It raises no deadman alerts for groups that \
-                      have not written to it since it became isolated."
+                      have not written to it since it became isolated. Run kapacitorctl status, and restore quorum."
                 .to_owned(),
             time: terms.0,
             duration: 0,
@@ -91,7 +91,12 @@ impl Catalog {
     pub(crate) fn touch_journal(&mut self, topic: &Name, event: &Arc<Event>) {
         if self.journal.fork.is_some() {
             let latest = self.journal.alerts.get(&(topic.clone(), event.state.id.as_str().into()));
-            let latest = latest.map_or(event, |(_, latest)| latest).clone();
+            // Several deliveries from before the isolation may be pending.
+            let is_later = |latest: &Event| {
+                latest.identity.shard != event.identity.shard || latest.identity >= event.identity
+            };
+            let latest =
+                latest.map(|(_, latest)| latest).filter(|latest| is_later(latest)).unwrap_or(event).clone();
             self.write_journal(topic, &latest);
         }
     }
