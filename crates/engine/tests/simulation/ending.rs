@@ -165,6 +165,10 @@ impl Story {
         }
         let entries = catalog(clients.first().ok_or("no member is left")?).await?;
         let catalog = catalog::Catalog::load(entries).map_err(|error| error.to_string())?;
+        // A former owner of a topic that sends an old notification and then crashes cannot have it corrected.
+        let unreported = self.cluster.unreported.lock().clone();
+        self.receivers
+            .ignore_overtaken(|one| !one.provisional && unreported.contains(&(one.id.clone(), one.time)));
         let violations = self.receivers.violations(&catalog);
         if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
     }

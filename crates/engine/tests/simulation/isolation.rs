@@ -446,3 +446,48 @@ fn a_receiver_that_drops_duplicates_has_the_level_after_old_points_were_resent_i
         scene.story.close().await;
     });
 }
+
+#[test]
+fn a_backlog_that_was_delivered_in_isolation_needs_no_correction() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.story.receivers.set_down(true);
+        for level in [CRITICAL, OK, CRITICAL] {
+            scene.write(3, &["h"], level).await;
+        }
+        let survivor = scene.client(3);
+        until_async("the pending notifications", async || {
+            let pending = survivor.ask(|engine| async move {
+                engine.catalog().deliveries().filter(|one| one.topic.starts_with("main:")).count()
+            });
+            pending.await == Some(3)
+        })
+        .await;
+        scene.kill_majority().await;
+        scene.story.receivers.set_down(false);
+        until("the backlog", || scene.story.receivers.levels("script", "h").len() == 3).await;
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.levels("script", "h"), [CRITICAL, OK, CRITICAL]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn notifications_continue_while_the_disk_of_their_owner_is_full() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        for full in 1..=3 {
+            let (host, writer) = (HOSTS[full as usize], full % 3 + 1);
+            scene.client(full).set_disk_full(true);
+            scene.write(writer, &[host], CRITICAL).await;
+            for receiver in ["script", "topic", "published", "escalated"] {
+                scene.story.receivers.wait_for(receiver, host, CRITICAL).await;
+            }
+            scene.write(writer, &[host], OK).await;
+            scene.wait_for(&[host], OK).await;
+            scene.settle().await;
+            scene.assert_changes(host, &[CRITICAL, OK]);
+        }
+        scene.story.close().await;
+    });
+}

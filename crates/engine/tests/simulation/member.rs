@@ -6,6 +6,9 @@ use cluster::gossip::About;
 use cluster::raft::Timing;
 use engine::{Alone, ClusterOptions, Engine, Options};
 use futures::FutureExt;
+use model::Time;
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
@@ -41,6 +44,8 @@ pub struct Cluster {
     pub checkpoint_interval: Duration,
     /// Time without a majority after which members go on alone.
     pub alone_after: Option<Duration>,
+    /// Id and time of the alerts that a member still had to deliver or report when it crashed.
+    pub unreported: Arc<Mutex<BTreeSet<(String, Time)>>>,
 }
 
 impl Cluster {
@@ -188,6 +193,10 @@ impl Member {
         let Life { engine, runtime } = self.life.take()?;
         // First of all it falls silent: nobody may hear of anything that it loses.
         self.cluster.net.leave(self.id);
+        let mut deliveries = engine.host.replicated.deliverer.unreported();
+        deliveries.extend(engine.catalog().deliveries());
+        let states = deliveries.iter().map(|delivery| &delivery.event.state);
+        self.cluster.unreported.lock().extend(states.map(|state| (state.id.clone(), state.time)));
         runtime.shutdown_background();
         if power_off {
             // In this order: what waits for the log to be flushed fails before it can be saved.

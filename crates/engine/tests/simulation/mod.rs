@@ -20,7 +20,7 @@
 //! # Checks
 //!
 //! * **Safety:** counts, windows and events equal those of a single server without faults, all catalogs are equal, and every
-//!   kind of receiver has each alert's level.
+//!   kind of receiver has each alert's level. Excepted is a late duplicate from a member that crashed before it could report it.
 //! * **Health:** in every fourth run the last faults stay for a while, and a member that has had no warning for 5 seconds
 //!   accepts a write. A disk is replaced as soon as `can-stop` allows it.
 //! * **Liveness:** within 30 seconds after the last fault, every member accepts writes and none is isolated.

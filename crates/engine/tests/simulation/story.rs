@@ -51,6 +51,7 @@ impl Story {
         let cluster = Cluster {
             net: Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000))),
             cards: Cards::default(),
+            unreported: Default::default(),
             sync: if chance.one_in(2) {
                 store::Sync::Always
             } else {

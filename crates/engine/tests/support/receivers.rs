@@ -78,6 +78,17 @@ impl Receivers {
         format!("{}/{receiver}", self.server.url())
     }
 
+    /// Forgets the matching notifications that arrived after they and a newer one of their alert had been accepted.
+    pub fn ignore_overtaken(&self, matches: impl Fn(&Notification) -> bool) {
+        let accepted = &mut self.state.lock().accepted;
+        let mut seen: BTreeMap<(String, String), BTreeSet<Time>> = BTreeMap::new();
+        accepted.retain(|one| {
+            let times = seen.entry((one.receiver.clone(), one.id.clone())).or_default();
+            let is_overtaken = !times.insert(one.time) && times.last() > Some(&one.time);
+            !(is_overtaken && matches(one))
+        });
+    }
+
     pub fn set_down(&self, is_down: bool) {
         self.state.lock().is_down = is_down;
     }

@@ -94,6 +94,11 @@ impl Member {
         self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
     }
 
+    /// Whether the member has reported that it cannot write. It runs, although the catalog may list it as down.
+    pub(super) fn has_disk_failure(&self, id: MemberId) -> bool {
+        self.observations.lock().reports.get(&id).is_some_and(|report| report.disk_failure.is_some())
+    }
+
     /// Records this member's own report, and updates the conclusions that are cached.
     pub(super) fn assess(&self) {
         self.record_report(self.me(), Some(self.report()));
@@ -187,7 +192,7 @@ impl Member {
         if !*self.backfill_done.borrow() || matches!(*self.write_target.borrow(), WriteTarget::Paused) {
             health
                 .warnings
-                .push("writes wait until the points of an isolated member are backfilled".to_owned());
+                .push("writes wait until any member that was isolated has backfilled its points".to_owned());
         }
         health
     }

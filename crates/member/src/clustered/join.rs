@@ -76,13 +76,25 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
 pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
     let (mut compacted_at, mut last_check) = (Instant::now(), (Instant::now(), false));
-    let mut was_frozen = false;
+    let (mut was_frozen, mut was_stalled) = (false, false);
     loop {
         let leader = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if leader { None } else { lost.or_else(|| Some(Instant::now())) };
         *member.lost.lock() = lost.filter(|_| member.cluster_id().is_some());
+        // The leader gives the topics of a member with a full disk to others. It accepts writes for as long as it can.
+        let can_take_over = |id: MemberId| member.is_seen(id) && member.is_fit_to_lead(id);
+        let is_stalled =
+            member.disk_failure().is_some() && member.probed_peers().into_iter().any(can_take_over);
+        if is_stalled {
+            member.replicated().set_delivering(false);
+        }
+        let has_recovered = std::mem::replace(&mut was_stalled, is_stalled) && !is_stalled;
         let current = *member.current.borrow();
-        if current && (was_frozen || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT)) {
+        if current
+            && (was_frozen
+                || has_recovered
+                || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT))
+        {
             member.current.send_replace(false);
             member.replicated().set_delivering(false);
         } else if !current && leader && !member.is_stopping() && member.catch_up().await {

@@ -34,6 +34,9 @@ pub async fn place(member: Arc<Member>) {
             };
             since = Some((status.term, begun));
             member.yield_if_witness(&member.control).await;
+            if member.has_disk_failure(member.me()) {
+                member.transfer_leadership(&member.control).await;
+            }
             if let Err(why) = member.reconcile(&status, begun).await {
                 tracing::debug!(%why, "cannot reconcile the cluster; retrying");
             }
@@ -60,7 +63,9 @@ impl Member {
         let mut changes = Vec::new();
         for member in self.catalog().members() {
             let gossiped = seen.iter().find(|seen| seen.about.id == member.id);
-            let alive = self.is_seen(member.id);
+            // A member that cannot save the catalog learns of no new notifications, so others must own its topics.
+            let is_stalled = member.id != self.me() && self.has_disk_failure(member.id);
+            let alive = self.is_seen(member.id) && !is_stalled;
             // Gossip may not have discovered the member yet.
             let gone = !alive && (gossiped.is_some() || since.elapsed() >= GOSSIP_GRACE_PERIOD);
             match member.status {

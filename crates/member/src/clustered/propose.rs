@@ -178,6 +178,9 @@ impl Member {
         if status.confirmed_leader().is_some() && self.lost.lock().is_none() {
             return None;
         }
+        if let Some(error) = status.stalled {
+            return Some(format!("this member cannot write to its disk: {error}"));
+        }
         if status.voters.is_empty() {
             return Some(self.waiting_for());
         }
@@ -190,7 +193,7 @@ impl Member {
         Some(match missing.is_empty() {
             true => "the control group is electing a leader; try again in a moment".to_owned(),
             false => format!(
-                "no quorum: {} of {} voting members are needed, missing {}; start them again, their data is not lost",
+                "no quorum: {} of {} voting members are needed, missing {}; start them again with their data, or see kapacitorctl status",
                 needed,
                 status.voters.len(),
                 missing.join(", ")
