@@ -28,12 +28,9 @@ impl Engine {
         }
         // The last survivor stays in the load balancer while it waits to continue in isolation.
         let after = self.options().alone.as_ref().and_then(|isolation| isolation.after);
-        let will_isolate = after.is_some() && self.membership.lost().is_some() && !self.has_disk_failure();
+        let will_isolate =
+            after.is_some() && self.membership.lost().is_some() && member.disk_failure().is_none();
         if will_isolate { Vec::new() } else { self.health().failures }
-    }
-
-    pub(crate) fn has_disk_failure(&self) -> bool {
-        self.cluster.as_ref().is_some_and(|member| member.disk_failure().is_some())
     }
 
     /// Whether stopping a member now keeps quorum and every shard.

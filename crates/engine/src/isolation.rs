@@ -58,8 +58,6 @@ impl Engine {
         let isolated = self.alone();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
         match self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after)) {
-            // The others may well have quorum, and there is no space for a copy of the state.
-            Some(_) if isolated.is_none() && self.has_disk_failure() => {}
             // After a restart, open the shard replicas first, or their tasks would start from scratch.
             Some(lost)
                 if isolated.is_none() && lost < REPLICA_OPEN_TIMEOUT && !self.has_opened_replicas() => {}

@@ -485,8 +485,10 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
             }
             scene.write(writer, &[host], OK).await;
             scene.wait_for(&[host], OK).await;
+            tokio::time::sleep(ISOLATED_AFTER * 3).await;
             scene.settle().await;
             scene.assert_changes(host, &[CRITICAL, OK]);
+            assert!(!scene.story.receivers.accepted("script").iter().any(|one| one.provisional));
         }
         scene.story.close().await;
     });

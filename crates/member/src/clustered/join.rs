@@ -76,15 +76,20 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
 pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
     let (mut compacted_at, mut last_check) = (Instant::now(), (Instant::now(), false));
-    let (mut was_frozen, mut was_stalled) = (false, false);
+    let (mut was_frozen, mut was_stalled, mut writable_since) = (false, false, Instant::now());
     loop {
         let leader = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if leader { None } else { lost.or_else(|| Some(Instant::now())) };
-        *member.lost.lock() = lost.filter(|_| member.cluster_id().is_some());
+        let has_disk_failure = member.disk_failure().is_some();
+        if has_disk_failure {
+            writable_since = Instant::now();
+        }
+        // A full disk hides the leader, although the others may have quorum. That is no reason to continue in isolation.
+        *member.lost.lock() =
+            lost.map(|since| since.max(writable_since)).filter(|_| member.cluster_id().is_some());
         // The leader gives the topics of a member with a full disk to others. It accepts writes for as long as it can.
         let can_take_over = |id: MemberId| member.is_seen(id) && member.is_fit_to_lead(id);
-        let is_stalled =
-            member.disk_failure().is_some() && member.probed_peers().into_iter().any(can_take_over);
+        let is_stalled = has_disk_failure && member.probed_peers().into_iter().any(can_take_over);
         if is_stalled {
             member.replicated().set_delivering(false);
         }
@@ -272,7 +277,12 @@ impl Member {
 
     /// A member that was removed while down gets no more messages from the control group, so it asks its peers.
     async fn check_removed(&self) {
-        if self.control.status().confirmed_leader().is_some() || self.age() < ANNOUNCE_INTERVAL * 3 {
+        let status = self.control.status();
+        // The request also marks the member as alive, which one with a full disk must not be.
+        if status.confirmed_leader().is_some()
+            || self.disk_failure().is_some()
+            || self.age() < ANNOUNCE_INTERVAL * 3
+        {
             return;
         }
         let others: Vec<MemberId> =
