@@ -66,7 +66,7 @@ pub(super) const CAN_STOP: Command = Command {
 	ID is the member's id or name. The answer is yes if the cluster keeps its quorum and every shard
 	without the member, even if its data never returns. Ask before each restart or replacement.
 
-	Exit code: 0 yes; 2 no, with the reasons; 1 the cluster could not be asked.
+	Exit code: 0 yes; 2 no, with the reasons; 1 unknown member, or the cluster could not be asked.
 ",
     flags: &[],
     run: can_stop,

@@ -1,7 +1,6 @@
 //! `kapacitorctl recover` and `shard recover`: continue after the cluster or a shard has lost its quorum permanently.
 
 use super::session::{BASE, Failure, Session};
-use super::text::count;
 use super::{Command, Given};
 use crate::flags::{Flag, Kind};
 use serde_json::{Value, json};
@@ -91,12 +90,12 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     given.nothing()?;
     if !given.flags.on("yes") {
         let (_, cluster) = session.cluster()?;
-        let others = cluster.members.len().saturating_sub(1);
-        let text = format!(
-            "Proceed only if the other members are permanently stopped: any that still run would form a second cluster.\nPermanently lost: what {} committed just before the other members failed, their recordings,\nand points that only they have. To proceed, run this again with -yes.\n",
-            count(others + 1, "member")
-        );
-        return Ok(session.out.write_all(text.as_bytes())?);
+        if cluster.control.leader.is_some() {
+            writeln!(session.out, "This member has quorum at the moment, so the recovery would be refused.")?;
+        }
+        return Ok(session.out.write_all(
+            b"Proceed only if the other members are permanently stopped: any that still run would form a second cluster.\nPermanently lost: what the cluster committed just before the other members failed, their recordings,\nand points that only they have. To proceed, run this again with -yes.\n",
+        )?);
     }
     session.progress("Bootstrapping a new cluster...");
     session.client.order(&format!("{BASE}/recover"), &json!({}))?;

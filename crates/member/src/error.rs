@@ -56,7 +56,7 @@ pub enum WriteError {
     )]
     Unconfirmed(Duration, String),
     #[error(
-        "shard {0} is lost, and its points were not accepted; those of other shards were, so retrying may count them twice; see kapacitorctl status"
+        "shard {0} is lost, and its points were not accepted; any points of other shards were, so retrying may count them twice; see kapacitorctl status"
     )]
     Lost(u32),
     /// The member cannot route writes now.

@@ -348,7 +348,7 @@ pub enum ClusterError {
     /// The server is configured as standalone.
     #[error("this server is not clustered: set [cluster] enabled = true and a shared-secret, and restart it")]
     NotClustered,
-    #[error("no member has the id or name {0:?}: kapacitorctl member list shows all")]
+    #[error("no member has the id or name {0:?}: kapacitorctl status shows all")]
     NoMember(String),
     #[error("{0}")]
     Invalid(String),
