@@ -224,7 +224,7 @@ const ROWS: &[Row] = &[
         THREE,
         |status| status.details.disk_failures = [("b".to_owned(), "no space left".to_owned())].into(),
         &[
-            (true, "cannot tolerate another failure: 2 of 3 voters are up", ""),
+            (true, "cannot tolerate another failure: 2 of 3 voters can write", ""),
             (false, "k-b cannot write to its disk: no space left", "free space"),
         ],
     ),
