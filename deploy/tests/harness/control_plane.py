@@ -3,6 +3,7 @@
 import http.client
 import json
 import secrets
+import select
 import ssl
 import threading
 from contextlib import ExitStack
@@ -90,6 +91,9 @@ class ControlPlane:
         if not hasattr(self.connections, "own"):
             self.connections.own = http.client.HTTPSConnection(NODE_ADDRESS, API_PORT, context=self.tls, timeout=60)
         connection: http.client.HTTPSConnection = self.connections.own
+        if connection.sock and select.select([connection.sock], [], [], 0)[0]:
+            # The server has closed the idle connection. The request opens a new one.
+            connection.close()
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": content_type}
         try:
