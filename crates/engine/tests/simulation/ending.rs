@@ -59,7 +59,8 @@ impl Story {
     async fn check_liveness(&mut self) -> Result<(), String> {
         let deadline = tokio::time::Instant::now() + RECOVERY_MAX;
         let clients = self.clients.lock().clone();
-        for client in clients.iter().filter(|client| Some(client.id) != self.removed) {
+        let removed = self.removed;
+        for client in clients.iter().filter(|client| Some(client.id) != removed) {
             let mut last = "no response".to_owned();
             let recovered = async {
                 loop {
@@ -69,6 +70,8 @@ impl Story {
                         Ok(()) => return,
                         Err(why) => why,
                     };
+                    // A removed member may lead a shard until its process exits.
+                    self.end_removed().await;
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
             };
