@@ -39,7 +39,8 @@ pub fn adopt(state: &State, me: MemberId, group: u64, index: u64) -> Result<Posi
 /// be stopped. The engine has to remove what the machine saved.
 pub fn forget(log: &Log, state: &State, group: u64) -> Result<(), Error> {
     marks::save_left(state, group)?;
-    log.forget(group)?;
+    // A purged log that came back after a power failure could not start without its saved state.
+    log.wait_durable(log.forget(group)?)?;
     marks::forget(state, group)
 }
 

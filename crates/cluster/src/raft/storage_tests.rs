@@ -291,6 +291,18 @@ fn a_member_that_gave_its_log_up_knows_so_until_it_has_caught_up() {
 }
 
 #[test]
+fn a_deleted_log_stays_deleted_after_a_power_failure() {
+    let dir = folder();
+    let (log, state) = open(&dir);
+    super::append_voter(&log, GROUP, 0, 1).unwrap();
+    log.wait_durable(log.append(&[]).unwrap()).unwrap();
+    super::settle::forget(&log, &state, GROUP).unwrap();
+    log.power_off();
+    drop((log, state));
+    assert_eq!(open(&dir).0.last_index(GROUP), None);
+}
+
+#[test]
 fn a_group_is_adopted_once() {
     let dir = folder();
     let (_, state) = open(&dir);
