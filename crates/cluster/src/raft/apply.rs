@@ -78,7 +78,7 @@ impl Applier {
             return Ok(());
         };
         let count = entries.len();
-        let applied = self.machine.apply(entries).await;
+        let applied = self.fault.until_stopped(self.machine.apply(entries)).await?;
         let answers = applied.map_err(|error| self.fault(&format!("apply entries up to {last}"), error))?;
         if answers.len() != count {
             let error = format!("the machine gave {} answers to {count} entries", answers.len());

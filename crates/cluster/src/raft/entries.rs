@@ -68,6 +68,16 @@ impl Fault {
         self.stopping.send_replace(true);
     }
 
+    /// Runs `work`, but gives it up if it still waits for something once the group stops.
+    pub(crate) async fn until_stopped<T>(&self, work: impl Future<Output = T>) -> io::Result<T> {
+        let mut stopping = self.stopping.subscribe();
+        tokio::select! {
+            biased;
+            done = work => Ok(done),
+            _ = stopping.wait_for(|stop| *stop) => Err(io::Error::other("the group stops")),
+        }
+    }
+
     /// Repeats `attempt` while the disk is full, so that the group goes on without a restart when there is
     /// space again. Meanwhile the group does nothing else, so that others take over. Any other error breaks
     /// the group.
@@ -93,9 +103,7 @@ impl Fault {
                     if self.stalled.lock().replace(text.clone()).is_none() {
                         tracing::error!(group, "{text}; the group waits until there is space");
                     }
-                    let mut stopping = self.stopping.subscribe();
-                    let stopped = tokio::time::timeout(SPACE_PAUSE, stopping.wait_for(|stop| *stop)).await;
-                    if stopped.is_ok() {
+                    if self.until_stopped(tokio::time::sleep(SPACE_PAUSE)).await.is_err() {
                         return Err(io::Error::other(text));
                     }
                 }

@@ -336,6 +336,14 @@ impl Group {
         }
     }
 
+    /// Like [`Group::stop`], and waits until the machine is dropped. Until then it may still save state, so nothing else
+    /// may change or delete that.
+    pub async fn stop_and_drop_machine(&self) {
+        self.stop().await;
+        let mut applied = self.inner.applied.clone();
+        while applied.changed().await.is_ok() {}
+    }
+
     pub fn number(&self) -> u64 {
         self.inner.options.group
     }

@@ -18,7 +18,7 @@ pub trait Machine: Send + Sync + 'static {
 
     /// Applies committed entries, in order, starting after [`Machine::position`], each once in the life of
     /// the process. Returns one answer for each entry, which may be empty. A proposal's answer goes to its
-    /// proposer.
+    /// proposer. The future is dropped if it is pending when the group stops.
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>>;
 
     /// Returns the saved state and its position, for a member that lags behind the log, or `None` if nothing

@@ -124,7 +124,7 @@ async fn stop(member: &Member, replica: &Arc<GroupReplica>) {
     member.host.replicas.write().remove(&shard);
     member.groups.remove(group(shard));
     replica.step_down();
-    replica.group.stop().await;
+    replica.group.stop_and_drop_machine().await;
 }
 
 /// Deletes the log and the checkpoint of a shard.
