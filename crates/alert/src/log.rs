@@ -1,6 +1,6 @@
 //! The notification log: what each receiver last got for an alert.
 
-use model::{Level, Name, Time};
+use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -19,6 +19,17 @@ pub struct Sent {
     pub member: u64,
     /// That member was isolated.
     pub isolated: bool,
+    /// A digest of the levels and times of all notifications so far. Two sides of a partition that have the same one have sent
+    /// the same sequence.
+    pub history: u64,
+}
+
+impl Sent {
+    /// The [`Sent::history`] after a notification with this state.
+    pub fn history_after(last: Option<&Sent>, state: &EventState) -> u64 {
+        let seed = last.map_or(0, |last| last.history).wrapping_add(state.level as u64);
+        xxhash_rust::xxh3::xxh3_64_with_seed(&state.time.to_le_bytes(), seed)
+    }
 }
 
 /// The log of one topic, by alert id.

@@ -114,6 +114,7 @@ impl Catalog {
                     index: self.applied,
                     member,
                     isolated: false,
+                    history: Sent::history_after(last, state),
                 };
                 self.record(&delivery.topic, &state.id, sent);
                 self.touch_journal(&delivery.topic, &delivery.event);
@@ -145,10 +146,11 @@ impl Catalog {
             let last = self.topics.get(&name).and_then(|topic| topic.log.get(id, &handler.id));
             let (time, isolated) = last.map_or((event.state.time, false), |last| (last.time, last.isolated));
             let (handler, at) = (handler.id.clone(), last.map_or(0, |last| last.at));
+            let history = Sent::history_after(last, &event.state);
             self.record(
                 &name,
                 id,
-                Sent { handler, level, time, at, index: self.applied, member: 0, isolated },
+                Sent { handler, level, time, at, index: self.applied, member: 0, isolated, history },
             );
             self.prune_log(&name, &id.as_str().into());
         }

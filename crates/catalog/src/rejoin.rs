@@ -152,12 +152,15 @@ impl Catalog {
         let id = event.state.id.as_str();
         let Some(topic) = self.topics.get(name) else { return };
         let Some(handler) = topic.handler(&sent.handler) else { return };
-        // Each side has grouped only the alerts that it saw, so a group is always computed again. Events that went back in
-        // time may repeat an idempotency key, so the receiver may have dropped the last one.
-        let is_uncertain = is_group(handler) || sent.time > event.state.time;
         // If two members have notified the receiver since the fork, their clocks do not tell which was last.
         let is_earlier = |ours: &Sent| ours.index <= fork || ours.member == sent.member && ours.at <= sent.at;
         let concurrent = topic.log.get(id, &sent.handler).filter(|ours| !is_earlier(ours));
+        // A receiver that drops repeated idempotency keys may have dropped the last notification of either side, if events went
+        // back in time or the sides have sent different sequences.
+        let may_be_dropped = sent.time > event.state.time
+            || concurrent.is_some_and(|ours| ours.level == sent.level && ours.history != sent.history);
+        // Each side has grouped only the alerts that it saw, so a group is always computed again.
+        let is_uncertain = may_be_dropped || is_group(handler);
         let may_be_pruned = topic.log.pruned > fork && topic.log.get(id, &sent.handler).is_none();
         let other = concurrent.map_or(if may_be_pruned { Level::Ok } else { sent.level }, |ours| ours.level);
         let time = concurrent.map_or(sent.time, |ours| ours.time.max(sent.time));

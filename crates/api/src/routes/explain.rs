@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn an_entry_from_before_the_upgrade_has_no_delivery_time() {
         let (handler, level) = ("h".into(), Level::Critical);
-        let sent = Sent { handler, level, time: 0, at: 0, index: 1, member: 0, isolated: false };
+        let sent = Sent { handler, level, time: 0, at: 0, index: 1, member: 0, isolated: false, history: 0 };
         assert_eq!(json!(show_sent(&sent))["delivered"], Value::Null);
         assert_eq!(
             json!(show_sent(&Sent { at: 2_000_000_000, ..sent }))["delivered"],

@@ -57,8 +57,16 @@ impl Catalog {
                     let pending = self.outbox.pending(name, &handler, &id).next();
                     let withheld = self.topics.unsettled.get(name, &id).map(|one| one.known.default_level());
                     let level = pending.map(|first| first.previous_level).or(withheld).unwrap_or(state.level);
-                    let sent =
-                        Sent { handler, level, time: i64::MIN, at: 0, index: 0, member: 0, isolated: false };
+                    let sent = Sent {
+                        handler,
+                        level,
+                        time: i64::MIN,
+                        at: 0,
+                        index: 0,
+                        member: 0,
+                        isolated: false,
+                        history: 0,
+                    };
                     (level != Level::Ok).then_some(sent)
                 });
                 let entries: Vec<Sent> = entries.collect();
@@ -96,6 +104,7 @@ fn merged_from_heard(catalog: &Catalog, topic: &Name, id: &Name, heard: &Heard) 
         index: 0,
         member: 0,
         isolated: false,
+        history: 0,
     });
     let message = format!("{id} is {level}");
     let state = EventState { id: id.to_string(), message, details: String::new(), time, duration: 0, level };

@@ -290,16 +290,16 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
     assert!(!side.member.catalog.is_rejoining(2));
 }
 
-#[test]
-fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_another_level() {
+/// Merges the last notifications (level and history) of isolated members. Returns the level that the receiver may have, while
+/// the alert is critical.
+fn known_after_merges(last: &[(Level, u64)]) -> Level {
     let mut side = play(OutboxLimits::default(), &[point(Critical)]).cluster;
     let (fork, topic) = (side.member.catalog.applied(), model::Name::from("cpu"));
     let state = side.member.catalog.topic(&topic).unwrap().events(Critical).next().unwrap().clone();
     let event = catalog::received::event((*state).clone(), Ok, model::TagSet::empty(), Vec::new());
-    for (member, level) in [(2, Ok), (3, Critical), (4, Critical)] {
-        let (handler, time) = ("direct".into(), state.time);
-        let sent =
-            vec![alert::Sent { handler, level, time, at: 0, index: fork + 1, member, isolated: false }];
+    for (member, &(level, history)) in (2..).zip(last) {
+        let (handler, time, index) = ("direct".into(), state.time, fork + 1);
+        let sent = vec![alert::Sent { handler, level, time, at: 0, index, member, isolated: false, history }];
         let merged = catalog::rejoin::Merged {
             topic: topic.clone(),
             event: event.clone().into(),
@@ -309,7 +309,18 @@ fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_anot
         side.apply(catalog::Command::Merge { member, fork, alerts: vec![merged] });
     }
     let unsettled = side.member.catalog.unsettled().get(&topic, &state.id.as_str().into()).unwrap();
-    assert_eq!(unsettled.known.of("direct", Critical), Ok);
+    unsettled.known.of("direct", Critical)
+}
+
+#[test]
+fn a_receiver_stays_uncertain_when_the_first_of_three_isolated_members_sent_another_level() {
+    assert_eq!(known_after_merges(&[(Ok, 1), (Critical, 2), (Critical, 2)]), Ok);
+}
+
+#[test]
+fn a_receiver_is_uncertain_when_two_sides_reached_the_same_level_in_different_ways() {
+    assert_eq!(known_after_merges(&[(Critical, 1), (Critical, 2)]), Ok);
+    assert_eq!(known_after_merges(&[(Critical, 1), (Critical, 1)]), Critical);
 }
 
 #[test]
