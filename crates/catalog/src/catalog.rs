@@ -38,6 +38,8 @@ pub struct Catalog {
     pub(crate) deadlines: Deadlines,
     pub(crate) cluster: Option<Cluster>,
     pub(crate) members: BTreeMap<MemberId, Member>,
+    /// Members that run, but cannot write to their disks.
+    pub(crate) stalled: BTreeSet<MemberId>,
     pub(crate) removed: BTreeMap<MemberId, Removed>,
     pub(crate) places: BTreeMap<u32, ShardPlace>,
     pub(crate) runs: BTreeMap<Name, Run>,
@@ -141,6 +143,7 @@ impl Catalog {
             }
             Command::PutMember { member, now } => self.put_member(member, *now),
             Command::SetMemberStatus { id, status, now } => self.set_member_status(*id, *status, *now),
+            Command::SetStalled { members } => Ok(self.set_stalled(members)),
             Command::RemoveMember { id, now } => self.remove_member(*id, *now),
             Command::Place { epoch, shards } => self.place_shards(*epoch, shards),
             Command::ShardVoters { shard, voters } => self.set_voters(*shard, voters),

@@ -11,7 +11,7 @@ use alert::v2::Heard;
 use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A change of the catalog. `now` is the proposer's clock, because applying a command must not read one.
@@ -404,6 +404,10 @@ pub enum Command {
         events: Vec<(Arc<Event>, u64)>,
         now: Time,
         limits: OutboxLimits,
+    },
+    /// Replaces the list of members that cannot write to their disks. They keep their replicas, but own no duties.
+    SetStalled {
+        members: BTreeSet<MemberId>,
     },
 }
 

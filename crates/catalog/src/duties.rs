@@ -1,7 +1,9 @@
 //! Assigns the work that exactly one member does for the whole cluster.
 
-use crate::{Catalog, Member, MemberId, MemberStatus};
+use crate::key::Key;
+use crate::{Catalog, Member, MemberId, MemberStatus, Outcome};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 #[derive(Clone, Copy, Debug)]
@@ -32,10 +34,27 @@ impl Duty<'_> {
 }
 
 impl Catalog {
-    /// The live member that ranks highest for a duty (rendezvous hashing), so that a member that joins or leaves moves only
-    /// its own duties. If no member is live, all count. A witness owns nothing. `None` on a single server.
+    /// The available member that ranks highest for a duty (rendezvous hashing), so that a member that joins or leaves moves
+    /// only its own duties. If none is available, all count. A witness owns nothing. `None` on a single server.
     pub fn owner(&self, duty: Duty<'_>) -> Option<MemberId> {
-        self.owner_among(duty, |member| member.status == MemberStatus::Alive)
+        self.owner_among(duty, |member| self.is_available(member.id))
+    }
+
+    /// Whether a member can own duties. One that cannot save the catalog learns of no new work.
+    pub fn is_available(&self, id: MemberId) -> bool {
+        self.member(id).is_some_and(|member| member.status == MemberStatus::Alive)
+            && !self.stalled.contains(&id)
+    }
+
+    /// The members that run, but cannot write to their disks.
+    pub fn stalled(&self) -> &BTreeSet<MemberId> {
+        &self.stalled
+    }
+
+    pub(crate) fn set_stalled(&mut self, members: &BTreeSet<MemberId>) -> Outcome {
+        self.stalled.clone_from(members);
+        self.dirty.insert(Key::Stalled);
+        Outcome::Done
     }
 
     /// Like [`Self::owner`], for a member without quorum, whose catalog cannot say who is live.
@@ -73,6 +92,17 @@ mod tests {
         let mut catalog = Catalog::new();
         catalog.members.extend((1..=4).map(|id| (id, member(id))));
         catalog
+    }
+
+    #[test]
+    fn a_stalled_member_owns_nothing_and_stays_alive() {
+        let (mut catalog, duty) = (cluster(&[1, 2, 3]), Duty::Topic("cpu"));
+        let owner = catalog.owner(duty).expect("an owner");
+        catalog.set_stalled(&[owner].into());
+        assert_ne!(catalog.owner(duty), Some(owner));
+        assert_eq!(catalog.member(owner).map(|member| member.status), Some(MemberStatus::Alive));
+        catalog.set_stalled(&BTreeSet::new());
+        assert_eq!(catalog.owner(duty), Some(owner));
     }
 
     #[test]

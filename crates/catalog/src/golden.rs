@@ -10,7 +10,7 @@ use golden::{Hint, Samples};
 use model::{Event, EventState, Identity, Inhibitor, TagSet, Time};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of the event that the sample of a delivery refers to.
 const EVENT: u8 = 200;
@@ -77,6 +77,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Unsettled(..) => value::<alert::Unsettled>,
         Key::Reset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
+        Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
         Key::Journal(..) => value::<(u64, Event)>,
     }

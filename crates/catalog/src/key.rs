@@ -87,6 +87,8 @@ pub enum Key {
     Pruned(Name),
     /// The latest renames of anonymous topics.
     Renamed,
+    /// The members that cannot write to their disks.
+    Stalled,
 }
 
 impl Key {
@@ -139,6 +141,7 @@ impl Key {
             Key::Rejoining => out.push(b'G'),
             Key::Fork => out.push(b'K'),
             Key::Renamed => out.push(b'M'),
+            Key::Stalled => out.push(b'D'),
             Key::Pruned(topic) => put(&mut out, b'Q', &[topic]),
         }
         out
@@ -162,6 +165,7 @@ impl Key {
                 | Key::LoadDir
                 | Key::Heard(..)
                 | Key::Rejoining
+                | Key::Stalled
                 | Key::Fork
                 | Key::Journal(..)
         )
@@ -241,6 +245,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'G' => Key::Rejoining,
         b'K' => Key::Fork,
         b'M' => Key::Renamed,
+        b'D' => Key::Stalled,
         b'Q' => Key::Pruned(text(&mut rest)?),
         _ => return None,
     };
@@ -315,6 +320,7 @@ mod tests {
             Key::Fork,
             Key::Pruned("t".into()),
             Key::Renamed,
+            Key::Stalled,
         ] {
             let bytes = key.encode();
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));

@@ -69,7 +69,7 @@ impl Catalog {
 
     /// The keys of all that is held; some have no value.
     fn keys(&self) -> Vec<Key> {
-        let mut keys = vec![Key::Meta, Key::Version, Key::Rejoining, Key::Fork, Key::Renamed];
+        let mut keys = vec![Key::Meta, Key::Version, Key::Rejoining, Key::Fork, Key::Renamed, Key::Stalled];
         keys.extend(self.unsettled().keys().map(|(topic, id)| Key::Unsettled(topic.clone(), id.clone())));
         keys.extend(self.resets.keys().map(|(topic, id)| Key::Reset(topic.clone(), id.clone())));
         keys.extend(self.journal.alerts.keys().map(|(topic, id)| Key::Journal(topic.clone(), id.clone())));
@@ -164,6 +164,7 @@ impl Catalog {
                 .filter(|index| *index > 0)
                 .map(|index| codec::encode(&index)),
             Key::Renamed => (!self.renamed.is_empty()).then(|| codec::encode(&self.renamed)),
+            Key::Stalled => (!self.stalled.is_empty()).then(|| codec::encode(&self.stalled)),
             Key::Fork => self.journal.fork.as_ref().map(codec::encode),
             Key::Journal(topic, id) => {
                 self.journal.alerts.get(&(topic.clone(), id.clone())).map(codec::encode)
@@ -317,6 +318,7 @@ impl Catalog {
             Key::Pruned(topic) => {
                 self.topics.entry(&topic).log.pruned = codec::decode("an index of the log", value)?
             }
+            Key::Stalled => self.stalled = codec::decode("the stalled members", value)?,
             Key::Renamed => self.renamed = codec::decode("renamed topics", value)?,
             Key::Fork => self.journal.fork = Some(codec::decode("the start of an isolation", value)?),
             Key::Journal(topic, id) => {

@@ -67,6 +67,8 @@ struct Notes {
     applied: Arc<Mutex<Vec<Committed>>>,
     saved: Arc<Mutex<Option<Position>>>,
     broken: Arc<AtomicBool>,
+    /// Applying waits while this is locked, as it does for a full disk.
+    gate: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Notes {
@@ -109,6 +111,7 @@ impl Machine for Notes {
 
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
         Box::pin(async move {
+            drop(self.gate.lock().await);
             if self.broken.load(Ordering::Relaxed) {
                 return Err(io::Error::other("the machine is out of order"));
             }
@@ -373,4 +376,18 @@ async fn what_is_for_no_group_here_is_refused_with_a_reason() {
     assert!(groups.call(3, topic, forged.into()).await.is_ok());
     assert!(groups.remove(12).is_some() && groups.all().is_empty());
     group.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_machine_that_waits_is_dropped_when_its_group_stops() {
+    let (home, notes) = (home(), Notes::default());
+    let group = home.founded(1, &notes).await;
+    group.propose(proposal("applied")).await.unwrap();
+    let _closed = notes.gate.lock().await;
+    let _waiting = group.propose(proposal("waits"));
+    until(&group, |status| status.commit_index > status.applied_index).await;
+    let stopped = tokio::time::timeout(LIMIT, group.stop_and_drop_machine()).await;
+    stopped.expect("the group stops although its machine waits");
+    assert_eq!(Arc::strong_count(&notes.gate), 1, "the machine can no longer save anything");
+    assert_eq!(notes.proposals(), ["applied"]);
 }

@@ -352,6 +352,7 @@ impl FollowUps {
             Command::Found { .. }
                 | Command::PutMember { .. }
                 | Command::SetMemberStatus { .. }
+                | Command::SetStalled { .. }
                 | Command::RemoveMember { .. }
         );
         self.flux |= matches!(

@@ -4,7 +4,7 @@
 use super::attempt::{attempt, influxdb};
 use super::history::record;
 use super::{new_run, wall};
-use catalog::{Catalog, Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask, MemberId, MemberStatus};
+use catalog::{Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask, MemberId};
 use jiff::tz::TimeZone;
 use limits::{Backoff, Failure};
 use member::host::Host;
@@ -123,7 +123,7 @@ impl Runner {
             let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
             let is_free = |run: &FluxRun| match run.member {
                 Some(member) if member == replicated.me => !self.handles.contains_key(&run.id),
-                Some(member) => owned && !is_alive(&catalog, member),
+                Some(member) => owned && !catalog.is_available(member),
                 None => owned,
             };
             let key = (task.revision, runs.scheduled);
@@ -168,10 +168,6 @@ impl Runner {
         self.handles.insert(id, ActiveRun { handle, influxdb });
         Ok(())
     }
-}
-
-fn is_alive(catalog: &Catalog, member: MemberId) -> bool {
-    catalog.member(member).is_some_and(|member| member.status == MemberStatus::Alive)
 }
 
 enum Next {

@@ -116,7 +116,7 @@ impl Member {
                         (MemberStatus::Alive, own_start.max(member.status_since / NANOS))
                     }
                     catalog::MemberStatus::Down if member.id == self.me() => (MemberStatus::Alive, own_start),
-                    _ => effective_status(member, gossiped, quorum && !self.has_disk_failure(member.id)),
+                    _ => effective_status(member, gossiped, quorum),
                 };
                 MemberView { status, since, ..self.member_view(member) }
             })
@@ -380,8 +380,8 @@ impl Member {
 }
 
 /// A peer's status and its start in Unix seconds. The catalog decides, except in two cases where gossip does: the catalog
-/// misses short restarts, and its `Down` is not `trusted` without quorum or for a member whose disk is full.
-fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, trusted: bool) -> (MemberStatus, i64) {
+/// misses short restarts, and it cannot change without quorum.
+fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, quorum: bool) -> (MemberStatus, i64) {
     use catalog::MemberStatus::{Alive, Down, Leaving};
     let committed = member.status_since / NANOS;
     let gone = if gossiped.is_some_and(|seen| seen.left) { MemberStatus::Left } else { MemberStatus::Down };
@@ -390,7 +390,7 @@ fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, trusted: 
         (Alive, None) => (MemberStatus::Alive, committed),
         (Alive, Some(seen)) if seen.alive => (MemberStatus::Alive, committed.max(seen.about.started / 1000)),
         (Alive, Some(seen)) => (gone, seen.since / 1000),
-        (Down, Some(seen)) if seen.alive && !trusted => (MemberStatus::Alive, seen.about.started / 1000),
+        (Down, Some(seen)) if seen.alive && !quorum => (MemberStatus::Alive, seen.about.started / 1000),
         (Down, _) => (gone, committed),
     }
 }

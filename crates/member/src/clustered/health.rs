@@ -94,9 +94,10 @@ impl Member {
         self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
     }
 
-    /// Whether the member has reported that it cannot write. It runs, although the catalog may list it as down.
-    pub(super) fn has_disk_failure(&self, id: MemberId) -> bool {
-        self.observations.lock().reports.get(&id).is_some_and(|report| report.disk_failure.is_some())
+    /// The members that have reported that they cannot write.
+    pub(super) fn members_with_disk_failure(&self) -> BTreeSet<MemberId> {
+        let reports = &self.observations.lock().reports;
+        reports.iter().filter(|(_, report)| report.disk_failure.is_some()).map(|(id, _)| *id).collect()
     }
 
     /// Records this member's own report, and updates the conclusions that are cached.

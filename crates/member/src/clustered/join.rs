@@ -176,7 +176,7 @@ impl Member {
     /// Waits until this member owns its topics again, and their interim owners have reported their deliveries in flight.
     async fn reclaim_topics(&self) {
         let begun = Instant::now();
-        while begun.elapsed() < BACKFILL_TIMEOUT && self.status_of(self.me()) == Some(MemberStatus::Down) {
+        while begun.elapsed() < BACKFILL_TIMEOUT && !self.catalog().is_available(self.me()) {
             tokio::time::sleep(STATUS_POLL_INTERVAL).await;
         }
         let index = {
@@ -277,12 +277,7 @@ impl Member {
 
     /// A member that was removed while down gets no more messages from the control group, so it asks its peers.
     async fn check_removed(&self) {
-        let status = self.control.status();
-        // The request also marks the member as alive, which one with a full disk must not be.
-        if status.confirmed_leader().is_some()
-            || self.disk_failure().is_some()
-            || self.age() < ANNOUNCE_INTERVAL * 3
-        {
+        if self.control.status().confirmed_leader().is_some() || self.age() < ANNOUNCE_INTERVAL * 3 {
             return;
         }
         let others: Vec<MemberId> =

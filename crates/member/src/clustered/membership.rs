@@ -119,11 +119,8 @@ impl Membership for Member {
 
     fn peers(&self) -> Vec<(MemberId, String)> {
         let catalog = self.catalog();
-        let runs = |one: &catalog::Member| match one.status {
-            catalog::MemberStatus::Down => self.has_disk_failure(one.id),
-            status => status == catalog::MemberStatus::Alive,
-        };
-        let live = catalog.members().filter(|one| one.id != self.me() && runs(one));
+        let live =
+            catalog.members().filter(|one| one.id != self.me() && one.status == catalog::MemberStatus::Alive);
         live.map(|member| (member.id, member.name.to_string())).collect()
     }
 

@@ -34,7 +34,7 @@ pub async fn place(member: Arc<Member>) {
             };
             since = Some((status.term, begun));
             member.yield_if_witness(&member.control).await;
-            if member.has_disk_failure(member.me()) {
+            if member.disk_failure().is_some() {
                 member.transfer_leadership(&member.control).await;
             }
             if let Err(why) = member.reconcile(&status, begun).await {
@@ -54,6 +54,7 @@ pub async fn place(member: Arc<Member>) {
 impl Member {
     async fn reconcile(&self, status: &Status, since: Instant) -> Result<(), Failure> {
         self.update_statuses(since).await?;
+        self.update_stalled().await?;
         self.choose_voters(status).await?;
         self.place_shards().await
     }
@@ -63,9 +64,7 @@ impl Member {
         let mut changes = Vec::new();
         for member in self.catalog().members() {
             let gossiped = seen.iter().find(|seen| seen.about.id == member.id);
-            // A member that cannot save the catalog learns of no new notifications, so others must own its topics.
-            let is_stalled = member.id != self.me() && self.has_disk_failure(member.id);
-            let alive = self.is_seen(member.id) && !is_stalled;
+            let alive = self.is_seen(member.id);
             // Gossip may not have discovered the member yet.
             let gone = !alive && (gossiped.is_some() || since.elapsed() >= GOSSIP_GRACE_PERIOD);
             match member.status {
@@ -82,6 +81,18 @@ impl Member {
                 status = status.name(),
                 "a member's status has changed"
             );
+        }
+        Ok(())
+    }
+
+    async fn update_stalled(&self) -> Result<(), Failure> {
+        let members = self.members_with_disk_failure();
+        let is_changed = {
+            let catalog = self.catalog();
+            catalog.has_reconciler() && *catalog.stalled() != members
+        };
+        if is_changed {
+            self.propose_as_leader(&Command::SetStalled { members }).await?;
         }
         Ok(())
     }
