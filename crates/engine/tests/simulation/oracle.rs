@@ -112,15 +112,7 @@ impl Reference {
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
         let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
         let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
-        // The alerts of which an isolated member has sent an event after a newer one. Any previous level is possible then.
-        let (mut newest, mut went_back) = (BTreeMap::new(), BTreeSet::new());
         for (key, idempotency_key, event) in deliveries.iter().map(read) {
-            let newest = newest.entry(key.0.clone()).or_insert_with(String::new);
-            if key.1 > *newest {
-                newest.clone_from(&key.1);
-            } else if key.1 < *newest && event["provisional"] == true {
-                went_back.insert(key.0.clone());
-            }
             let mut expected = self.events.get(&key).map(|event| event.parse::<Value>().expect("JSON"));
             let is_provisional = event["provisional"] == true;
             if is_provisional && let Some(expected) = &mut expected {
@@ -128,10 +120,13 @@ impl Reference {
                 expected["previousLevel"] = event["previousLevel"].clone();
                 expected["provisional"] = true.into();
             }
-            // During a rejoin the previous level is the one that the receiver may have from an isolated member.
+            // During a rejoin the previous level is one that the receiver may have from an isolated member. If that is
+            // unknown, the notification is presented as a change from or to OK.
             let previous = &event["previousLevel"];
-            let was_sent = provisional.iter().any(|(id, _, level)| *id == key.0 && previous == level);
-            if let Some(expected) = expected.as_mut().filter(|_| was_sent || went_back.contains(&key.0)) {
+            let unknown = if key.2 == "OK" { "CRITICAL" } else { "OK" };
+            let is_possible =
+                |(id, _, level): &EventKey| *id == key.0 && (previous == level || previous == unknown);
+            if let Some(expected) = expected.as_mut().filter(|_| provisional.iter().any(is_possible)) {
                 expected["previousLevel"] = previous.clone();
             }
             if let Some(expected) = expected.as_mut().filter(|_| found.contains_key(&key)) {
