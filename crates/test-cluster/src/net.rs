@@ -133,8 +133,17 @@ impl Net {
         self.inner.state.lock().members.get(&to).cloned().ok_or_else(|| unreachable(to))
     }
 
+    /// The threads of a member that has left may still run, but nobody may hear of what they do.
+    fn has_left(&self, member: MemberId) -> bool {
+        let state = self.inner.state.lock();
+        state.lives.contains_key(&member) && !state.members.contains_key(&member)
+    }
+
     /// Delays a message. Fails if the connection breaks.
     async fn pass(&self, from: MemberId, to: MemberId, token: Token) -> Result<(), CarryError> {
+        if self.has_left(from) {
+            return Err(unreachable(to));
+        }
         let mut changed = self.inner.changed.subscribe();
         let slow = self.inner.state.lock().slow.get(&(from, to)).copied().unwrap_or_default();
         let micros = self.inner.chance.below((self.inner.delay_max + slow).as_micros() as u64 + 1);
