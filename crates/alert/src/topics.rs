@@ -3,6 +3,7 @@
 use crate::{Inhibitors, Silences, Topic, UnsettledAlerts, v2};
 use model::{Identity, Level, Name, Time};
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 /// All topics, the inhibitors, and the last event that was taken from each shard.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +23,12 @@ impl Topics {
     /// Sorted by name, closed topics included.
     pub fn iter(&self) -> impl Iterator<Item = (&Name, &Topic)> {
         self.topics.iter()
+    }
+
+    /// The names that begin with `prefix`, sorted.
+    pub fn names_with_prefix<'t>(&'t self, prefix: &'t str) -> impl Iterator<Item = &'t Name> {
+        let from = self.topics.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        from.map(|(name, _)| name).take_while(move |name| name.starts_with(prefix))
     }
 
     pub fn get(&self, name: &str) -> Option<&Topic> {

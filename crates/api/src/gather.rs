@@ -157,11 +157,11 @@ fn edge(task: &str, parent: &str, child: &str, kind: &str, messages: u64) -> Sta
 fn edges(stats: &mut Vec<Stat>, view: &TaskView, task: &Task) {
     let graph = &task.graph;
     if let (Some(source), Some(name)) = (graph.nodes.first(), task.names.first()) {
-        let taken = view.stats(task, 0).collected.load(Relaxed);
+        let taken = view.stats(task, 0).collected.get();
         stats.push(edge(&task.id, source.provides.name(), name, source.provides.name(), taken));
     }
     for (number, node) in graph.nodes.iter().enumerate() {
-        let messages = view.stats(task, number).emitted.load(Relaxed);
+        let messages = view.stats(task, number).emitted.get();
         for &child in &node.children {
             stats.push(edge(
                 &task.id,

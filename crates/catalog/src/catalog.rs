@@ -22,6 +22,8 @@ pub struct Catalog {
     pub(crate) version: Option<u32>,
     pub(crate) tasks: BTreeMap<Name, Arc<Task>>,
     pub(crate) templates: BTreeMap<Name, Arc<Template>>,
+    /// Not stored: see [`Catalog::task_bytes`].
+    pub(crate) task_bytes: usize,
     pub(crate) recordings: BTreeMap<Name, Arc<Recording>>,
     pub(crate) replays: BTreeMap<Name, Arc<Replay>>,
     pub(crate) topics: Topics,

@@ -58,7 +58,7 @@ pub use outbox::{Dropped, LaneState, OutboxLimits};
 pub use placement::ShardPlace;
 pub use recordings::{FoundRecording, JobEnd, JobStatus, Recording, Replay, Selector};
 pub use runs::Run;
-pub use task::{Dbrp, Status, Task, TaskKind, Var, VarKind};
+pub use task::{Dbrp, Status, Task, TaskKind, Var, VarKind, task_bytes};
 pub use templates::{TaskStart, Template, TemplateTask, TemplateUpdate};
 pub use users::{Permission, User, UserPatch};
 

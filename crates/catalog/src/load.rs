@@ -281,7 +281,7 @@ impl Catalog {
             }
             Key::Task(id) => {
                 let task: Task = codec::decode("a task", value)?;
-                self.tasks.insert(id, Arc::new(task));
+                self.replace_task(&id, Some(Arc::new(task)));
             }
             Key::Topic(name) => self.load_topic(&name, codec::decode("a topic", value)?),
             Key::FormerHandlers(topic) => {

@@ -28,6 +28,11 @@ impl Catalog {
         self.runs.iter()
     }
 
+    /// The ids of the tasks that were started or stopped since the last [`Catalog::take_changes`].
+    pub fn changed_runs(&self) -> impl Iterator<Item = &Name> {
+        self.dirty.iter().filter_map(|key| if let Key::Run(id) = key { Some(id) } else { None })
+    }
+
     pub fn run(&self, id: &str) -> Option<&Run> {
         self.runs.get(id)
     }

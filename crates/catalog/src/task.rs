@@ -117,7 +117,21 @@ pub struct Task {
     pub last_enabled: Option<Time>,
 }
 
+/// Bytes of a task's definition.
+pub fn task_bytes(script: &str, vars: &BTreeMap<String, Var>, dbrps: &[Dbrp]) -> usize {
+    let var = |(name, var): (&String, &Var)| {
+        name.len() + var.description.len() + alert::spec::json_bytes(&var.value)
+    };
+    let dbrps = dbrps.iter().map(|dbrp| dbrp.db.len() + dbrp.rp.len());
+    script.len() + vars.iter().map(var).sum::<usize>() + dbrps.sum::<usize>()
+}
+
 impl Task {
+    /// Bytes of its definition.
+    pub fn bytes(&self) -> usize {
+        task_bytes(&self.script, &self.vars, &self.dbrps)
+    }
+
     /// The name of the anonymous topic of an alert node: `main:<task>:<node>`.
     pub fn anonymous_topic(id: &str, node: &str) -> String {
         format!("{}{node}", Task::topic_prefix(id))

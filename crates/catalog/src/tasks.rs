@@ -49,7 +49,7 @@ impl Catalog {
             task.last_enabled = Some(now);
         }
         if task.id != *id {
-            self.tasks.remove(id);
+            self.replace_task(id, None);
             self.dirty.insert(Key::Task(id.clone()));
             // The run has the old id, so it ends.
             self.stop_task(id);
@@ -64,7 +64,7 @@ impl Catalog {
     }
 
     pub(crate) fn retire_task(&mut self, id: &Name) -> Outcome {
-        if self.tasks.remove(id).is_some() {
+        if self.replace_task(id, None).is_some() {
             self.dirty.insert(Key::Task(id.clone()));
         }
         self.stop_task(id)
@@ -103,13 +103,29 @@ impl Catalog {
     pub(crate) fn put_task(&mut self, task: Task) -> Outcome {
         let task = Arc::new(task);
         self.dirty.insert(Key::Task(task.id.clone()));
-        self.tasks.insert(task.id.clone(), task.clone());
+        self.replace_task(&task.id, Some(task.clone()));
         Outcome::Task(task)
     }
 
-    pub(crate) fn topics_of(&self, task: &str) -> Vec<Name> {
-        let prefix = Task::topic_prefix(task);
-        self.topics.iter().map(|(name, _)| name).filter(|name| name.starts_with(&prefix)).cloned().collect()
+    /// Adds, replaces or removes a task, and returns the previous one.
+    pub(crate) fn replace_task(&mut self, id: &Name, task: Option<Arc<Task>>) -> Option<Arc<Task>> {
+        self.task_bytes += task.as_deref().map_or(0, Task::bytes);
+        let before = match task {
+            Some(task) => self.tasks.insert(id.clone(), task),
+            None => self.tasks.remove(id),
+        };
+        self.task_bytes -= before.as_deref().map_or(0, Task::bytes);
+        before
+    }
+
+    /// The sum of [`Task::bytes`] of all tasks.
+    pub fn task_bytes(&self) -> usize {
+        self.task_bytes
+    }
+
+    /// The anonymous topics of a task, closed ones included.
+    pub fn topics_of(&self, task: &str) -> Vec<Name> {
+        self.topics.names_with_prefix(&Task::topic_prefix(task)).cloned().collect()
     }
 
     /// Moves the topics of a task to its new id, with the levels of their events.

@@ -3,10 +3,8 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use catalog::{Dbrp, Var};
 use limits::Share;
 use pipeline::task::Task;
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -34,9 +32,7 @@ impl Engine {
         if now <= before {
             return Ok(());
         }
-        // A task that was accepted must be able to restart, also while memory is short.
-        let (all, plan) = (description(share), &self.options().memory);
-        let max = if share == Share::CompiledTasks { plan.max(share) } else { plan.limit(share) };
+        let (all, max) = (description(share), self.memory_for(share));
         let (mut bytes, mut longest) = (now, None);
         for (name, length) in existing {
             bytes += length;
@@ -56,17 +52,29 @@ impl Engine {
         )))
     }
 
+    /// The bytes that the definitions of a kind may take together.
+    pub(crate) fn memory_for(&self, share: Share) -> u64 {
+        // A task that was accepted must be able to restart, also while memory is short.
+        let plan = &self.options().memory;
+        if share == Share::CompiledTasks { plan.max(share) } else { plan.limit(share) }
+    }
+
     /// Rejects starts that would make the running tasks exceed their memory share.
     pub(crate) fn check_running<'t>(
         &self,
         tasks: impl IntoIterator<Item = &'t Arc<Task>>,
     ) -> Result<(), TaskError> {
-        let running = self.host.router.tasks();
+        let router = &self.host.router;
         let (mut before, mut now) = (0, 0);
         for task in tasks {
             now += task.bytes;
-            before += running.iter().filter(|one| one.id == task.id).map(|one| one.bytes).sum::<usize>();
+            before += router.task(&task.id).map_or(0, |running| running.bytes);
         }
+        if (router.task_bytes() + now).saturating_sub(before) as u64 <= self.memory_for(Share::CompiledTasks)
+        {
+            return Ok(());
+        }
+        let running = router.tasks();
         self.check_memory(
             Share::CompiledTasks,
             running.iter().map(|task| (&task.id, task.bytes)),
@@ -74,13 +82,4 @@ impl Engine {
             now,
         )
     }
-}
-
-/// Bytes of a task's definition.
-pub fn task_bytes(script: &str, vars: &BTreeMap<String, Var>, dbrps: &[Dbrp]) -> usize {
-    let var = |(name, var): (&String, &Var)| {
-        name.len() + var.description.len() + alert::spec::json_bytes(&var.value)
-    };
-    let dbrps = dbrps.iter().map(|dbrp| dbrp.db.len() + dbrp.rp.len());
-    script.len() + vars.iter().map(var).sum::<usize>() + dbrps.sum::<usize>()
 }

@@ -57,8 +57,15 @@ impl Engine {
     /// The warnings about the handlers of the topics that a task's script names.
     pub fn topic_handler_warnings(&self, task: &Task) -> Vec<String> {
         let topics: BTreeSet<&str> = task.alerts.iter().filter_map(|alert| alert.named.as_deref()).collect();
-        let handlers = self.host.handlers().into_iter().filter(|(topic, _)| topics.contains(&**topic));
-        let warnings = handlers.flat_map(|(topic, spec)| {
+        let handlers: Vec<_> = {
+            let catalog = self.catalog();
+            let open = topics
+                .into_iter()
+                .filter_map(|name| Some((name, catalog.topic(name).filter(|topic| topic.is_open())?)));
+            open.flat_map(|(name, topic)| topic.handlers().iter().map(move |one| (name, one.spec.clone())))
+                .collect()
+        };
+        let warnings = handlers.into_iter().flat_map(|(topic, spec)| {
             let found = self.handler_warnings(&spec).into_iter();
             found.map(move |warning| format!("handler {topic}/{}: {warning}", spec.id))
         });

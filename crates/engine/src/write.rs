@@ -187,8 +187,9 @@ impl Write<'_> {
             all += points;
         }
         let (db, default) = (database.name().clone(), database.policy().clone());
-        let missed = database.policy_read().filter(|_| self.lacks_policy && all > 0).cloned();
         drop(database);
+        let router = &self.engine.host.router;
+        let missed = (self.lacks_policy && all > 0).then(|| router.policy_read(&db, &default)).flatten();
         if without_number > 0 {
             self.engine.unread.of_new_series(&db, without_number);
         }

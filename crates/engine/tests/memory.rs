@@ -1,5 +1,6 @@
 //! Tasks that come and go leave nothing behind. This program counts what is allocated.
 
+mod growth;
 mod script_memory;
 mod support;
 

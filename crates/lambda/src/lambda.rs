@@ -17,7 +17,7 @@ use tick::ast::Expr;
 /// [`State`] of each group and the [`Binding`] of a shard's series.
 #[derive(Clone)]
 pub struct Lambda {
-    compiled: Arc<Compiled>,
+    pub(crate) compiled: Arc<Compiled>,
     set: FunctionSet,
     source: Arc<str>,
 }

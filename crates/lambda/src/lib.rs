@@ -32,6 +32,7 @@ mod types;
 pub use columns::{Binding, ByGroup, Errors, Input, NoStates, States};
 pub use compile::{FunctionSet, codes};
 pub use error::{CallError, EvalError};
+pub use fold::RequiredTags;
 pub use functions::{Function, Signature, functions};
 pub use lambda::Lambda;
 pub use ops::result as operator_result;

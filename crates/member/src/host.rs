@@ -259,9 +259,13 @@ impl Host {
         if tasks.iter().any(|id| self.router.task(id).is_some()) {
             let _ = tokio::time::timeout(STATS_TIMEOUT, self.passed()).await;
         }
-        let running = self.router.tasks();
-        let wanted =
-            running.iter().filter(|task| tasks.is_empty() || tasks.iter().any(|id| **id == *task.id));
-        wanted.map(|task| (task.id.to_string(), TaskStats::of(task, self.throughput.of(task)))).collect()
+        let wanted = match tasks {
+            [] => self.router.tasks(),
+            named => named.iter().filter_map(|id| self.router.task(id)).collect(),
+        };
+        wanted
+            .iter()
+            .map(|task| (task.id.to_string(), TaskStats::of(task, self.throughput.of(task))))
+            .collect()
     }
 }

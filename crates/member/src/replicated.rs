@@ -34,6 +34,8 @@ pub struct ReplicatedState {
     pub deliverer: Deliverer,
     /// The last entry of the catalog's log that was applied.
     pub applied: watch::Sender<u64>,
+    /// The ids of the tasks whose runs have changed, until the host takes them.
+    pub changed_runs: Mutex<BTreeSet<Name>>,
     /// Set while deliveries are allowed, which requires an up-to-date catalog.
     delivering: AtomicBool,
     /// Serializes submitting and cancelling deliveries, so that a stale view cannot undo a later change.
@@ -95,6 +97,7 @@ impl ReplicatedState {
         ReplicatedState {
             me,
             applied: watch::Sender::new(catalog.applied()),
+            changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             catalog: RwLock::new(catalog),
             state,
             format,
@@ -129,7 +132,7 @@ impl ReplicatedState {
         }
         follow_ups.withdrawn = catalog.take_withdrawn();
         locked(&mut catalog);
-        let mut batch = changes(&mut catalog);
+        let mut batch = self.take_changes(&mut catalog);
         drop(catalog);
         for ((_, command), response) in commands.iter().zip(&responses) {
             if let (Command::ReceiveAlerts { alerts, now, .. }, Ok(_)) = (command, response) {
@@ -158,7 +161,7 @@ impl ReplicatedState {
             catalog.deliveries().map(|one| (one.topic, one.id)).collect();
         let gone: Vec<&Delivery> =
             before.iter().filter(|one| !pending.contains(&(one.topic.clone(), one.id))).collect();
-        let mut batch = changes(&mut catalog);
+        let mut batch = self.take_changes(&mut catalog);
         locked();
         drop(catalog);
         batch.append(position);
@@ -249,6 +252,11 @@ impl ReplicatedState {
             let _guard = self.owning.lock();
             self.deliverer.forget(ids);
         }
+    }
+
+    fn take_changes(&self, catalog: &mut Catalog) -> Batch {
+        self.changed_runs.lock().extend(catalog.changed_runs().cloned());
+        changes(catalog)
     }
 
     fn write(&self, batch: &Batch, durable: bool) {

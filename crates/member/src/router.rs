@@ -1,19 +1,21 @@
 //! Maps each series to the shards in which running tasks need it.
 
+mod destinations;
+
 use crate::samples::Sampling;
 use crate::tap::Taps;
+use destinations::Destinations;
 use hashbrown::HashMap;
 use line::{LANE_NONE, MORE_NONE, SeriesIndex, Slot};
 use model::{Name, Origin, SourceRun, TagSet};
 use parking_lot::{Mutex, RwLock};
 use pipeline::nodes::alert::Alert;
-use pipeline::partition::Placement;
 use pipeline::task::Task;
 use shard::directory::Directory;
 use shard::series_memory::{Kept, SeriesMemory};
 use smallvec::SmallVec;
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -25,9 +27,47 @@ pub type Lanes = Vec<(u32, Vec<SourceRun>)>;
 
 type Databases = BTreeMap<(String, String), Arc<Mutex<Database>>>;
 
+#[derive(Default)]
+struct Running {
+    by_id: BTreeMap<Name, Arc<Task>>,
+    /// The sum of their [`Task::bytes`].
+    bytes: usize,
+    /// The ids of the tasks that were given each database and retention policy.
+    by_database: BTreeMap<Name, BTreeMap<Name, BTreeSet<Name>>>,
+}
+
+impl Running {
+    /// Adds, replaces or removes a task, and returns the previous one.
+    fn replace(&mut self, id: &Name, task: Option<Arc<Task>>) -> Option<Arc<Task>> {
+        let before = self.by_id.remove(id);
+        for (db, rp) in before.iter().flat_map(|before| &before.dbrps) {
+            let Some(policies) = self.by_database.get_mut(db) else { continue };
+            if policies.get_mut(rp).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
+                policies.remove(rp);
+            }
+            if policies.is_empty() {
+                self.by_database.remove(db);
+            }
+        }
+        self.bytes -= before.as_ref().map_or(0, |before| before.bytes);
+        if let Some(task) = task {
+            for (db, rp) in task.dbrps.iter().cloned() {
+                self.by_database.entry(db).or_default().entry(rp).or_default().insert(id.clone());
+            }
+            self.bytes += task.bytes;
+            self.by_id.insert(id.clone(), task);
+        }
+        before
+    }
+
+    fn of_database(&self, db: &str, rp: &str) -> impl Iterator<Item = &Arc<Task>> {
+        let ids = self.by_database.get(db).and_then(|policies| policies.get(rp));
+        ids.into_iter().flatten().map(|id| &self.by_id[id])
+    }
+}
+
 pub struct Router {
-    /// By id.
-    tasks: RwLock<BTreeMap<String, Arc<Task>>>,
+    tasks: RwLock<Running>,
     /// The active stream recordings.
     pub taps: watch::Sender<Taps>,
     /// By name and retention policy.
@@ -49,13 +89,29 @@ impl Router {
         Router { tasks: RwLock::default(), taps, databases: RwLock::default(), directories, memory }
     }
 
-    /// Replaces the set of running tasks.
-    pub fn set_tasks(&self, tasks: BTreeMap<String, Arc<Task>>) {
-        *self.tasks.write() = tasks;
-        let tasks = self.tasks();
-        for database in self.databases.read().values() {
-            database.lock().set_tasks(tasks.clone());
+    /// Adds, replaces or removes a running task.
+    pub fn set_task(&self, id: &Name, task: Option<Arc<Task>>) {
+        // Held throughout, so that a new database has either the previous task or this one.
+        let databases = self.databases.read();
+        let before = self.tasks.write().replace(id, task.clone());
+        let dbrps: BTreeSet<_> = before.iter().chain(&task).flat_map(|task| &task.dbrps).collect();
+        for (db, rp) in dbrps {
+            if let Some(database) = databases.get(&(db.to_string(), rp.to_string())) {
+                database.lock().replace_task(before.as_deref(), task.as_deref());
+            }
         }
+    }
+
+    /// The memory of the running tasks before they have state.
+    pub fn task_bytes(&self) -> usize {
+        self.tasks.read().bytes
+    }
+
+    /// Another retention policy of the database that tasks read, if no task reads `rp`.
+    pub fn policy_read(&self, db: &str, rp: &str) -> Option<Name> {
+        let tasks = self.tasks.read();
+        let policies = tasks.by_database.get(db).filter(|policies| !policies.contains_key(rp))?;
+        policies.keys().next().cloned()
     }
 
     /// Replaces the set of active recordings.
@@ -71,7 +127,7 @@ impl Router {
     }
 
     pub fn task(&self, id: &str) -> Option<Arc<Task>> {
-        self.tasks.read().get(id).cloned()
+        self.tasks.read().by_id.get(id).cloned()
     }
 
     /// The message template of an alert node.
@@ -84,7 +140,7 @@ impl Router {
 
     /// The tasks that run, in order of their ids.
     pub fn tasks(&self) -> Tasks {
-        self.tasks.read().values().cloned().collect()
+        self.tasks.read().by_id.values().cloned().collect()
     }
 
     /// The database that a write goes to.
@@ -96,7 +152,8 @@ impl Router {
         let mut databases = self.databases.write();
         // Created under the lock, so that it misses no update of tasks or recordings.
         let fresh = || {
-            let mut database = Database::new(db, rp, self.tasks(), &self.memory);
+            let mut database = Database::new(db, rp, self.directories.len() as u32, &self.memory);
+            self.tasks.read().of_database(db, rp).for_each(|task| database.replace_task(None, Some(task)));
             database.set_taps(self.taps());
             Arc::new(Mutex::new(database))
         };
@@ -129,21 +186,17 @@ pub struct Database {
 pub struct Routes {
     db: Name,
     rp: Name,
-    tasks: Tasks,
+    destinations: Destinations,
     taps: Taps,
     /// Memory of the measurements' names.
     names: Kept,
     origins: Vec<OriginRoutes>,
     numbers: HashMap<Name, u32>,
     more: Vec<Box<[(u32, u32)]>>,
-    /// Another retention policy of the database that tasks read, if no task reads this one.
-    policy_read: Option<Name>,
 }
 
 struct OriginRoutes {
     origin: Arc<Origin>,
-    /// The distinct placements of the tasks that read it.
-    placements: Vec<Placement>,
     /// Points accepted since the process started.
     points: u64,
 }
@@ -155,12 +208,11 @@ pub struct Resolver<'a> {
 }
 
 impl Database {
-    pub fn new(db: &str, rp: &str, tasks: Tasks, memory: &SeriesMemory) -> Database {
+    pub fn new(db: &str, rp: &str, shards: u32, memory: &SeriesMemory) -> Database {
         let routes = Routes {
             db: db.into(),
             rp: rp.into(),
-            policy_read: None,
-            tasks: [].into(),
+            destinations: Destinations::new(shards),
             taps: [].into(),
             names: Kept::new(&memory.measurements),
             origins: Vec::new(),
@@ -168,20 +220,29 @@ impl Database {
             more: Vec::new(),
         };
         let keys = Kept::new(&memory.keys);
-        let mut database =
-            Database { index: SeriesIndex::default(), routes, keys, sampling: Sampling::default() };
-        database.set_tasks(tasks);
-        database
+        Database { index: SeriesIndex::default(), routes, keys, sampling: Sampling::default() }
     }
 
-    pub fn set_tasks(&mut self, tasks: Tasks) {
-        self.index.clear();
-        self.routes.more.clear();
-        self.routes.tasks = tasks;
-        self.routes.policy_read = self.routes.policy_read();
-        for at in 0..self.routes.origins.len() {
-            let placements = self.routes.placements(&self.routes.origins[at].origin);
-            self.routes.origins[at].placements = placements;
+    /// Keeps the index unless a measurement in it gains or loses a destination.
+    fn replace_task(&mut self, before: Option<&Task>, now: Option<&Task>) {
+        let Routes { db, rp, destinations, numbers, .. } = &mut self.routes;
+        let mut is_stale = false;
+        // Adding comes first, so that a destination that both have stays.
+        let changes =
+            [(now, Destinations::add as fn(&mut _, &_, &_) -> bool), (before, Destinations::remove)];
+        for (task, change) in changes.into_iter().filter_map(|(task, change)| Some((task?, change))) {
+            for (.., measurement) in
+                task.selections().filter(|selection| (selection.0, selection.1) == (db, rp))
+            {
+                let is_changed = change(destinations, task, measurement.map_or("", |name| name));
+                // Measurements for whose names there was no memory share the empty one.
+                is_stale |= is_changed
+                    && measurement.is_none_or(|name| numbers.contains_key(name) || numbers.contains_key(""));
+            }
+        }
+        if is_stale {
+            self.index.clear();
+            self.routes.more.clear();
         }
     }
 
@@ -216,11 +277,6 @@ impl Database {
         &self.routes.rp
     }
 
-    /// Another retention policy of the database that tasks read, if no task reads this one.
-    pub fn policy_read(&self) -> Option<&Name> {
-        self.routes.policy_read.as_ref()
-    }
-
     /// Accepted points, by origin.
     pub fn points(&self) -> impl Iterator<Item = (&Arc<Origin>, u64)> {
         self.routes.origins.iter().map(|origin| (&origin.origin, origin.points))
@@ -228,30 +284,6 @@ impl Database {
 }
 
 impl Routes {
-    fn policy_read(&self) -> Option<Name> {
-        let dbrps = || self.tasks.iter().flat_map(|task| &task.dbrps).filter(|(db, _)| *db == self.db);
-        if dbrps().any(|(_, rp)| *rp == self.rp) {
-            return None;
-        }
-        dbrps().map(|(_, rp)| rp).min().cloned()
-    }
-
-    fn placements(&self, origin: &Origin) -> Vec<Placement> {
-        let mut placements: Vec<Placement> = Vec::new();
-        for task in self.tasks.iter().filter(|task| task.reads(origin)) {
-            if !placements.contains(&task.placement) {
-                placements.push(task.placement.clone());
-            }
-        }
-        placements
-    }
-
-    /// Whether any task reads this measurement.
-    fn is_read(&self, measurement: &str) -> bool {
-        let origin = Origin { db: self.db.clone(), rp: self.rp.clone(), name: measurement.into() };
-        self.tasks.iter().any(|task| task.reads(&origin))
-    }
-
     fn number(&mut self, measurement: &str) -> u32 {
         if let Some(&number) = self.numbers.get(measurement) {
             return number;
@@ -264,8 +296,7 @@ impl Routes {
         let name = Name::from(measurement);
         let origin = Arc::new(Origin { db: self.db.clone(), rp: self.rp.clone(), name: name.clone() });
         let number = self.origins.len() as u32;
-        let placements = self.placements(&origin);
-        self.origins.push(OriginRoutes { origin, placements, points: 0 });
+        self.origins.push(OriginRoutes { origin, points: 0 });
         self.numbers.insert(name, number);
         number
     }
@@ -286,19 +317,14 @@ impl line::Router for Resolver<'_> {
 
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
         let number = self.routes.number(measurement);
-        let routes = &self.routes.origins[number as usize];
-        let origin = routes.origin.clone();
-        let shards = self.shards.len() as u32;
-        let mut lanes: SmallVec<[u32; 4]> = routes.placements.iter().map(|p| p.shard(tags, shards)).collect();
-        lanes.sort_unstable();
-        lanes.dedup();
+        let origin = self.routes.origins[number as usize].origin.clone();
+        let (shards, lanes) = (self.shards.len() as u32, self.routes.destinations.shards(measurement, tags));
         // There was no memory for the measurement's name.
         let unknown = *origin.name != *measurement;
-        let missed = unknown && self.routes.is_read(measurement);
         let places = lanes.iter().filter(|_| !unknown);
         let places = places.filter_map(|&lane| Some((lane, self.series(lane, &origin, tags)?)));
         let mut places: SmallVec<[(u32, u32); 4]> = places.collect();
-        let plan = 2 * number + u32::from(missed || places.len() < lanes.len());
+        let plan = 2 * number + u32::from(places.len() < lanes.len());
         let taps = self.routes.taps.iter().filter(|tap| !unknown && tap.selects(&origin));
         places.extend(taps.filter_map(|tap| tap.place(&origin, tags, shards)));
         let mut slot = Slot { origin: number, plan, lane: LANE_NONE, series: 0, more: MORE_NONE };

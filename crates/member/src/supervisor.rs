@@ -2,8 +2,9 @@
 
 use crate::host::Host;
 use crate::replica::Replica;
-use crate::wanted::Wanted;
+use crate::wanted::Changes;
 use catalog::Catalog;
+use catalog::resets::Resets;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
 use limits::{Failure, transient};
@@ -58,7 +59,7 @@ pub async fn lead(
 /// Supervises a shard of a standalone server.
 pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mutex<Directory>>) {
     let mut routed = host.runs.routed.subscribe();
-    let mut runs: Option<Arc<Wanted>> = None;
+    let mut runs: Option<u64> = None;
     loop {
         routed.borrow_and_update();
         if !replica.intake.is_open() {
@@ -76,46 +77,49 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mu
 }
 
 /// Starts and stops tasks to match the catalog, and only then admits points: a power failure may have lost task starts from
-/// the log. `runs` are the tasks already running. Returns false if anything could not be logged.
-pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<Arc<Wanted>>) -> bool {
+/// the log. `runs` is the version of the tasks already running. Returns false if anything could not be logged.
+pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -> bool {
     if runs.is_none() && !pad_log(host, replica).await {
         return false;
     }
-    let (index, wanted) = host.runs.wanted();
-    let is_changed = !runs.as_ref().is_some_and(|runs| Arc::ptr_eq(runs, &wanted));
-    if is_changed {
-        *runs = run_tasks(host, replica, &wanted).await.then(|| wanted.clone());
+    let changes = host.runs.known.lock().changes_since(*runs);
+    let Changes { index, version, .. } = changes;
+    if *runs != Some(version) {
+        *runs = run_tasks(host, replica, &changes).await.then_some(version);
     }
-    let is_logged = runs.is_some() && log_resets(host, replica, &wanted, is_changed).await;
+    let is_logged = runs.is_some() && log_resets(host, replica, &changes).await;
     if is_logged {
         replica.reconciled.send_if_modified(|reconciled| std::mem::replace(reconciled, index) != index);
     }
     is_logged
 }
 
-/// Gives the catalog's resets to the alert nodes, if they or the tasks have changed. Returns false if that failed.
-async fn log_resets(host: &Host, replica: &Replica, wanted: &Wanted, has_new_tasks: bool) -> bool {
-    let resets = host.catalog().resets().clone();
-    let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
-    if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_tasks {
-        return true;
-    }
-    let mut by_task: BTreeMap<String, Restored> = BTreeMap::new();
-    for (task, alert) in
-        wanted.iter().flat_map(|(id, (_, task))| task.alerts.iter().map(move |alert| (id, alert)))
-    {
+/// The resets of a task's alert nodes. `None` if it has none.
+fn resets_of(task: &Task, resets: &Resets) -> Option<Restored> {
+    let mut found: Option<Restored> = None;
+    for alert in &task.alerts {
         // A node follows its first topic.
         let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
         let of_topic = resets.range((topic.into(), "".into())..).take_while(|((of, _), _)| **of == *topic);
         for ((_, id), reset) in of_topic {
-            by_task.entry(task.clone()).or_default().add_reset(
-                &alert.node,
-                (reset.after, id),
-                reset.level,
-                reset.begun,
-            );
+            found.get_or_insert_default().add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
         }
     }
+    found
+}
+
+/// Gives the catalog's resets to the alert nodes, if they or their tasks have changed. Returns false if that failed.
+async fn log_resets(host: &Host, replica: &Replica, changes: &Changes) -> bool {
+    let resets = host.catalog().resets().clone();
+    let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
+    let has_new_task =
+        || changes.tasks.values().flatten().any(|(_, task)| resets_of(task, &resets).is_some());
+    if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_task() {
+        return true;
+    }
+    let tasks = host.router.tasks();
+    let by_task =
+        tasks.iter().filter_map(|task| Some((task.id.to_string(), resets_of(task, &resets)?))).collect();
     let logged = replica.log_task(&TaskEntry::Resets(by_task)).await;
     if let Err(error) = &logged {
         tracing::warn!(shard = replica.shard, %error, "cannot log the resets of alerts; retrying");
@@ -145,16 +149,28 @@ async fn pad_log(host: &Host, replica: &Replica) -> bool {
     }
 }
 
-async fn run_tasks(host: &Host, replica: &Replica, wanted: &Wanted) -> bool {
-    let Some(running) = replica.intake.with(|open| open.runs.clone()) else { return false };
-    let gone = running.keys().filter(|id| !wanted.contains_key(*id));
-    let mut entries: Vec<(String, Option<Run>, TaskEntry)> =
-        gone.map(|id| (id.clone(), None, TaskEntry::Stop { task: id.clone() })).collect();
-    let missing = wanted.iter().filter(|(id, (run, _))| {
-        let now = running.get(*id);
-        now.is_none_or(|now| now.revision != run.revision)
+async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
+    let differences = replica.intake.with(|open| {
+        let (mut gone, mut missing) = (Vec::new(), Vec::new());
+        if changes.is_complete {
+            gone.extend(open.runs.keys().filter(|id| !changes.tasks.contains_key(id.as_str())).cloned());
+        }
+        for (id, wanted) in &changes.tasks {
+            match (open.runs.get(&**id), wanted) {
+                (Some(_), None) => gone.push(id.to_string()),
+                (now, Some((run, task))) if now.is_none_or(|now| now.revision != run.revision) => {
+                    missing.push((id, run, task));
+                }
+                _ => {}
+            }
+        }
+        (gone, missing)
     });
-    let starts = join_all(missing.map(|(id, (run, task))| start(host, replica, id, run, task))).await;
+    let Some((gone, missing)) = differences else { return false };
+    let mut entries: Vec<(String, Option<Run>, TaskEntry)> =
+        gone.into_iter().map(|id| (id.clone(), None, TaskEntry::Stop { task: id })).collect();
+    let starts =
+        join_all(missing.into_iter().map(|(id, run, task)| start(host, replica, id, run, task))).await;
     let mut all = starts.iter().all(Option::is_some);
     entries.extend(starts.into_iter().flatten());
     let logged = join_all(entries.iter().map(|(_, _, entry)| replica.log_task(entry))).await;

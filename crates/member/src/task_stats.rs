@@ -81,8 +81,8 @@ impl TaskStats {
 impl NodeCounters {
     fn of(stats: &NodeStats) -> NodeCounters {
         NodeCounters {
-            collected: stats.collected.load(Relaxed),
-            emitted: stats.emitted.load(Relaxed),
+            collected: stats.collected.get(),
+            emitted: stats.emitted.get(),
             errors: stats.errors.load(Relaxed),
             exec_ns: stats.exec_ns.load(Relaxed),
             exec_count: stats.exec_count.load(Relaxed),
@@ -94,8 +94,8 @@ impl NodeCounters {
 
     fn into_stats(self) -> NodeStats {
         let stats = NodeStats::new(self.counters.len(), 1);
-        stats.collected.store(self.collected, Relaxed);
-        stats.emitted.store(self.emitted, Relaxed);
+        stats.collected.add(self.collected);
+        stats.emitted.add(self.emitted);
         stats.errors.store(self.errors, Relaxed);
         stats.exec_ns.store(self.exec_ns, Relaxed);
         stats.exec_count.store(self.exec_count, Relaxed);
@@ -143,14 +143,14 @@ struct Sample {
 }
 
 impl Throughput {
-    /// Drops the tasks that no longer run.
-    pub fn keep(&self, runs: impl Fn(&str) -> bool) {
-        self.0.lock().retain(|task, _| runs(task));
+    /// Drops a task that no longer runs.
+    pub fn forget(&self, task: &str) {
+        self.0.lock().remove(task);
     }
 
     /// The task's input rate since the previous sample.
     pub fn of(&self, task: &Arc<Task>) -> f64 {
-        let collected = task.source_stats.collected.load(Relaxed);
+        let collected = task.source_stats.collected.get();
         let now = Instant::now();
         let mut samples = self.0.lock();
         let sample = samples.entry(task.id.to_string()).or_insert(Sample { at: now, collected, rate: 0.0 });

@@ -105,7 +105,7 @@ impl Trends {
 
 fn totals(task: &Task) -> (u64, u64) {
     let errors = (0..task.names.len()).map(|node| task.stats(node).errors.load(Relaxed)).sum();
-    (task.source_stats.collected.load(Relaxed), errors)
+    (task.source_stats.collected.get(), errors)
 }
 
 /// Takes a sample now and at the end of each interval.

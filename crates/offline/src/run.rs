@@ -272,7 +272,7 @@ fn topics(task: &Task, setup: &Setup) -> Result<Topics, Error> {
 
 /// Says what the task reads if it has got no points.
 pub(crate) fn nothing_read(task: &Task) -> Option<String> {
-    if task.source_stats.collected.load(Relaxed) > 0 {
+    if task.source_stats.collected.get() > 0 {
         return None;
     }
     let reads: BTreeSet<String> = task

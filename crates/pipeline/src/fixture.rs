@@ -13,8 +13,13 @@ use tick::{Mode, TaskType};
 
 /// A stream task for one shard that reads `db.rp`.
 pub fn task(script: &str) -> Arc<Task> {
+    named_task("t", script, 1)
+}
+
+/// A stream task for `shards` shards that reads `db.rp`.
+pub fn named_task(id: &str, script: &str, shards: usize) -> Arc<Task> {
     let program = tick::parse(script).expect("a script");
     let compiled = compile(&program, TaskType::Stream, &BTreeMap::new(), Mode::Task).expect("it compiles");
     let dbrps = vec![("db".into(), "rp".into())];
-    Arc::new(Task::build("t".into(), dbrps, compiled.graph, &Server::default(), 1).expect("it builds"))
+    Arc::new(Task::build(id.into(), dbrps, compiled.graph, &Server::default(), shards).expect("it builds"))
 }

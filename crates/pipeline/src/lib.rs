@@ -9,6 +9,7 @@ pub mod buffer;
 mod canonical;
 pub mod compile;
 mod constant;
+pub mod counter;
 pub mod dimensions;
 pub mod edge;
 pub mod endpoint;
@@ -43,6 +44,7 @@ pub mod state;
 pub mod stats;
 mod tag_map;
 pub mod task;
+mod task_index;
 pub mod tracking;
 pub mod view;
 

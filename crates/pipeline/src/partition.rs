@@ -37,6 +37,11 @@ impl Placement {
         (hash % u64::from(shards)) as u32
     }
 
+    /// The shard, of `shards`, that takes all points, if there is one whatever their tags.
+    pub fn fixed_shard(&self, shards: u32) -> Option<u32> {
+        matches!(self, Placement::Whole(_)).then(|| self.shard(&TagSet::empty(), shards))
+    }
+
     /// Keeps only the tags that `by` groups by and that are not among `changed`.
     pub(crate) fn narrow(self, by: &GroupBy, changed: &[String]) -> Placement {
         let usable = |tag: &Name| !changed.iter().any(|c| **c == **tag);

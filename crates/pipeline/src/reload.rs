@@ -157,6 +157,7 @@ impl Shard {
         // It is released only after the new one has started, so that the groups keep their numbers.
         let mut old = self.tasks.remove(at);
         self.start(task, definition, restored);
+        let at = self.position(&old.task.id).expect("the task was just started");
         let new = &mut self.tasks[at];
         for (node, from) in kept.into_iter().enumerate() {
             if let Some(from) = from {

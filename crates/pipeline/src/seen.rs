@@ -2,10 +2,14 @@
 //! same grouping share group numbers, so the highest number says nothing about one node.
 
 use crate::edge::Message;
+use crate::state::is_dense;
+use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
 pub struct Seen {
     bits: Vec<u64>,
+    /// The groups beyond `bits`, while they are too few to extend it.
+    sparse: BTreeSet<u32>,
     count: u64,
     /// All groups below this one are in the set.
     whole_to: u32,
@@ -39,23 +43,38 @@ impl Seen {
 
     pub fn remove(&mut self, group: u32) {
         if self.has(group) {
-            self.bits[group as usize / 64] &= !(1 << (group % 64));
+            match self.bits.get_mut(group as usize / 64) {
+                Some(word) => *word &= !(1 << (group % 64)),
+                None => drop(self.sparse.remove(&group)),
+            }
             self.count -= 1;
             self.whole_to = self.whole_to.min(group);
         }
     }
 
     fn has(&self, group: u32) -> bool {
-        self.bits.get(group as usize / 64).is_some_and(|word| word >> (group % 64) & 1 == 1)
+        match self.bits.get(group as usize / 64) {
+            Some(word) => word >> (group % 64) & 1 == 1,
+            None => self.sparse.contains(&group),
+        }
     }
 
     fn add(&mut self, group: u32) {
-        let (word, bit) = (group as usize / 64, 1 << (group % 64));
-        if word >= self.bits.len() {
-            self.bits.resize(word + 1, 0);
+        if self.has(group) {
+            return;
         }
-        self.count += u64::from(self.bits[word] & bit == 0);
-        self.bits[word] |= bit;
+        self.count += 1;
+        match self.bits.get_mut(group as usize / 64) {
+            Some(word) => *word |= 1 << (group % 64),
+            None => drop(self.sparse.insert(group)),
+        }
+        // A bit is far smaller than a state.
+        if let Some(&last) = self.sparse.last().filter(|last| is_dense(self.count as usize, **last / 8)) {
+            self.bits.resize(last as usize / 64 + 1, 0);
+            for group in std::mem::take(&mut self.sparse) {
+                self.bits[group as usize / 64] |= 1 << (group % 64);
+            }
+        }
     }
 }
 
@@ -93,11 +112,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_counts_what_a_set_counts(runs in prop::collection::vec(prop::collection::vec(0u32..200, 0..40), 0..20)) {
+        fn it_counts_what_a_set_counts(runs in prop::collection::vec(prop::collection::vec(prop_oneof![8 => 0u32..200, 1 => 0u32..30_000], 0..40), 0..20)) {
             let (mut seen, mut set) = (Seen::default(), BTreeSet::new());
             for run in runs {
                 set.extend(run.iter().copied());
-                seen.add_all(run);
+                seen.add_all(run.iter().copied());
+                for group in run.iter().step_by(5) {
+                    set.remove(group);
+                    seen.remove(*group);
+                }
+                prop_assert!(set.iter().all(|group| seen.has(*group)));
                 prop_assert_eq!(seen.count(), set.len() as u64);
                 prop_assert!((0..seen.whole_to).all(|group| set.contains(&group)));
                 prop_assert!(!set.contains(&seen.whole_to));

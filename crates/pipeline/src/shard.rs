@@ -2,40 +2,38 @@
 //! deterministic state machine: entries go in, effects come out.
 
 pub mod checkpoint;
+mod feed;
 mod lifetime;
+mod tasks;
 mod walk;
 
+pub(crate) use tasks::Running;
+
 use crate::budget::{Budget, Share};
-use crate::edge::{Message, Run};
 use crate::endpoint::Shown;
 use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
-use crate::merge::merge;
-use crate::node::{AnyNode, Effects, Log, LogLevel};
-use crate::pieces::Pieces;
+use crate::node::{AnyNode, Effects, Log};
 use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::task::{Failure, PANICKED, Restored, Task};
-use crate::view::{Arrived, Surroundings, View, groups_of};
+use crate::task_index::required_tags;
+use crate::view::Views;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
 use lambda::Env;
-use model::{Entry, Identity, Name, Origin, SeriesTable, Time};
+use model::{Name, SeriesTable, Time};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use walk::Stage;
+use tasks::Tasks;
 
 /// Reads a clock in nanoseconds, for the statistics. Nothing that the pipeline computes depends on it.
 pub type Stopwatch = fn() -> u64;
 
 /// Called with the task that is about to run. If the process dies, this tells which task it was.
 pub type RunHook = Arc<dyn Fn(&Name) + Send + Sync>;
-
-/// One entry in this many is timed.
-const TIMED_EVERY: u64 = 16;
 
 pub struct Shard {
     pub(crate) number: u32,
@@ -44,11 +42,9 @@ pub struct Shard {
     pub(crate) spaces: Vec<GroupTable>,
     /// Number of operators that use each space. 0 frees the slot.
     pub(crate) space_users: Vec<u32>,
-    pub(crate) tasks: Vec<Running>,
+    pub(crate) tasks: Tasks,
     pub(crate) saved: checkpoint::Saved,
-    views: Vec<View>,
-    /// For each origin, the `(task, source)` pairs that read it. Forgotten when tasks change.
-    routes: HashMap<Arc<Origin>, Arc<[(usize, usize)]>>,
+    views: Views,
     pub(crate) zone: TimeZone,
     pub(crate) stopwatch: Option<Stopwatch>,
     run_hook: Option<RunHook>,
@@ -65,48 +61,6 @@ pub struct Shard {
     pub(crate) share: Share,
 }
 
-/// A task in a shard.
-pub(crate) struct Running {
-    pub(crate) task: Arc<Task>,
-    /// The caller builds the task again from this. The shard only keeps it.
-    pub(crate) definition: Arc<[u8]>,
-    pub(crate) restored: Restored,
-    pub(crate) states: Vec<Option<Box<dyn AnyStates>>>,
-    /// The spaces of each operator's first input and output.
-    pub(crate) spaces: Vec<(usize, usize)>,
-    /// The view of each source.
-    views: Vec<usize>,
-    /// The groups that have reached each operator since the task or the server was started.
-    pub(crate) seen: Vec<Seen>,
-    /// The operators that want ticks.
-    pub(crate) timed: Vec<usize>,
-    /// Set if the task took too much memory, an agent of it failed, or it panicked, which is a bug. It takes no more points
-    /// until it is started again.
-    pub(crate) failed: Option<Failure>,
-    pub(crate) account: Account,
-}
-
-impl Running {
-    /// Counts what has reached the source of the task: points of a stream, or batches and their points.
-    pub(crate) fn count_arrived(
-        &mut self,
-        spaces: &mut [GroupTable],
-        (messages, points): (u64, u64),
-        entry: u64,
-    ) {
-        let task = self.task.clone();
-        task.source_stats.collected.fetch_add(messages, Relaxed);
-        task.source_stats.emitted.fetch_add(messages, Relaxed);
-        for &tap in task.graph.nodes[0].taps.iter().filter(|_| points > 0) {
-            let ungrouped = crate::group::Group { tags: model::TagSet::empty(), name: None };
-            let group = spaces[self.spaces[tap].0].intern(ungrouped);
-            if let Some(states) = &mut self.states[tap] {
-                crate::nodes::stats::count_arrived(&mut **states, group, points, entry);
-            }
-        }
-    }
-}
-
 impl Shard {
     pub fn new(number: u32, shards: u32, zone: TimeZone, stopwatch: Option<Stopwatch>) -> Shard {
         Shard {
@@ -115,10 +69,9 @@ impl Shard {
             series: SeriesTable::default(),
             spaces: Vec::new(),
             space_users: Vec::new(),
-            tasks: Vec::new(),
+            tasks: Tasks::new(number, shards),
             saved: checkpoint::Saved::default(),
-            views: Vec::new(),
-            routes: HashMap::new(),
+            views: Views::default(),
             zone,
             stopwatch,
             run_hook: None,
@@ -167,7 +120,10 @@ impl Shard {
             Some(operator) => (self.use_space(&operator.by_in, ttl), self.use_space(&operator.by_out, ttl)),
         });
         let spaces: Vec<(usize, usize)> = spaces.collect();
-        let views = task.sources.iter().map(|s| self.use_view(&task, s.filter.as_ref())).collect();
+        let (filters, is_indexed) =
+            (task.sources.iter().map(|s| s.filter.as_ref()), required_tags(&task).is_some());
+        let views =
+            filters.map(|filter| self.views.add(&task.placement, filter, &task.zone, is_indexed)).collect();
         let states: Vec<Option<Box<dyn AnyStates>>> =
             task.operators.iter().map(|o| o.as_ref().map(|o| AnyNode::states(&*o.node))).collect();
         let due = |node: &usize| states[*node].as_ref().map_or(Time::MAX, |states| states.due());
@@ -175,13 +131,21 @@ impl Shard {
         self.due = timed.iter().map(due).fold(self.due, Time::min);
         let mut seen = Vec::new();
         seen.resize_with(task.operators.len(), Seen::default);
-        let account = Account::default();
-        let running =
-            Running { definition, restored, states, spaces, views, seen, timed, failed: None, account, task };
-        let at = self.tasks.partition_point(|other| other.task.id < running.task.id);
-        self.saved.task_started(&running.task.id);
-        self.tasks.insert(at, running);
-        self.routes.clear();
+        let (account, arrivals) = (Account::default(), Vec::new());
+        self.saved.task_started(&task.id);
+        self.tasks.insert(Running {
+            definition,
+            restored,
+            states,
+            spaces,
+            views,
+            seen,
+            timed,
+            failed: None,
+            account,
+            arrivals,
+            task,
+        });
     }
 
     /// Stops a task and forgets its state.
@@ -190,7 +154,6 @@ impl Shard {
         let running = self.tasks.remove(at);
         self.release(running);
         self.saved.task_stopped(id);
-        self.routes.clear();
     }
 
     /// Frees the groups, the views and the memory of a task that was removed.
@@ -203,7 +166,7 @@ impl Shard {
             }
         }
         for view in running.views {
-            self.views[view].users -= 1;
+            self.views.release(view);
         }
     }
 
@@ -214,18 +177,9 @@ impl Shard {
         }
     }
 
-    /// Sets the failure of a task. A failed task takes no more points.
-    pub(crate) fn fail(&mut self, id: &str, failure: Option<Failure>) {
-        let Some(at) = self.position(id) else { return };
-        self.tasks[at].failed.clone_from(&failure);
-        if let Some(failure) = failure {
-            self.tasks[at].task.fail(self.number, failure);
-        }
-        self.routes.clear();
-    }
-
+    /// The slot of a task in `tasks`.
     pub(crate) fn position(&self, id: &str) -> Option<usize> {
-        self.tasks.binary_search_by(|running| (*running.task.id).cmp(id)).ok()
+        self.tasks.slot_of(id)
     }
 
     fn use_space(&mut self, by: &GroupBy, ttl: Option<i64>) -> usize {
@@ -270,106 +224,10 @@ impl Shard {
         }
     }
 
-    fn use_view(&mut self, task: &Task, filter: Option<&Arc<lambda::Lambda>>) -> usize {
-        let same = self.views.iter().position(|v| v.users > 0 && v.is(&task.placement, filter, &task.zone));
-        let at = same.unwrap_or_else(|| {
-            let view = View::new(task.placement.clone(), filter.cloned(), task.zone.clone());
-            match self.views.iter().position(|view| view.users == 0) {
-                Some(free) => {
-                    self.views[free] = view;
-                    free
-                }
-                None => {
-                    self.views.push(view);
-                    self.views.len() - 1
-                }
-            }
-        });
-        self.views[at].users += 1;
-        at
-    }
-
-    /// Applies an entry of the log. The identities of the events in `effects` have its `index`.
-    pub fn apply(&mut self, index: u64, entry: Entry, effects: &mut Effects) {
-        self.apply_part(&mut Identity { shard: self.number, index, sequence: 0 }, entry, effects);
-    }
-
-    /// Applies a part of an entry. `identity` is that of the next event.
-    pub fn apply_part(&mut self, identity: &mut Identity, entry: Entry, effects: &mut Effects) {
-        self.entries += 1;
-        for series in entry.new_series {
-            self.series.push(series);
-        }
-        let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
-        let mut arrived: Vec<Arrived> = runs.map(Arrived::new).collect();
-        let wanted = self.wanted(&arrived);
-        for space in &mut self.spaces {
-            if let Some(idle) = &mut space.idle {
-                idle.set_now(entry.clock);
-            }
-        }
-        let mut from = 0;
-        while from < wanted.len() {
-            let task = wanted[from].0;
-            let to = from + wanted[from..].iter().take_while(|w| w.0 == task).count();
-            self.run_task(task, &wanted[from..to], &mut arrived, entry.clock, identity, effects);
-            from = to;
-        }
-        self.keep_budget(entry.clock);
-    }
-
     /// Ends tasks if all of them hold too much together.
     pub(crate) fn keep_budget(&mut self, now: Time) {
         if let Some(budget) = self.share.exceeded() {
             self.end_largest(&budget, now);
-        }
-    }
-
-    /// The `(task, source, run)` triples of an entry, sorted.
-    fn wanted(&mut self, arrived: &[Arrived]) -> Vec<(usize, usize, usize)> {
-        let mut wanted = Vec::new();
-        for (run, points) in arrived.iter().enumerate() {
-            let routes = self.routes_of(points.rows.origins.get(0));
-            wanted.extend(routes.iter().map(|&(task, source)| (task, source, run)));
-        }
-        if arrived.len() > 1 {
-            wanted.sort_unstable();
-        }
-        wanted
-    }
-
-    fn routes_of(&mut self, origin: &Arc<Origin>) -> Arc<[(usize, usize)]> {
-        if let Some(routes) = self.routes.get(origin) {
-            return routes.clone();
-        }
-        let mut routes = Vec::new();
-        for (at, running) in self.tasks.iter().enumerate() {
-            if running.failed.is_none() && running.task.in_dbrps(origin) {
-                let sources = running.task.sources.iter().enumerate();
-                routes.extend(sources.filter(|(_, s)| s.matches(origin)).map(|(source, _)| (at, source)));
-            }
-        }
-        let routes: Arc<[(usize, usize)]> = routes.into();
-        self.routes.insert(origin.clone(), routes.clone());
-        routes
-    }
-
-    fn run_task(
-        &mut self,
-        at: usize,
-        wanted: &[(usize, usize, usize)],
-        arrived: &mut [Arrived],
-        now: Time,
-        identity: &mut Identity,
-        effects: &mut Effects,
-    ) {
-        let first = identity.sequence;
-        self.guarded(at, now, effects, |shard, allowance, effects| {
-            shard.feed_task(at, wanted, arrived, (now, allowance), identity, effects);
-        });
-        if self.tasks[at].failed.is_some() {
-            // How far the task got depends on its memory. The identities of other tasks' events must not.
-            identity.sequence = first;
         }
     }
 
@@ -418,7 +276,7 @@ impl Shard {
         }
         self.share.held -= std::mem::take(&mut running.account).held();
         self.saved.task_changed(&id);
-        self.fail(&id, Some(failure));
+        self.tasks.fail(at, failure);
     }
 
     /// Ends the tasks that hold the most memory, if the budget is still exceeded after all tasks
@@ -426,13 +284,13 @@ impl Shard {
     #[cold]
     fn end_largest(&mut self, budget: &Budget, now: Time) {
         let Some(Limit { meter, .. }) = self.memory else { return };
-        for Running { account, states, .. } in &mut self.tasks {
+        for Running { account, states, .. } in self.tasks.iter_mut() {
             account.measure(states.iter().flatten().map(|states| states.bytes(meter)).sum());
         }
         self.share.held = self.tasks.iter().map(|running| running.account.held()).sum();
         // Ends tasks until a little room is left. Otherwise everything would be measured again and again.
         while self.share.report(7.0 / 8.0).is_some() {
-            let largest = (0..self.tasks.len()).max_by_key(|&at| self.tasks[at].account.held());
+            let largest = self.tasks.slots().max_by_key(|&at| self.tasks[at].account.held());
             let Some(at) = largest else { return };
             let why = "the server was short of memory, and this task held the most: keep fewer points in its windows, \
                        or give the server more memory";
@@ -441,125 +299,11 @@ impl Shard {
         }
     }
 
-    fn feed_task(
-        &mut self,
-        at: usize,
-        wanted: &[(usize, usize, usize)],
-        arrived: &mut [Arrived],
-        (now, allowance): (Time, Allowance),
-        identity: &mut Identity,
-        effects: &mut Effects,
-    ) {
-        let env = self.env(at, now);
-        let mut pieces = self.select(at, wanted, arrived, (identity.index, &env, allowance), effects);
-        let running = &mut self.tasks[at];
-        let task = running.task.clone();
-        let mut stage = Stage {
-            series: &self.series,
-            spaces: &mut self.spaces,
-            shard: self.number,
-            now,
-            env: &env,
-            identity,
-            effects,
-            stopwatch: self.stopwatch.filter(|_| self.entries.is_multiple_of(TIMED_EVERY)),
-            touches: true,
-            allowance,
-            points: crate::memory::Points::default(),
-        };
-        let first = stage.effects.logs.len();
-        while let Some(piece) = pieces.next() {
-            let mut messages: Vec<Message> = Vec::with_capacity(task.operators.len());
-            messages.resize_with(task.operators.len(), Message::default);
-            let mut rows = 0;
-            for (source, parts) in task.sources.iter().zip(piece) {
-                let space = running.spaces[source.node].1;
-                messages[source.node] = join_parts(parts, &mut stage.spaces[space], stage.series);
-                rows += messages[source.node].count();
-            }
-            let before = stage.points.count();
-            stage.run(running, &task, messages);
-            pieces.made(rows as usize, stage.points.count() - before);
-        }
-        tell_once(&mut stage.effects.logs, first);
-        for &(_, source, run) in wanted {
-            let view = self.tasks[at].views[source];
-            if self.views[view].users == 1 {
-                arrived[run].forget(view);
-            }
-        }
-    }
-
     /// The environment in which the lambdas of a task are evaluated.
     pub(crate) fn env(&self, at: usize, now: Time) -> Env {
         let task = &self.tasks[at].task;
         let seed = xxhash_rust::xxh3::xxh3_64(task.id.as_bytes());
         Env { now, zone: task.zone.as_ref().unwrap_or(&self.zone).clone(), seed }
-    }
-
-    /// Selects the points of an entry for the `from` nodes of a task.
-    fn select(
-        &mut self,
-        at: usize,
-        wanted: &[(usize, usize, usize)],
-        arrived: &mut [Arrived],
-        (index, env, allowance): (u64, &Env, Allowance),
-        effects: &mut Effects,
-    ) -> Pieces {
-        let running = &mut self.tasks[at];
-        let task = running.task.clone();
-        let mut pieces = Pieces::new(task.sources.len(), task.multiplies);
-        // Each run counts once for the source, however many of its `from` nodes want it.
-        let (mut came, mut counted) = (0, vec![false; arrived.len()]);
-        for of_source in wanted.chunk_by(|a, b| a.1 == b.1) {
-            let number = of_source[0].1;
-            let source = &task.sources[number];
-            let around = Surroundings {
-                series: &self.series,
-                shard: self.number,
-                shards: self.shards,
-                env,
-                allowance,
-                node: &task.names[source.node],
-            };
-            let (mut dropped, mut passed, mut failed) = (0, 0, (0, None));
-            let space = running.spaces[source.node].1;
-            for &(_, _, run) in of_source {
-                let selected = arrived[run].select(running.views[number], &mut self.views, &around);
-                dropped += selected.arrived - selected.rows.len() as u64;
-                passed += selected.rows.len() as u64;
-                if !std::mem::replace(&mut counted[run], true) {
-                    came += selected.arrived;
-                }
-                failed.0 += selected.failed.0;
-                failed.1 = failed.1.or_else(|| selected.failed.1.clone());
-                if !selected.rows.is_empty() {
-                    pieces.add(number, selected.run(space, &mut self.spaces[space], &self.series));
-                }
-                // Each `from` with its own filter has a copy of the points that pass.
-                allowance.expect(0, &task.names[source.node]);
-            }
-            let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
-            // Points that the view dropped count as collected, because they reached the node.
-            operator.stats.collected.fetch_add(dropped, Relaxed);
-            operator.stats.health.record(dropped + passed, failed.0, env.now);
-            if failed.0 > 0 {
-                let message = failed.1.unwrap_or_default();
-                operator.stats.error(failed.0, &message, env.now);
-                if !operator.quiet {
-                    effects.logs.push(Log {
-                        level: LogLevel::Error,
-                        task: task.id.clone(),
-                        node: task.names[source.node].clone(),
-                        message,
-                        pairs: String::new(),
-                        points: failed.0,
-                    });
-                }
-            }
-        }
-        running.count_arrived(&mut self.spaces, (came, came), index);
-        pieces
     }
 
     /// Sets the content of a sideload node's source. For a task that was just started or reloaded.
@@ -575,7 +319,7 @@ impl Shard {
 
     /// Replaces the resets of all tasks. Each takes effect with the next point of its group.
     pub fn set_resets(&mut self, mut by_task: BTreeMap<String, Restored>) {
-        for running in &mut self.tasks {
+        for running in self.tasks.iter_mut() {
             let id = &running.task.id;
             if running.restored.replace_resets(by_task.remove(&**id).unwrap_or_default()) {
                 self.saved.task_started(id);
@@ -606,7 +350,12 @@ impl Shard {
 
     /// The tasks of this shard that have stopped working.
     pub fn failures(&self) -> impl Iterator<Item = (&Name, &Failure)> {
-        self.tasks.iter().filter_map(|running| Some((&running.task.id, running.failed.as_ref()?)))
+        self.tasks.failed().filter_map(|running| Some((&running.task.id, running.failed.as_ref()?)))
+    }
+
+    /// True if a small entry is little work for all tasks.
+    pub fn is_light(&self) -> bool {
+        self.tasks.is_light()
     }
 }
 
@@ -640,17 +389,4 @@ fn why(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
     format!("{PANICKED}{}", text.unwrap_or("no message"))
-}
-
-fn join_parts(mut parts: Vec<Run>, space: &mut GroupTable, series: &SeriesTable) -> Message {
-    match parts.len() {
-        0 => Message::None,
-        1 => Message::Stream(parts.remove(0)),
-        _ => {
-            let parts: Vec<model::Rows> = parts.into_iter().map(|part| part.rows).collect();
-            let rows = merge(&parts, series);
-            let (groups, groups_end) = groups_of(&rows, space, series);
-            Message::Stream(Run { rows, groups, groups_end })
-        }
-    }
 }

@@ -1,4 +1,4 @@
-//! The state of a node: one plain value per group, in a vector. Saving, loading and dropping state
+//! The state of a node: one plain value per group, usually in a vector. Saving, loading and dropping state
 //! is done here, so that no node can forget it.
 
 use crate::memory::Meter;
@@ -7,6 +7,7 @@ use model::Time;
 use postcard::ser_flavors::Size;
 use serde::{Serialize, de::DeserializeOwned};
 use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of groups in one chunk of saved state. Small enough that one changed group does not
 /// rewrite much, large enough that keys and calls cost little.
@@ -22,6 +23,12 @@ impl<T: Default + Send + Serialize + DeserializeOwned + 'static> GroupState for 
 /// Key of a node's [`States::due`] among its chunks.
 const DUE: u32 = u32::MAX;
 
+/// True if `count` groups with numbers up to `last` fill a vector well enough. Tasks share group numbers, so one with a narrow
+/// filter may have few groups with high numbers.
+pub(crate) fn is_dense(count: usize, last: u32) -> bool {
+    (last as usize) < CHUNK.max(8 * count)
+}
+
 /// The states of one node in one shard.
 #[derive(Debug)]
 pub struct States<S> {
@@ -33,6 +40,12 @@ pub struct States<S> {
     used: Vec<u64>,
     /// One bit per chunk: changed since the last save.
     dirty: Vec<u64>,
+    /// The states in chunks beyond `values`, while they are too few to extend it.
+    sparse: BTreeMap<u32, S>,
+    /// The chunks beyond `values` that changed since the last save.
+    sparse_dirty: BTreeSet<u32>,
+    /// The number of groups that have a state.
+    count: usize,
     due: Time,
     /// `None` if the next save must write `due` in any case.
     due_saved: Option<Time>,
@@ -47,6 +60,9 @@ impl<S> Default for States<S> {
             touched: Vec::new(),
             used: Vec::new(),
             dirty: Vec::new(),
+            sparse: BTreeMap::new(),
+            sparse_dirty: BTreeSet::new(),
+            count: 0,
             due: Time::MAX,
             due_saved: Some(Time::MAX),
             bindings: Vec::new(),
@@ -74,21 +90,19 @@ impl<S: GroupState> States<S> {
         let at = group as usize;
         // Checked before it is written. Otherwise each row would wait for the one before.
         let touched = self.touched.get(at / CHUNK).is_some_and(|word| word >> (at % CHUNK) & 1 == 1);
-        if !touched {
-            self.touch(at);
-        }
-        &mut self.values[at]
+        if touched { &mut self.values[at] } else { self.touch(group) }
     }
 
-    /// Does not mark the state as changed.
+    /// Does not mark the state as changed. For a group without a state, the result is `None` or the default.
     pub fn peek(&self, group: u32) -> Option<&S> {
-        self.values.get(group as usize)
+        self.values.get(group as usize).or_else(|| self.sparse.get(&group))
     }
 
     /// The states of all groups that have one, by group.
     pub fn iter(&self) -> impl Iterator<Item = (u32, &S)> {
         let all = self.values.iter().enumerate();
-        all.filter(|(at, _)| self.is_used(*at as u32)).map(|(at, state)| (at as u32, state))
+        let dense = all.filter(|(at, _)| self.is_used(*at as u32)).map(|(at, state)| (at as u32, state));
+        dense.chain(self.sparse.iter().map(|(group, state)| (*group, state)))
     }
 
     /// The groups that have a state, in ascending order.
@@ -98,7 +112,13 @@ impl<S: GroupState> States<S> {
 
     pub fn forget(&mut self, group: u32) {
         let at = group as usize;
-        if self.is_used(group) {
+        if !self.is_used(group) {
+            return;
+        }
+        self.count -= 1;
+        if self.sparse.remove(&group).is_some() {
+            self.sparse_dirty.insert(group / CHUNK as u32);
+        } else {
             self.values[at] = S::default();
             let bit = !(1 << (at % CHUNK));
             self.used[at / CHUNK] &= bit;
@@ -122,14 +142,52 @@ impl<S: GroupState> States<S> {
     }
 
     #[cold]
-    fn touch(&mut self, at: usize) {
-        if at >= self.values.len() {
-            self.grow(at);
+    fn touch(&mut self, group: u32) -> &mut S {
+        let (at, chunk) = (group as usize, group as usize / CHUNK);
+        if !self.is_used(group) {
+            self.count += 1;
+            self.make_room(group);
         }
-        let (chunk, bit) = (at / CHUNK, 1 << (at % CHUNK));
-        self.touched[chunk] |= bit;
-        self.used[chunk] |= bit;
+        if at >= self.values.len() {
+            self.sparse_dirty.insert(chunk as u32);
+            return self.sparse.entry(group).or_default();
+        }
+        self.touched[chunk] |= 1 << (at % CHUNK);
+        self.used[chunk] |= 1 << (at % CHUNK);
         self.dirty[chunk / 64] |= 1 << (chunk % 64);
+        &mut self.values[at]
+    }
+
+    /// Extends `values` to a new group if that is worthwhile, or if it has a part of the group's chunk.
+    fn make_room(&mut self, group: u32) {
+        let last = self.sparse.last_key_value().map_or(group, |(last, _)| group.max(*last));
+        let end = if is_dense(self.count, last) { last } else { group };
+        let is_wanted = is_dense(self.count, last) || (group as usize / CHUNK) < self.used.len();
+        if !is_wanted || (end as usize) < self.values.len() {
+            return;
+        }
+        self.grow(end as usize);
+        let beyond = self.sparse.split_off(&((self.used.len() * CHUNK) as u32));
+        for (group, state) in std::mem::replace(&mut self.sparse, beyond) {
+            self.values[group as usize] = state;
+            self.used[group as usize / CHUNK] |= 1 << (group as usize % CHUNK);
+        }
+        let beyond = self.sparse_dirty.split_off(&(self.used.len() as u32));
+        for chunk in std::mem::replace(&mut self.sparse_dirty, beyond) {
+            self.dirty[chunk as usize / 64] |= 1 << (chunk % 64);
+        }
+    }
+
+    /// A chunk beyond `values`, in the same encoding.
+    fn encode_sparse(&self, chunk: u32) -> Vec<u8> {
+        let (first, unused) = (chunk * CHUNK as u32, S::default());
+        let (mut used, mut values) = (0u64, Vec::new());
+        for (group, state) in self.sparse.range(first..first + CHUNK as u32) {
+            used |= 1 << (group - first);
+            values.resize((group - first) as usize, &unused);
+            values.push(state);
+        }
+        postcard::to_allocvec(&(used, values)).expect("plain values always encode")
     }
 
     fn grow(&mut self, at: usize) {
@@ -177,10 +235,14 @@ impl<S: GroupState> AnyStates for States<S> {
                 put(chunk as u32, postcard::to_allocvec(&saved).expect("plain values always encode"));
             }
         }
+        for chunk in std::mem::take(&mut self.sparse_dirty) {
+            put(chunk, self.encode_sparse(chunk));
+        }
     }
 
     fn save_all(&mut self) {
         self.due_saved = None;
+        self.sparse_dirty.extend(self.sparse.keys().map(|group| group / CHUNK as u32));
         for chunk in 0..self.used.len() {
             self.dirty[chunk / 64] |= 1 << (chunk % 64);
         }
@@ -193,18 +255,17 @@ impl<S: GroupState> AnyStates for States<S> {
             return Ok(());
         }
         let (used, values): (u64, Vec<S>) = postcard::from_bytes(bytes)?;
-        let start = chunk as usize * CHUNK;
         if values.len() > CHUNK {
             return Err(postcard::Error::DeserializeBadEncoding);
         }
-        if let Some(last) = values.len().checked_sub(1) {
-            if start + last >= self.values.len() {
-                self.grow(start + last);
-            }
-            for (offset, value) in values.into_iter().enumerate() {
-                self.values[start + offset] = value;
-            }
-            self.used[chunk as usize] = used;
+        for (offset, value) in (0..).zip(values).filter(|(offset, _)| used >> offset & 1 == 1) {
+            *self.get(chunk * CHUNK as u32 + offset) = value;
+        }
+        // The chunk is saved as it is.
+        self.sparse_dirty.remove(&chunk);
+        if let Some(touched) = self.touched.get_mut(chunk as usize) {
+            *touched = 0;
+            self.dirty[chunk as usize / 64] &= !(1 << (chunk % 64));
         }
         Ok(())
     }
@@ -225,15 +286,71 @@ impl<S: GroupState> AnyStates for States<S> {
             drop(copy);
             taken.max(0) as usize
         };
-        self.values.capacity() * size_of::<S>() + self.iter().map(buffers).sum::<usize>()
+        (self.values.capacity() + self.sparse.len()) * size_of::<S>()
+            + self.iter().map(buffers).sum::<usize>()
     }
 
     fn is_used(&self, group: u32) -> bool {
-        let word = self.used.get(group as usize / CHUNK);
-        word.is_some_and(|word| word >> (group as usize % CHUNK) & 1 == 1)
+        match self.used.get(group as usize / CHUNK) {
+            Some(word) => word >> (group as usize % CHUNK) & 1 == 1,
+            None => self.sparse.contains_key(&group),
+        }
     }
 
     fn due(&self) -> Time {
         self.due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use test_support::chance::Chance;
+
+    fn contents(states: &States<u64>) -> BTreeMap<u32, u64> {
+        states.iter().map(|(group, state)| (group, *state)).collect()
+    }
+
+    #[test]
+    fn few_groups_with_high_numbers_take_little_room() {
+        let mut states = States::<u64>::default();
+        [3, 500_000, 1_000_000].into_iter().for_each(|group| *states.get(group) = 1);
+        assert!(states.values.len() <= CHUNK && states.used.len() == 1);
+        assert_eq!(states.used(), [3, 500_000, 1_000_000]);
+    }
+
+    #[test]
+    fn states_equal_a_map_through_saves_and_loads_whatever_their_density() {
+        for seed in 0..100 {
+            let chance = Chance::new(seed);
+            let end = [50, 300, 2000, 100_000][seed as usize % 4];
+            let (mut states, mut expected) = (States::<u64>::default(), BTreeMap::new());
+            let mut disk = BTreeMap::new();
+            for _ in 0..600 {
+                let known = expected.keys().nth(chance.below(expected.len() as u64 + 1) as usize).copied();
+                let group = known.filter(|_| chance.one_in(3)).unwrap_or(chance.below(end) as u32);
+                if chance.one_in(4) {
+                    states.forget(group);
+                    expected.remove(&group);
+                } else {
+                    *states.get(group) += 1;
+                    *expected.entry(group).or_default() += 1;
+                }
+                assert_eq!(states.is_used(group), expected.contains_key(&group));
+                assert_eq!(states.peek(group).unwrap_or(&0), expected.get(&group).unwrap_or(&0));
+                if chance.one_in(30) {
+                    if chance.one_in(5) {
+                        disk.clear();
+                        states.save_all();
+                    }
+                    states.save(&mut |chunk, bytes| drop(disk.insert(chunk, bytes)));
+                    let mut loaded = States::default();
+                    disk.iter().for_each(|(chunk, bytes)| loaded.load(*chunk, bytes).expect("it loads"));
+                    loaded.save(&mut |chunk, _| panic!("chunk {chunk} has not changed"));
+                    assert_eq!((contents(&states), contents(&loaded)), (expected.clone(), expected.clone()));
+                    states = if chance.one_in(2) { loaded } else { states };
+                }
+            }
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The counters of a node. They are shared by the node's instances in all shards, and the API reads
 //! them while they run. They start at zero with the process and are not part of the state.
 
+use crate::counter::Counter;
 use crate::health::Health;
 use crate::reasons::Reasons;
 use crate::recent::Recent;
@@ -11,9 +12,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 #[derive(Debug, Default)]
 pub struct NodeStats {
     /// Messages that came in.
-    pub collected: AtomicU64,
+    pub collected: Counter,
     /// Messages that went out, over all edges.
-    pub emitted: AtomicU64,
+    pub emitted: Counter,
     /// Points that the node could not use.
     pub errors: AtomicU64,
     pub reasons: Mutex<Reasons>,
@@ -64,6 +65,8 @@ impl NodeStats {
     /// Takes the counts of a node that this one replaces. Each shard calls it when it replaces the node there.
     /// Until then, the shard goes on counting with `old`.
     pub(crate) fn take_over(&self, old: &NodeStats, shard: u32) {
+        self.collected.take_over(&old.collected);
+        self.emitted.take_over(&old.emitted);
         for (count, old) in self.counts().zip(old.counts()) {
             count.fetch_add(old.swap(0, Relaxed), Relaxed);
         }
@@ -73,7 +76,7 @@ impl NodeStats {
     }
 
     fn counts(&self) -> impl Iterator<Item = &AtomicU64> {
-        let common = [&self.collected, &self.emitted, &self.errors, &self.exec_ns, &self.exec_count];
+        let common = [&self.errors, &self.exec_ns, &self.exec_count];
         common.into_iter().chain(&self.counters)
     }
 

@@ -8,31 +8,61 @@ use crate::partition::Placement;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
 use lambda::{Binding, Env, Errors, Input, Lambda, State, States};
-use model::{Field, Name, OriginColumn, Rows, SeriesTable, SourceRun, TagColumn};
+use model::{Field, Name, OriginColumn, Rows, SeriesTable, SourceRun, TagColumn, Time};
+use slab::Slab;
 use std::sync::Arc;
 
 /// The beginning of the error messages of a `from`'s filter.
 pub const FILTER_FAILED: &str = "failed to evaluate WHERE expression";
 
-/// The conditions of a view, and their cached results for each series.
-pub struct View {
+/// The views of a shard, by number.
+#[derive(Default)]
+pub struct Views {
+    views: Slab<View>,
+    numbers: HashMap<Conditions, usize>,
+}
+
+/// Views with equal conditions select the same points.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Conditions {
     /// The placement of the tasks that use the view. Points that are in this shard only for the
     /// sake of other tasks are not in the view.
     placement: Placement,
+    /// The filter and the zone in which it reads times, as text.
+    filter: Option<String>,
+    /// The view gets [`Candidates`] instead of all rows.
+    is_indexed: bool,
+}
+
+/// The conditions of a view, and their cached results for each series.
+struct View {
+    conditions: Conditions,
     /// The `where` of the `from`, when it has no state.
     filter: Option<Arc<Lambda>>,
-    /// `filter` as text, to find an equal filter.
-    filter_text: String,
-    /// The zone in which `filter` reads times.
-    zone: Option<TimeZone>,
+    /// `filter` only requires values of tags.
+    is_tags_only: bool,
     /// Number of `from` nodes that use it.
-    pub users: u32,
-    /// By series: does `placement` put it in this shard?
+    users: u32,
+    /// By series: does the placement put it in this shard?
     here: Vec<Answer>,
     /// By series: the result of `filter`, if the tags alone decide.
     passes: Vec<Answer>,
+    /// The same for an indexed view, which may be one of very many that each see few series.
+    passes_few: HashMap<u32, Answer>,
     /// The cache of `filter` about the series.
     binding: Binding,
+}
+
+/// The rows of a run that belong to this shard and may pass a filter, according to the task index.
+pub struct Candidates {
+    /// In ascending order.
+    pub rows: Vec<u32>,
+    /// The number of points that belong to this shard, including those that cannot pass.
+    pub arrived: u64,
+    /// All rows have the tags that the filter requires.
+    pub has_tags: bool,
+    /// If no point of the run has tags of these names: the clock of the last entry in which one had.
+    pub decided_before: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,7 +89,7 @@ pub struct Selected {
 /// A run of an entry as rows, with the selections of the views so far.
 pub struct Arrived {
     pub rows: Rows,
-    series: Arc<Vec<u32>>,
+    pub series: Arc<Vec<u32>>,
     /// By the number of the view.
     selected: HashMap<usize, Selected>,
 }
@@ -89,33 +119,53 @@ impl States for Stateless<'_> {
     }
 }
 
-impl View {
-    pub fn new(placement: Placement, filter: Option<Arc<Lambda>>, zone: Option<TimeZone>) -> View {
-        let filter_text = filter.as_ref().map(|f| f.to_string()).unwrap_or_default();
-        View {
-            placement,
-            filter,
-            filter_text,
-            zone,
-            users: 0,
-            here: Vec::new(),
-            passes: Vec::new(),
-            binding: Binding::default(),
+impl Views {
+    /// The number of the view with these conditions, which has one more user now.
+    pub fn add(
+        &mut self,
+        placement: &Placement,
+        filter: Option<&Arc<Lambda>>,
+        zone: &Option<TimeZone>,
+        is_indexed: bool,
+    ) -> usize {
+        let text = filter.map(|filter| format!("{filter} in {zone:?}"));
+        let conditions = Conditions { placement: placement.clone(), filter: text, is_indexed };
+        let number = *self.numbers.entry(conditions.clone()).or_insert_with(|| {
+            let required = filter.and_then(|filter| filter.required_tags());
+            self.views.insert(View {
+                conditions,
+                filter: filter.cloned(),
+                is_tags_only: required.is_some_and(|required| required.is_complete),
+                users: 0,
+                here: Vec::new(),
+                passes: Vec::new(),
+                passes_few: HashMap::new(),
+                binding: Binding::default(),
+            })
+        });
+        self.views[number].users += 1;
+        number
+    }
+
+    /// Frees the view with its last user.
+    pub fn release(&mut self, number: usize) {
+        self.views[number].users -= 1;
+        if self.views[number].users == 0 {
+            self.numbers.remove(&self.views.remove(number).conditions);
         }
     }
 
-    /// True if a view with these conditions would select the same.
-    pub fn is(&self, placement: &Placement, filter: Option<&Arc<Lambda>>, zone: &Option<TimeZone>) -> bool {
-        self.placement == *placement
-            && self.filter.is_some() == filter.is_some()
-            && filter.is_none_or(|f| f.to_string() == self.filter_text && *zone == self.zone)
+    pub fn is_shared(&self, number: usize) -> bool {
+        self.views[number].users > 1
     }
+}
 
+impl View {
     fn is_here(&mut self, series: u32, at: &Surroundings<'_>) -> bool {
         let answer = slot(&mut self.here, series);
         if *answer == Answer::Unknown {
             let tags = &at.series.get(series).tags;
-            let here = self.placement.shard(tags, at.shards) == at.shard;
+            let here = self.conditions.placement.shard(tags, at.shards) == at.shard;
             *answer = if here { Answer::Yes } else { Answer::No };
         }
         *answer == Answer::Yes
@@ -123,7 +173,10 @@ impl View {
 
     fn passes(&mut self, series: u32, at: &Surroundings<'_>) -> Answer {
         let Some(filter) = &self.filter else { return Answer::Yes };
-        let answer = slot(&mut self.passes, series);
+        let answer = match self.conditions.is_indexed {
+            true => self.passes_few.entry(series).or_default(),
+            false => slot(&mut self.passes, series),
+        };
         if *answer == Answer::Unknown {
             *answer = match filter.fold_tags(&|_| false, &at.series.get(series).tags) {
                 Some(true) => Answer::Yes,
@@ -144,6 +197,14 @@ impl View {
         let arrived = rows.len();
         let (rows, failed) = self.filter_rows(&rows, at);
         Selected { rows, arrived: arrived as u64, failed, groups: Vec::new() }
+    }
+
+    fn select_among(&mut self, run: &Arrived, candidates: &Candidates, at: &Surroundings<'_>) -> Selected {
+        let is_all = candidates.rows.len() == run.rows.len();
+        let rows = if is_all { run.rows.clone() } else { run.rows.gather(&candidates.rows) };
+        let is_decided = self.is_tags_only && candidates.has_tags;
+        let (rows, failed) = if is_decided { (rows, (0, None)) } else { self.filter_rows(&rows, at) };
+        Selected { rows, arrived: candidates.arrived, failed, groups: Vec::new() }
     }
 
     fn filter_rows(&mut self, rows: &Rows, at: &Surroundings<'_>) -> (Rows, (u64, Option<String>)) {
@@ -216,9 +277,19 @@ impl Arrived {
     }
 
     /// The selection of view `number`, which is computed once.
-    pub fn select(&mut self, number: usize, views: &mut [View], at: &Surroundings<'_>) -> &mut Selected {
+    pub fn select(
+        &mut self,
+        number: usize,
+        views: &mut Views,
+        candidates: Option<&Candidates>,
+        at: &Surroundings<'_>,
+    ) -> &mut Selected {
         if !self.selected.contains_key(&number) {
-            let selected = views[number].select(self, at);
+            let view = &mut views.views[number];
+            let selected = match candidates {
+                Some(candidates) => view.select_among(self, candidates, at),
+                None => view.select(self, at),
+            };
             self.selected.insert(number, selected);
         }
         self.selected.get_mut(&number).expect("it was selected")

@@ -86,8 +86,15 @@ impl Tasks {
             .ok()
     }
 
-    /// Forgets all others.
-    pub fn keep(&self, wanted: impl Fn(&[u8]) -> bool) {
-        self.built.lock().retain(|run, _| wanted(run));
+    /// Forgets the tasks of runs that have ended. If more than `count` remain, because a log was replayed, only the `wanted`
+    /// ones stay.
+    pub fn forget(&self, ended: &[Run], count: usize, wanted: impl Fn(&Arc<Task>) -> bool) {
+        let mut built = self.built.lock();
+        for run in ended {
+            built.remove(&run.encode());
+        }
+        if built.len() > count {
+            built.retain(|_, task| wanted(task));
+        }
     }
 }

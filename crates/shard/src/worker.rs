@@ -203,8 +203,7 @@ impl Core {
     }
 
     fn weigh_tasks(&mut self) {
-        self.is_light =
-            self.shards.values().all(|running| running.shard.tasks().all(|task| task.graph.is_light()));
+        self.is_light = self.shards.values().all(|running| running.shard.is_light());
     }
 
     fn forget(&mut self, shard: u32) {

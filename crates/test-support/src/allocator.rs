@@ -7,6 +7,7 @@ use tokio::sync::{Mutex, MutexGuard};
 
 static LIVE: AtomicIsize = AtomicIsize::new(0);
 static PEAK: AtomicIsize = AtomicIsize::new(0);
+static TOTAL: AtomicIsize = AtomicIsize::new(0);
 
 /// The allocator.
 pub struct Counting;
@@ -20,6 +21,11 @@ pub async fn exclusive() -> MutexGuard<'static, ()> {
 /// Bytes that are allocated now.
 pub fn live() -> isize {
     LIVE.load(Relaxed)
+}
+
+/// Bytes that were ever allocated, freed ones included. It measures work without a clock.
+pub fn total() -> isize {
+    TOTAL.load(Relaxed)
 }
 
 /// Starts a new peak, and returns the bytes that are allocated now.
@@ -39,6 +45,7 @@ unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let live = LIVE.fetch_add(layout.size() as isize, Relaxed) + layout.size() as isize;
         PEAK.fetch_max(live, Relaxed);
+        TOTAL.fetch_add(layout.size() as isize, Relaxed);
         // SAFETY: the caller keeps the contract of `alloc`.
         unsafe { System.alloc(layout) }
     }

@@ -500,7 +500,7 @@ fn event_json(topics: &mut Topics, event: &Event, now: Time) -> Option<String> {
 fn figures(task: &Task, before: &[[u64; 3]]) -> Vec<[u64; 3]> {
     let of_node = |(node, before): (usize, &[u64; 3])| {
         let stats = task.stats(node);
-        let now = [&stats.errors, &stats.collected, &stats.emitted].map(|counter| counter.load(Relaxed));
+        let now = [stats.errors.load(Relaxed), stats.collected.get(), stats.emitted.get()];
         [0, 1, 2].map(|i| before[i] + now[i])
     };
     before.iter().enumerate().map(of_node).collect()

@@ -196,10 +196,10 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
     type Figure = fn(&pipeline::stats::NodeStats) -> f64;
     let figures: [(&str, Kind, &str, Figure); 5] = [
         ("farad_node_collected_total", Kind::Counter, "Points or batches that the node received.", |stats| {
-            float(stats.collected.load(Relaxed))
+            float(stats.collected.get())
         }),
         ("farad_node_emitted_total", Kind::Counter, "Points or batches that the node emitted.", |stats| {
-            float(stats.emitted.load(Relaxed))
+            float(stats.emitted.get())
         }),
         ("farad_node_errors_total", Kind::Counter, "Points that caused an error in the node.", |stats| {
             float(stats.errors.load(Relaxed))

@@ -1,10 +1,9 @@
 //! Defining, changing and deleting tasks, with Kapacitor's rules for what a request must hold.
 
 use super::before::Before;
-use crate::definitions::task_bytes;
 use crate::engine::Engine;
 use crate::error::TaskError;
-use catalog::{Command, Dbrp, Status, TaskKind, TaskPatch, Var};
+use catalog::{Command, Dbrp, Status, TaskKind, TaskPatch, Var, task_bytes};
 use member::wire::Applied;
 use pipeline::compile::Compiled;
 use pipeline::nodes::udf::data::Functions;
@@ -138,9 +137,13 @@ impl Engine {
     /// Rejects tasks that exceed the memory limit. They have `now` bytes, and replace `before` bytes.
     pub(super) fn check_task_memory(&self, before: usize, now: usize) -> Result<(), TaskError> {
         let catalog = self.catalog();
-        let templates = catalog.templates().map(|template| (&template.id, template.script.len()));
-        let tasks = catalog.tasks().map(|task| (&task.id, task_bytes(&task.script, &task.vars, &task.dbrps)));
-        self.check_memory(limits::Share::Scripts, tasks.chain(templates), before, now)
+        let templates = || catalog.templates().map(|template| (&template.id, template.script.len()));
+        let total = catalog.task_bytes() + templates().map(|(_, bytes)| bytes).sum::<usize>();
+        if (total + now).saturating_sub(before) as u64 <= self.memory_for(limits::Share::Scripts) {
+            return Ok(());
+        }
+        let tasks = catalog.tasks().map(|task| (&task.id, task.bytes()));
+        self.check_memory(limits::Share::Scripts, tasks.chain(templates()), before, now)
     }
 
     /// Changes a task. As in Kapacitor, a running task keeps its old script until it is enabled again.
@@ -175,7 +178,7 @@ impl Engine {
             patch.vars.as_ref().unwrap_or(&before.vars),
             patch.dbrps.as_ref().unwrap_or(&before.dbrps),
         );
-        self.check_task_memory(task_bytes(&before.script, &before.vars, &before.dbrps), now)?;
+        self.check_task_memory(before.bytes(), now)?;
         let renamed = new_id.is_some();
         let runs = self.catalog().run(id).is_some();
         let stops = runs && (renamed || patch.status == Some(Status::Disabled));

@@ -3,6 +3,7 @@
 //! returns immediately, and only a restart of the same task waits.
 
 use crate::engine::Engine;
+use alert::Topic;
 use catalog::{Catalog, Command, Status, Task};
 use member::wire::Settled;
 use model::Name;
@@ -71,8 +72,9 @@ impl Engine {
 
 /// The anonymous topics of a task that are open.
 pub(super) fn open_topics(catalog: &Catalog, task: &str) -> Vec<Name> {
-    let topics = catalog.topics().map(|(topic, _)| topic);
-    topics.filter(|topic| Task::of_topic(topic) == Some(task)).cloned().collect()
+    let is_open =
+        |name: &Name| Task::of_topic(name) == Some(task) && catalog.topic(name).is_some_and(Topic::is_open);
+    catalog.topics_of(task).into_iter().filter(is_open).collect()
 }
 
 async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {

@@ -24,6 +24,9 @@ impl Engine {
         tasks: impl IntoIterator<Item = &'t Arc<Task>>,
     ) -> Result<(), TaskError> {
         let tasks: BTreeMap<&Name, &Arc<Task>> = tasks.into_iter().map(|task| (&task.id, task)).collect();
+        if tasks.values().all(|task| task.loopbacks.is_empty()) {
+            return Ok(());
+        }
         let running = self.host.router.tasks();
         let others = running.iter().filter(|task| !tasks.contains_key(&task.id));
         let all: Vec<Arc<Task>> = others.chain(tasks.values().copied()).cloned().collect();
@@ -36,6 +39,9 @@ impl Engine {
     /// Another member may have started a task concurrently and closed a cycle. Stops this task if it was the last of the
     /// cycle to start.
     pub(crate) async fn break_cycle(&self, task: &Task) -> Result<(), TaskError> {
+        if task.loopbacks.is_empty() {
+            return Ok(());
+        }
         let Some(cycle) = loops::cycle(task, &self.host.router.tasks()) else { return Ok(()) };
         let last = {
             let catalog = self.catalog();

@@ -3,12 +3,11 @@
 use super::Reloaded;
 use super::before::{Before, not_started};
 use super::change::{Checked, require_script};
-use crate::definitions::task_bytes;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{
     Command, Dbrp, Rejection, Status, TaskKind, TaskPatch, TaskStart, Template, TemplateTask, TemplateUpdate,
-    Var,
+    Var, task_bytes,
 };
 use member::wire::Settled;
 use model::Name;

@@ -171,9 +171,9 @@ pub fn node_counters_of<'s>(
         // Kapacitor hands each `from` all points of the task, also those that it does not want.
         let below_source = task.operators[node].as_ref().is_some_and(|one| one.parents == [0]);
         let stats_in = if below_source { stats(0) } else { own };
-        figures.insert("collected", stats_in.collected.load(Relaxed));
+        figures.insert("collected", stats_in.collected.get());
         let children = task.graph.nodes[node].children.len() as u64;
-        figures.insert("emitted", own.emitted.load(Relaxed) * children);
+        figures.insert("emitted", own.emitted.get() * children);
         (task.names[node].to_string(), figures)
     };
     (0..task.names.len()).map(of_node).collect()
@@ -214,7 +214,7 @@ impl Figures for OfRunning<'_> {
     }
 
     fn edge(&self, parent: usize, _child: usize) -> u64 {
-        self.view.stats(self.task, parent).emitted.load(Relaxed)
+        self.view.stats(self.task, parent).emitted.get()
     }
 }
 

@@ -10,6 +10,9 @@ use crate::types::Ty;
 use model::{Column, Data, Name, SeriesTable, TagColumn, TagSet};
 use std::sync::Arc;
 
+/// Series that a binding examines for each row, so that a lambda with few points does not pay for all series of its shard.
+const LEARNED_PER_ROW: usize = 2;
+
 /// A cache for evaluating one lambda over the runs of one shard. It knows which series have tags of
 /// the referenced names, and keeps the programs for the types seen so far. It belongs to one lambda
 /// and one series table. Starting with a new one changes no result.
@@ -56,8 +59,8 @@ pub(super) struct Bound<'a> {
 
 impl Binding {
     pub(super) fn bind<'a>(&mut self, references: &[Name], input: &Input<'a>) -> Vec<Bound<'a>> {
-        if matches!(input.rows.tags, TagColumn::Series(_)) {
-            self.learn(references, input.table);
+        if let TagColumn::Series(ids) = &input.rows.tags {
+            self.learn(references, input.table, ids.len() * LEARNED_PER_ROW);
         }
         let present = |column: &&'a Column| column.mask.count() > 0;
         let bound = |(slot, name): (usize, &Name)| Bound {
@@ -74,13 +77,13 @@ impl Binding {
         references.iter().enumerate().map(bound).collect()
     }
 
-    /// Adds the series that are new since the last run.
-    fn learn(&mut self, references: &[Name], table: &SeriesTable) {
+    /// Adds up to `limit` of the series that are not covered yet.
+    fn learn(&mut self, references: &[Name], table: &SeriesTable, limit: usize) {
         if self.tags.len() != references.len() || self.checked > table.len() {
             self.tags = vec![TagUse::default(); references.len()];
             self.checked = 0;
         }
-        for series in table.since(self.checked) {
+        for series in table.since(self.checked).iter().take(limit) {
             for (key, _) in &series.tags {
                 if let Ok(slot) = references.binary_search_by(|name| (**name).cmp(key)) {
                     self.tags[slot].set(self.checked);
@@ -94,7 +97,11 @@ impl Binding {
         match &input.rows.tags {
             TagColumn::Series(ids) => {
                 let used = &self.tags[slot];
-                let some = used.any && ids.iter().any(|&id| used.has(id));
+                let has = |&id: &u32| match id < self.checked {
+                    true => used.has(id),
+                    false => input.table.get(id).tags.get(name).is_some(),
+                };
+                let some = (used.any || self.checked < input.table.len()) && ids.iter().any(has);
                 some.then(|| series_tags(name, ids, input.table))
             }
             TagColumn::Sets(sets) => set_tags(name, sets),

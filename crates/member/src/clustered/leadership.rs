@@ -4,7 +4,6 @@
 use super::Member;
 use super::replica::GroupReplica;
 use crate::supervisor;
-use crate::wanted::Wanted;
 use crate::wire::Order;
 use catalog::{Command, MemberStatus, ShardPlace};
 use cluster::raft::{Error as RaftError, Role, Status};
@@ -45,8 +44,8 @@ struct Supervision {
     transferred_at: Option<Instant>,
     /// When a full checkpoint was last requested.
     requested_at: Option<Instant>,
-    /// The tasks that the shard runs, once all their starts are logged.
-    runs: Option<Arc<Wanted>>,
+    /// The version of the wanted tasks that the shard runs, once all their starts are logged.
+    runs: Option<u64>,
     /// Consecutive failures to restore the shard.
     failures: u32,
 }

@@ -1,13 +1,14 @@
 //! Builds the tasks that the catalog lists as running, for the router and the shards.
 
 use super::Host;
-use crate::wanted::{Known, Wanted};
+use crate::wanted::Wanted;
+use model::Name;
 use shard::definition::Run;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::task::block_in_place;
 
-/// Rebuilds the tasks whenever the catalog changes.
+/// Builds the changed tasks whenever the catalog changes.
 pub async fn follow(host: Arc<Host>) {
     let mut applied = host.replicated.applied.subscribe();
     loop {
@@ -23,39 +24,57 @@ pub async fn follow(host: Arc<Host>) {
 impl Host {
     /// Updates the router with the catalog's current tasks.
     pub fn update_runs(&self) {
+        let mut unbuilt = self.runs.unbuilt.lock();
         // Read first: the catalog is at least as new.
         let index = *self.replicated.applied.borrow();
         // Tasks that start after an override are built with it.
         self.update_configuration();
-        let catalog = self.catalog();
         // Only the outer engine of an isolated member forwards points to recordings.
         if self.options.provisional.is_none() {
-            self.update_taps(&catalog);
+            self.update_taps(&self.catalog());
         }
-        let revisions: Vec<u64> = catalog.runs().map(|(_, run)| run.revision).collect();
-        if self.runs.known.lock().revisions != revisions {
-            let run = |(id, of): (&model::Name, &catalog::Run)| {
-                let definition = of.definition.to_vec();
-                (id.to_string(), Run { revision: of.revision, since: of.since, definition })
-            };
-            let runs: Vec<(String, Run)> = catalog.runs().map(run).collect();
-            drop(catalog);
-            let wanted = self.build(runs);
-            self.router.set_tasks(wanted.iter().map(|(id, (_, task))| (id.clone(), task.clone())).collect());
-            self.throughput.keep(|id| wanted.contains_key(id));
-            *self.runs.known.lock() = Known { index, revisions, wanted: Arc::new(wanted) };
-        } else {
-            self.runs.known.lock().index = index;
+        let mut changed = std::mem::take(&mut *self.replicated.changed_runs.lock());
+        if !changed.is_empty() {
+            changed.append(&mut unbuilt);
+            self.set_tasks(self.build(changed, &mut unbuilt));
         }
+        self.runs.known.lock().index = index;
         self.runs.routed.send_replace(index);
     }
 
-    fn build(&self, runs: Vec<(String, Run)>) -> Wanted {
-        let tasks = &self.recovery.tasks;
-        let build = |(id, run): (String, Run)| Some((id, (run.clone(), tasks.build_or_log(&run.encode())?)));
-        let wanted: Wanted = runs.into_iter().filter_map(build).collect();
-        let encoded: BTreeSet<Vec<u8>> = wanted.values().map(|(run, _)| run.encode()).collect();
-        tasks.keep(|run| encoded.contains(run));
-        wanted
+    /// Builds the current runs of these tasks. Adds those that fail to `unbuilt`.
+    fn build(&self, ids: BTreeSet<Name>, unbuilt: &mut BTreeSet<Name>) -> Wanted {
+        let runs: Vec<_> = {
+            let catalog = self.catalog();
+            ids.iter().map(|id| catalog.run(id).cloned()).collect()
+        };
+        let build = |(id, run): (Name, Option<catalog::Run>)| {
+            let task = run.and_then(|catalog::Run { revision, since, definition }| {
+                let run = Run { revision, since, definition: definition.to_vec() };
+                let task = self.recovery.tasks.build_or_log(&run.encode());
+                unbuilt.extend(task.is_none().then(|| id.clone()));
+                Some((run, task?))
+            });
+            (id, task)
+        };
+        ids.into_iter().zip(runs).map(build).collect()
+    }
+
+    fn set_tasks(&self, tasks: Wanted) {
+        for (id, task) in &tasks {
+            self.router.set_task(id, task.as_ref().map(|(_, task)| task.clone()));
+            if task.is_none() {
+                self.throughput.forget(id);
+            }
+        }
+        let mut known = self.runs.known.lock();
+        let replace = |(id, task): (Name, Option<(Run, _)>)| {
+            let revision = task.as_ref().map(|(run, _)| run.revision);
+            known.set(id, task).filter(|before| Some(before.revision) != revision)
+        };
+        let ended: Vec<Run> = tasks.into_iter().filter_map(replace).collect();
+        self.recovery.tasks.forget(&ended, known.tasks.len(), |task| {
+            known.tasks.get(&task.id).is_some_and(|(_, wanted)| Arc::ptr_eq(wanted, task))
+        });
     }
 }

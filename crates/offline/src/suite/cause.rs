@@ -82,7 +82,7 @@ pub fn busiest(text: &str, task: &Task) -> String {
     let nodes = &task.graph.nodes;
     let count = |node: &usize| {
         let stats = task.stats(*node);
-        stats.collected.load(Relaxed).max(stats.emitted.load(Relaxed))
+        stats.collected.get().max(stats.emitted.get())
     };
     let Some(node) = (1..nodes.len()).max_by_key(count) else { return "it did nothing".to_owned() };
     // A deadman has inner nodes, which have no place in the script.
@@ -114,11 +114,11 @@ impl Search<'_> {
     }
 
     fn got(&self, node: usize) -> u64 {
-        self.task.stats(node).collected.load(Relaxed)
+        self.task.stats(node).collected.get()
     }
 
     fn is_silent(&self, node: usize) -> bool {
-        let sent = self.task.stats(node).emitted.load(Relaxed);
+        let sent = self.task.stats(node).emitted.get();
         sent == 0 || self.seen(node).is_some_and(|seen| seen.lock().points == 0)
     }
 

@@ -27,7 +27,7 @@ impl Coverage {
             // The inner nodes of a deadman, and the probes, have no place in the script.
             let Some(line) = line_of(&script.text, task, at) else { continue };
             let (name, stats) = (&task.names[at], task.stats(at));
-            let works = stats.collected.load(Relaxed) + stats.emitted.load(Relaxed) > 0;
+            let works = stats.collected.get() + stats.emitted.get() > 0;
             *parts.nodes.entry((line, format!("{name} gets no points"))).or_default() |= works;
             let mut branch =
                 |text: String, taken: bool| *parts.branches.entry((line, text)).or_default() |= taken;

@@ -16,7 +16,6 @@ use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 pub static KIND: Kind = Kind {
     name: "stats",
@@ -111,7 +110,7 @@ impl Node for Stats {
             }
         }
         // Points that it taps do not count as collected.
-        cx.stats.collected.fetch_sub(inputs[0].count(), Relaxed);
+        cx.stats.collected.subtract(inputs[0].count());
         Message::None
     }
 

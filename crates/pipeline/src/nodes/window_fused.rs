@@ -363,8 +363,8 @@ impl Fused {
 
     /// Counts the batches that would have gone from the window to the function.
     fn count(&self, cx: &mut Cx<'_>, done: &mut Completed) {
-        self.of_window.emitted.fetch_add(done.batches, Relaxed);
-        cx.stats.collected.fetch_add(done.batches, Relaxed);
+        self.of_window.emitted.add(done.batches);
+        cx.stats.collected.add(done.batches);
         cx.seen.add_all(done.groups.drain(..));
         cx.stats.groups[cx.identity.shard as usize].store(cx.seen.count(), Relaxed);
         let Unused { points, expected, got } = done.unused;

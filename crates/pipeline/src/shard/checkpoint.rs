@@ -148,7 +148,7 @@ impl Shard {
         sink.put(b"m".to_vec(), encode(&Outline { spaces: spaces.collect(), sweep: self.sweep }));
         self.save_series(sink);
         self.save_groups(sink);
-        for running in &mut self.tasks {
+        for running in self.tasks.iter_mut() {
             let id = running.task.id.clone();
             if self.saved.started.remove(&id) {
                 let saved = SavedTask {
@@ -161,8 +161,8 @@ impl Shard {
             }
             for (node, states) in running.states.iter_mut().enumerate() {
                 let Some(states) = states else { continue };
-                let prefix = with_number(states_prefix(&id), node as u32);
-                states.save(&mut |chunk, bytes| sink.put(with_number(prefix.clone(), chunk), bytes));
+                let key = |chunk| with_number(with_number(states_prefix(&id), node as u32), chunk);
+                states.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
             }
         }
     }
@@ -229,8 +229,11 @@ impl Shard {
             };
             self.start(task, saved.definition, saved.restored);
             self.saved.started.remove(&saved.id);
-            self.fail(&saved.id, saved.failed);
-            self.load_states(source, &saved.id)?;
+            let at = self.position(&saved.id).expect("the task was just started");
+            if let Some(failure) = saved.failed {
+                self.tasks.fail(at, failure);
+            }
+            self.load_states(source, at)?;
         }
         if sweep < Time::MAX {
             self.sweep = sweep;
@@ -284,16 +287,14 @@ impl Shard {
         Ok(held)
     }
 
-    fn load_states(&mut self, source: &dyn Source, id: &str) -> Result<(), Error> {
-        let at = self.position(id).expect("the task was just started");
+    fn load_states(&mut self, source: &dyn Source, at: usize) -> Result<(), Error> {
         let running = &mut self.tasks[at];
         let allowance = running.account.open(self.memory, |_| 0);
-        for (node, states) in running.states.iter_mut().enumerate() {
-            let Some(states) = states else { continue };
-            source.scan(&with_number(states_prefix(id), node as u32), &mut |key, value| {
-                states.load(number(key)?, value).map_err(|why| broken(key, why))
-            })?;
-        }
+        source.scan(&states_prefix(&running.task.id), &mut |key, value| {
+            let node = number(&key[..key.len().saturating_sub(4)])?;
+            let Some(Some(states)) = running.states.get_mut(node as usize) else { return Ok(()) };
+            states.load(number(key)?, value).map_err(|why| broken(key, why))
+        })?;
         running.account.close(allowance);
         self.share.held += running.account.held();
         Ok(())

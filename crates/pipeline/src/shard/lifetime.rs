@@ -80,7 +80,7 @@ impl Shard {
         if groups.is_empty() {
             return;
         }
-        for running in &mut self.tasks {
+        for running in self.tasks.iter_mut() {
             running.forget(space, &groups, self.number);
         }
         self.expired += groups.len() as u64;
@@ -96,7 +96,7 @@ impl Shard {
             let space = of_space[0].0;
             let groups: Vec<u32> = of_space.iter().map(|&(_, group)| group).collect();
             // Nodes without state may have counted them.
-            for running in &mut self.tasks {
+            for running in self.tasks.iter_mut() {
                 running.forget(space, &groups, self.number);
             }
             self.spaces[space].release(&groups);

@@ -117,7 +117,9 @@ impl Stage<'_> {
         }
         let stats = &*operator.stats;
         if operator.half != Some(Half::Function) {
-            stats.collected.fetch_add(came, Relaxed);
+            if running.arrivals.is_empty() || operator.parents != [0] {
+                stats.collected.add(came);
+            }
             if running.task.graph.nodes[node].kind.grouped {
                 let seen = &mut running.seen[node];
                 inputs.iter().for_each(|input| seen.add_message(input));
@@ -137,7 +139,7 @@ impl Stage<'_> {
             stats.exec_count.fetch_add(came, Relaxed);
         }
         if operator.half != Some(Half::Window) {
-            stats.emitted.fetch_add(message.count(), Relaxed);
+            stats.emitted.add(message.count());
             stats.recent.note(&message, self.series, self.now);
         }
         if self.touches {
@@ -178,7 +180,7 @@ impl Stage<'_> {
         let (messages, points) = (data().map(Message::count).sum(), data().map(Message::points).sum());
         self.charge(&running.task.names[node], points);
         if operator.half != Some(Half::Window) {
-            operator.stats.emitted.fetch_add(messages, Relaxed);
+            operator.stats.emitted.add(messages);
             data().for_each(|message| operator.stats.recent.note(message, self.series, self.now));
         }
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
@@ -296,17 +298,16 @@ impl Shard {
     }
 
     pub(crate) fn next_due(&self) -> Time {
-        self.tasks.iter().map(Running::due).fold(self.sweep, Time::min)
+        self.tasks.timed().map(|at| self.tasks[at].due()).fold(self.sweep, Time::min)
     }
 
     /// Applies a clock tick, an entry of the log with the current time. With `idle` it also ends
     /// the groups that have been idle for that many nanoseconds.
     pub fn tick(&mut self, index: u64, clock: Time, idle: Option<i64>, effects: &mut Effects) {
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
-        for at in 0..self.tasks.len() {
-            if self.tasks[at].due() <= clock {
-                self.walk(at, Cause::Tick, clock, &mut identity, effects);
-            }
+        let due: Vec<usize> = self.tasks.timed().filter(|at| self.tasks[*at].due() <= clock).collect();
+        for at in due {
+            self.walk(at, Cause::Tick, clock, &mut identity, effects);
         }
         if let Some(idle) = idle {
             self.end_longer_idle(clock, idle);

@@ -151,11 +151,11 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
         let of = |at: usize| {
             let stats = view.stats(running, at);
             let detail = Detail {
-                collected: stats.collected.load(Relaxed),
+                collected: stats.collected.get(),
                 groups: stats.working_cardinality(),
                 takes: stats.avg_exec_ns(),
             };
-            let (sent, errors) = (stats.emitted.load(Relaxed), stats.errors.load(Relaxed));
+            let (sent, errors) = (stats.emitted.get(), stats.errors.load(Relaxed));
             (node(&running.graph, at, sent, errors), detail)
         };
         return (0..running.names.len()).map(of).unzip();

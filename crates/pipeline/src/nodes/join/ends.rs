@@ -66,7 +66,11 @@ impl Rules {
     }
 
     fn delete<P: Saved>(&self, cx: &mut Cx<'_>, states: &mut States<State<P>>, input: usize, group: u32) {
-        let mut waiting = states.peek(group).is_some().then(|| states.get(group).on.take()).flatten();
+        let mut waiting = states
+            .peek(group)
+            .is_some_and(|state| state.on.is_some())
+            .then(|| states.get(group).on.take())
+            .flatten();
         let others = waiting.as_mut().is_some_and(|waiting| waiting.over(input));
         states.forget(group);
         if others {

@@ -86,8 +86,7 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Seen {
     }
     let counters = (0..task.operators.len()).map(|node| {
         let stats = task.stats(node);
-        let read = [&stats.collected, &stats.emitted, &stats.errors].map(|counter| counter.load(Relaxed));
-        [read[0], read[1], read[2], stats.working_cardinality()]
+        [stats.collected.get(), stats.emitted.get(), stats.errors.load(Relaxed), stats.working_cardinality()]
     });
     seen.counters = counters.collect();
     seen

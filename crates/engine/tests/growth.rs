@@ -1,0 +1,58 @@
+//! The cost of an operation must not grow with the number of tasks. It is measured in allocated bytes.
+
+use crate::support::Member;
+use test_support::allocator;
+
+const FEW: usize = 30;
+
+/// The least of several measurements, because vectors double now and then, and background work allocates too.
+async fn cost(mut operation: impl AsyncFnMut(usize)) -> isize {
+    let mut least = isize::MAX;
+    for round in 0..5 {
+        let before = allocator::total();
+        operation(round).await;
+        least = least.min(allocator::total() - before);
+    }
+    least
+}
+
+async fn define(member: &Member, id: &str) {
+    let script = format!(
+        "stream|from().measurement('m').where(lambda: \"service\" == '{id}').groupBy('pod')\
+         |window().period(10s).every(10s)|mean('v').as('v')|alert().crit(lambda: \"v\" > 90.0).log('/dev/null')"
+    );
+    member.define(id, &script).await;
+}
+
+/// Writes a point for each of these services, from a pod of its own.
+async fn write(member: &Member, services: std::ops::Range<usize>, time: usize) {
+    member
+        .write(&services.map(|at| format!("m,pod=p{at},service=s{at} v=1 {time}\n")).collect::<String>())
+        .await;
+    member.engine.settle().await;
+}
+
+/// The costs of defining a task, of writing to [`FEW`] tasks, and the memory of a task with one group.
+async fn costs(tasks: usize) -> [isize; 3] {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = Member::open(dir.path()).await;
+    let empty = allocator::live();
+    for number in 0..tasks {
+        define(&member, &format!("s{number}")).await;
+    }
+    write(&member, 0..tasks, 0).await;
+    let memory = (allocator::live() - empty) / tasks as isize;
+    let defining = cost(async |round| define(&member, &format!("more{round}")).await).await;
+    let writing = cost(async |round| write(&member, tasks - FEW..tasks, 10 + 10 * round).await).await;
+    member.stop().await;
+    [defining, writing, memory]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ten_times_the_tasks_make_no_operation_and_no_task_more_expensive() {
+    let _exclusive = allocator::exclusive().await;
+    let (few, many) = (costs(FEW).await, costs(10 * FEW).await);
+    for (at, what) in ["defining a task", "writing", "a task's memory"].into_iter().enumerate() {
+        assert!(many[at] * 10 < few[at] * 12, "{what}: {} bytes instead of {}", many[at], few[at]);
+    }
+}

@@ -1,0 +1,200 @@
+//! Passes the points of an entry to the tasks that read them.
+
+use super::walk::Stage;
+use super::{Shard, tell_once};
+use crate::edge::{Message, Run};
+use crate::group::GroupTable;
+use crate::memory::Allowance;
+use crate::merge::merge;
+use crate::node::{Effects, Log, LogLevel};
+use crate::pieces::Pieces;
+use crate::task_index::Wanted;
+use crate::view::{Arrived, Surroundings, groups_of};
+use lambda::Env;
+use model::{Entry, Identity, SeriesTable, Time};
+
+/// One entry in this many is timed.
+const TIMED_EVERY: u64 = 16;
+
+impl Shard {
+    /// Applies an entry of the log. The identities of the events in `effects` have its `index`.
+    pub fn apply(&mut self, index: u64, entry: Entry, effects: &mut Effects) {
+        self.apply_part(&mut Identity { shard: self.number, index, sequence: 0 }, entry, effects);
+    }
+
+    /// Applies a part of an entry. `identity` is that of the next event.
+    pub fn apply_part(&mut self, identity: &mut Identity, entry: Entry, effects: &mut Effects) {
+        self.entries += 1;
+        for series in entry.new_series {
+            self.series.push(series);
+        }
+        let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
+        let mut arrived: Vec<Arrived> = runs.map(Arrived::new).collect();
+        let wanted = self.tasks.readers(&arrived, &self.series, entry.clock);
+        for space in &mut self.spaces {
+            if let Some(idle) = &mut space.idle {
+                idle.set_now(entry.clock);
+            }
+        }
+        for wanted in wanted.chunk_by(|one, other| one.slot == other.slot) {
+            self.run_task(wanted[0].slot, wanted, &mut arrived, entry.clock, identity, effects);
+        }
+        self.keep_budget(entry.clock);
+    }
+
+    fn run_task(
+        &mut self,
+        at: usize,
+        wanted: &[Wanted],
+        arrived: &mut [Arrived],
+        now: Time,
+        identity: &mut Identity,
+        effects: &mut Effects,
+    ) {
+        let first = identity.sequence;
+        self.guarded(at, now, effects, |shard, allowance, effects| {
+            shard.feed_task(at, wanted, arrived, (now, allowance), identity, effects);
+        });
+        if self.tasks[at].failed.is_some() {
+            // How far the task got depends on its memory. The identities of other tasks' events must not.
+            identity.sequence = first;
+        }
+    }
+
+    fn feed_task(
+        &mut self,
+        at: usize,
+        wanted: &[Wanted],
+        arrived: &mut [Arrived],
+        (now, allowance): (Time, Allowance),
+        identity: &mut Identity,
+        effects: &mut Effects,
+    ) {
+        let env = self.env(at, now);
+        let mut pieces = self.select(at, wanted, arrived, (identity.index, &env, allowance), effects);
+        let running = &mut self.tasks[at];
+        let task = running.task.clone();
+        let mut stage = Stage {
+            series: &self.series,
+            spaces: &mut self.spaces,
+            shard: self.number,
+            now,
+            env: &env,
+            identity,
+            effects,
+            stopwatch: self.stopwatch.filter(|_| self.entries.is_multiple_of(TIMED_EVERY)),
+            touches: true,
+            allowance,
+            points: crate::memory::Points::default(),
+        };
+        let first = stage.effects.logs.len();
+        while let Some(piece) = pieces.next() {
+            let mut messages: Vec<Message> = Vec::with_capacity(task.operators.len());
+            messages.resize_with(task.operators.len(), Message::default);
+            let mut rows = 0;
+            for (source, parts) in task.sources.iter().zip(piece) {
+                let space = running.spaces[source.node].1;
+                messages[source.node] = join_parts(parts, &mut stage.spaces[space], stage.series);
+                rows += messages[source.node].count();
+            }
+            let before = stage.points.count();
+            stage.run(running, &task, messages);
+            pieces.made(rows as usize, stage.points.count() - before);
+        }
+        tell_once(&mut stage.effects.logs, first);
+        for &Wanted { source, run, .. } in wanted {
+            let view = self.tasks[at].views[source];
+            if !self.views.is_shared(view) {
+                arrived[run].forget(view);
+            }
+        }
+    }
+
+    /// Selects the points of an entry for the `from` nodes of a task.
+    fn select(
+        &mut self,
+        at: usize,
+        wanted: &[Wanted],
+        arrived: &mut [Arrived],
+        (index, env, allowance): (u64, &Env, Allowance),
+        effects: &mut Effects,
+    ) -> Pieces {
+        let running = &mut self.tasks[at];
+        let task = running.task.clone();
+        let mut pieces = Pieces::new(task.sources.len(), task.multiplies);
+        // Each run counts once for the source, however many of its `from` nodes want it.
+        let (mut came, mut counted) = (0, vec![false; arrived.len()]);
+        for of_source in wanted.chunk_by(|a, b| a.source == b.source) {
+            let number = of_source[0].source;
+            let source = &task.sources[number];
+            let around = Surroundings {
+                series: &self.series,
+                shard: self.number,
+                shards: self.shards,
+                env,
+                allowance,
+                node: &task.names[source.node],
+            };
+            let (mut dropped, mut passed, mut failed) = (0, 0, (0, None));
+            let space = running.spaces[source.node].1;
+            let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
+            for &Wanted { run, ref candidates, .. } in of_source {
+                let candidates = candidates.as_deref();
+                if let Some(clock) = candidates.and_then(|candidates| candidates.decided_before) {
+                    // The filter would have worked on points that the index kept from it.
+                    operator.stats.health.record(1, 0, clock);
+                }
+                let selected =
+                    arrived[run].select(running.views[number], &mut self.views, candidates, &around);
+                dropped += selected.arrived - selected.rows.len() as u64;
+                passed += selected.rows.len() as u64;
+                if !std::mem::replace(&mut counted[run], true) {
+                    came += selected.arrived;
+                }
+                failed.0 += selected.failed.0;
+                failed.1 = failed.1.or_else(|| selected.failed.1.clone());
+                if !selected.rows.is_empty() {
+                    pieces.add(number, selected.run(space, &mut self.spaces[space], &self.series));
+                }
+                // Each `from` with its own filter has a copy of the points that pass.
+                allowance.expect(0, &task.names[source.node]);
+            }
+            if running.arrivals.is_empty() {
+                // Points that the view dropped count as collected, because they reached the node.
+                operator.stats.collected.add(dropped);
+            }
+            operator.stats.health.record(dropped + passed, failed.0, env.now);
+            if failed.0 > 0 {
+                let message = failed.1.unwrap_or_default();
+                operator.stats.error(failed.0, &message, env.now);
+                if !operator.quiet {
+                    effects.logs.push(Log {
+                        level: LogLevel::Error,
+                        task: task.id.clone(),
+                        node: task.names[source.node].clone(),
+                        message,
+                        pairs: String::new(),
+                        points: failed.0,
+                    });
+                }
+            }
+        }
+        if running.arrivals.is_empty() {
+            running.count_arrived(&mut self.spaces, (came, came), index);
+        }
+        pieces
+    }
+}
+
+fn join_parts(mut parts: Vec<Run>, space: &mut GroupTable, series: &SeriesTable) -> Message {
+    match parts.len() {
+        0 => Message::None,
+        1 => Message::Stream(parts.remove(0)),
+        _ => {
+            let parts: Vec<model::Rows> = parts.into_iter().map(|part| part.rows).collect();
+            let rows = merge(&parts, series);
+            let (groups, groups_end) = groups_of(&rows, space, series);
+            Message::Stream(Run { rows, groups, groups_end })
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The tasks of a shard, with the lists that spare an entry or a tick a visit to all of them.
+
+use crate::group::GroupTable;
+use crate::memory::Account;
+use crate::seen::Seen;
+use crate::state::AnyStates;
+use crate::task::{Failure, Restored, Task};
+use crate::task_index::{Arrivals, TaskIndex, Wanted};
+use crate::view::Arrived;
+use model::{Name, SeriesTable, Time};
+use slab::Slab;
+use std::collections::BTreeMap;
+use std::ops::{Index, IndexMut};
+use std::sync::Arc;
+
+/// A task in a shard.
+pub(crate) struct Running {
+    pub(crate) task: Arc<Task>,
+    /// The caller builds the task again from this. The shard only keeps it.
+    pub(crate) definition: Arc<[u8]>,
+    pub(crate) restored: Restored,
+    pub(crate) states: Vec<Option<Box<dyn AnyStates>>>,
+    /// The spaces of each operator's first input and output.
+    pub(crate) spaces: Vec<(usize, usize)>,
+    /// The view of each source.
+    pub(super) views: Vec<usize>,
+    /// The groups that have reached each operator since the task or the server was started.
+    pub(crate) seen: Vec<Seen>,
+    /// The operators that want ticks.
+    pub(crate) timed: Vec<usize>,
+    /// Set if the task took too much memory, an agent of it failed, or it panicked, which is a bug. It takes no more points
+    /// until it is started again.
+    pub(crate) failed: Option<Failure>,
+    pub(crate) account: Account,
+    /// If there are any, they count the points that reach the source and the `from` nodes.
+    pub(super) arrivals: Vec<Arrivals>,
+}
+
+impl Running {
+    /// Counts what has reached the source of the task: points of a stream, or batches and their points.
+    pub(crate) fn count_arrived(
+        &mut self,
+        spaces: &mut [GroupTable],
+        (messages, points): (u64, u64),
+        entry: u64,
+    ) {
+        let task = self.task.clone();
+        task.source_stats.collected.add(messages);
+        task.source_stats.emitted.add(messages);
+        for &tap in task.graph.nodes[0].taps.iter().filter(|_| points > 0) {
+            let ungrouped = crate::group::Group { tags: model::TagSet::empty(), name: None };
+            let group = spaces[self.spaces[tap].0].intern(ungrouped);
+            if let Some(states) = &mut self.states[tap] {
+                crate::nodes::stats::count_arrived(&mut **states, group, points, entry);
+            }
+        }
+    }
+}
+
+/// Slots depend on the shard's history, so anything that decides the order of effects goes by id.
+pub(crate) struct Tasks {
+    shard: u32,
+    slots: Slab<Running>,
+    by_id: BTreeMap<Name, usize>,
+    /// The tasks with nodes that want ticks.
+    timed: BTreeMap<Name, usize>,
+    failed: BTreeMap<Name, usize>,
+    /// The number of tasks whose graphs are not light.
+    heavy: usize,
+    /// The sources of the tasks that have not failed.
+    index: TaskIndex,
+}
+
+impl Tasks {
+    pub fn new(shard: u32, shards: u32) -> Tasks {
+        let (by_id, timed, failed) = Default::default();
+        Tasks {
+            shard,
+            slots: Slab::new(),
+            by_id,
+            timed,
+            failed,
+            heavy: 0,
+            index: TaskIndex::new(shard, shards),
+        }
+    }
+
+    /// Adds a task that has not failed, and whose id is free.
+    pub fn insert(&mut self, mut running: Running) {
+        let (slot, task) = (self.slots.vacant_key(), &running.task);
+        self.by_id.insert(task.id.clone(), slot);
+        if !running.timed.is_empty() {
+            self.timed.insert(task.id.clone(), slot);
+        }
+        self.heavy += usize::from(!task.graph.is_light());
+        running.arrivals = self.index.add(task, slot);
+        self.slots.insert(running);
+    }
+
+    pub fn remove(&mut self, slot: usize) -> Running {
+        let mut running = self.slots.remove(slot);
+        for list in [&mut self.by_id, &mut self.timed, &mut self.failed] {
+            list.remove(&running.task.id);
+        }
+        self.heavy -= usize::from(!running.task.graph.is_light());
+        self.index.remove(&running.task);
+        running.arrivals.clear();
+        running
+    }
+
+    /// Marks a task as failed. It takes no more points.
+    pub fn fail(&mut self, slot: usize, failure: Failure) {
+        let running = &mut self.slots[slot];
+        running.failed = Some(failure.clone());
+        running.task.fail(self.shard, failure);
+        running.arrivals.clear();
+        self.index.remove(&running.task);
+        self.failed.insert(running.task.id.clone(), slot);
+    }
+
+    /// The readers of the runs of an entry, sorted by task id, source and run.
+    pub fn readers(&mut self, runs: &[Arrived], series: &SeriesTable, now: Time) -> Vec<Wanted> {
+        let mut wanted = self.index.find(runs, series, now);
+        wanted.sort_by_key(|one| (&self.slots[one.slot].task.id, one.source, one.run));
+        wanted
+    }
+
+    pub fn slot_of(&self, id: &str) -> Option<usize> {
+        self.by_id.get(id).copied()
+    }
+
+    /// In order of the ids.
+    pub fn slots(&self) -> impl Iterator<Item = usize> {
+        self.by_id.values().copied()
+    }
+
+    /// The slots of the tasks with nodes that want ticks, in order of the ids.
+    pub fn timed(&self) -> impl Iterator<Item = usize> {
+        self.timed.values().copied()
+    }
+
+    /// In order of the ids.
+    pub fn iter(&self) -> impl Iterator<Item = &Running> {
+        self.slots().map(|slot| &self.slots[slot])
+    }
+
+    /// In no particular order.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Running> {
+        self.slots.iter_mut().map(|(_, running)| running)
+    }
+
+    /// In order of the ids.
+    pub fn failed(&self) -> impl Iterator<Item = &Running> {
+        self.failed.values().map(|slot| &self.slots[*slot])
+    }
+
+    pub fn is_light(&self) -> bool {
+        self.heavy == 0
+    }
+}
+
+impl Index<usize> for Tasks {
+    type Output = Running;
+
+    fn index(&self, slot: usize) -> &Running {
+        &self.slots[slot]
+    }
+}
+
+impl IndexMut<usize> for Tasks {
+    fn index_mut(&mut self, slot: usize) -> &mut Running {
+        &mut self.slots[slot]
+    }
+}
