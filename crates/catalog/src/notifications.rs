@@ -3,7 +3,7 @@
 use crate::handlers::Terms;
 use crate::key::Key;
 use crate::outbox::{Dropped, New, OutboxLimits};
-use crate::{Catalog, MemberId, MemberStatus, Outcome, Published, Task};
+use crate::{Catalog, MemberId, Outcome, Published, Task};
 use alert::{
     AlertKey, DeliveryId, DropReason, HandlerSpec, Known, NO_SHARD, Offer, Sent, UnsettledAlerts, Verdict,
     Wake,
@@ -40,11 +40,9 @@ impl Catalog {
     /// A live member ends its own rejoin, however long that takes or the clocks jump. Events from its points must not follow
     /// the corrections, because receivers may ignore them as duplicates of its notifications.
     fn abandoned_rejoin(&self, now: Time) -> Option<MemberId> {
-        let is_live =
-            |id: MemberId| self.member(id).is_some_and(|member| member.status == MemberStatus::Alive);
         let mut rejoining = self.topics.rejoining.iter();
         rejoining
-            .find(|(id, until)| until.is_some_and(|until| until <= now) && !is_live(**id))
+            .find(|(id, until)| until.is_some_and(|until| until <= now) && !self.is_available(**id))
             .map(|(id, _)| *id)
     }
 

@@ -53,10 +53,16 @@ impl Engine {
     }
 
     /// The bytes that the definitions of a kind may take together.
-    pub(crate) fn memory_for(&self, share: Share) -> u64 {
+    fn memory_for(&self, share: Share) -> u64 {
         // A task that was accepted must be able to restart, also while memory is short.
         let plan = &self.options().memory;
         if share == Share::CompiledTasks { plan.max(share) } else { plan.limit(share) }
+    }
+
+    /// Whether definitions of `total` bytes still fit if `now` bytes replace `before` bytes. It spares numerous definitions
+    /// the listing for [`Self::check_memory`].
+    pub(crate) fn has_memory(&self, share: Share, total: usize, before: usize, now: usize) -> bool {
+        (total + now).saturating_sub(before) as u64 <= self.memory_for(share)
     }
 
     /// Rejects starts that would make the running tasks exceed their memory share.
@@ -70,8 +76,7 @@ impl Engine {
             now += task.bytes;
             before += router.task(&task.id).map_or(0, |running| running.bytes);
         }
-        if (router.task_bytes() + now).saturating_sub(before) as u64 <= self.memory_for(Share::CompiledTasks)
-        {
+        if self.has_memory(Share::CompiledTasks, router.task_bytes(), before, now) {
             return Ok(());
         }
         let running = router.tasks();

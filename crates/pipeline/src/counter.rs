@@ -1,11 +1,25 @@
 //! A counter of a node's statistics. It can include a count that many tasks share, so that a point which the task index keeps
 //! from all of them is counted once instead of once per task.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use model::Time;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// A count that only grows, and that counters can follow.
-pub(crate) type Shared = Arc<AtomicU64>;
+/// The points that have arrived for several tasks, whether or not they were given to them.
+#[derive(Debug)]
+pub(crate) struct Tally {
+    pub points: AtomicU64,
+    /// The clock of the last entry with a point that was kept from a task, whose filter would have dropped it.
+    pub skipped_at: AtomicI64,
+}
+
+impl Default for Tally {
+    fn default() -> Tally {
+        Tally { points: AtomicU64::new(0), skipped_at: AtomicI64::new(Time::MIN) }
+    }
+}
+
+pub(crate) type Shared = Arc<Tally>;
 
 #[derive(Debug, Default)]
 pub struct Counter {
@@ -17,7 +31,7 @@ pub struct Counter {
 impl Counter {
     pub fn get(&self) -> u64 {
         let followed = self.followed();
-        let growth = followed.iter().map(|(shared, start)| shared.load(Relaxed) - start);
+        let growth = followed.iter().map(|(shared, start)| shared.points.load(Relaxed) - start);
         growth.fold(self.own.load(Relaxed), u64::wrapping_add)
     }
 
@@ -37,15 +51,20 @@ impl Counter {
 
     /// Includes the growth of `shared` from now on.
     pub(crate) fn follow(&self, shared: &Shared) {
-        self.followed().push((shared.clone(), shared.load(Relaxed)));
+        self.followed().push((shared.clone(), shared.points.load(Relaxed)));
     }
 
     /// Stops following `shared`, and keeps its growth so far.
     pub(crate) fn unfollow(&self, shared: &Shared) {
         let mut followed = self.followed();
         if let Some(at) = followed.iter().position(|(one, _)| Arc::ptr_eq(one, shared)) {
-            self.add(shared.load(Relaxed) - followed.swap_remove(at).1);
+            self.add(shared.points.load(Relaxed) - followed.swap_remove(at).1);
         }
+    }
+
+    /// The latest [`Tally::skipped_at`] of the counts that it follows.
+    pub(crate) fn skipped_at(&self) -> Option<Time> {
+        self.followed().iter().map(|(shared, _)| shared.skipped_at.load(Relaxed)).max()
     }
 
     fn followed(&self) -> MutexGuard<'_, Vec<(Shared, u64)>> {

@@ -40,8 +40,9 @@ impl Health {
         }
     }
 
-    pub fn verdict(&self) -> Verdict {
-        match (self.succeeded.load(Relaxed), self.failed.load(Relaxed)) {
+    /// `skipped_at` counts as a success: the clock of the last point that the node would have dropped without an error.
+    pub(crate) fn verdict(&self, skipped_at: Option<Time>) -> Verdict {
+        match (self.succeeded.load(Relaxed).max(skipped_at.unwrap_or(NEVER)), self.failed.load(Relaxed)) {
             (NEVER, NEVER) => Verdict::Unknown,
             (NEVER, _) => Verdict::Failing,
             (succeeded, failed) if failed.saturating_sub(succeeded) > GRACE => Verdict::Failing,
@@ -66,7 +67,7 @@ mod tests {
             (1, 0, 4 + GRACE, Verdict::Working),
         ] {
             health.record(points, errors, now);
-            assert_eq!(health.verdict(), expected, "at {now}");
+            assert_eq!(health.verdict(None), expected, "at {now}");
         }
     }
 }

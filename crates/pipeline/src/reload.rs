@@ -167,7 +167,7 @@ impl Shard {
         new.account = take(&mut old.account).unmeasured();
         self.saved.task_changed(&new.task.id);
         self.release(old);
-        self.due = self.next_due();
+        self.due = self.due.min(self.tasks[at].due());
     }
 }
 

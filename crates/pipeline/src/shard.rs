@@ -18,7 +18,6 @@ use crate::node::{AnyNode, Effects, Log};
 use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::task::{Failure, PANICKED, Restored, Task};
-use crate::task_index::required_tags;
 use crate::view::Views;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
@@ -120,10 +119,11 @@ impl Shard {
             Some(operator) => (self.use_space(&operator.by_in, ttl), self.use_space(&operator.by_out, ttl)),
         });
         let spaces: Vec<(usize, usize)> = spaces.collect();
-        let (filters, is_indexed) =
-            (task.sources.iter().map(|s| s.filter.as_ref()), required_tags(&task).is_some());
-        let views =
-            filters.map(|filter| self.views.add(&task.placement, filter, &task.zone, is_indexed)).collect();
+        let views = task.sources.iter().enumerate().map(|(at, source)| {
+            let required = task.required_tags.as_ref().map(|required| &required[at]);
+            self.views.add(&task.placement, source.filter.as_ref(), &task.zone, required)
+        });
+        let views = views.collect();
         let states: Vec<Option<Box<dyn AnyStates>>> =
             task.operators.iter().map(|o| o.as_ref().map(|o| AnyNode::states(&*o.node))).collect();
         let due = |node: &usize| states[*node].as_ref().map_or(Time::MAX, |states| states.due());

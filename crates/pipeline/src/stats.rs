@@ -2,7 +2,7 @@
 //! them while they run. They start at zero with the process and are not part of the state.
 
 use crate::counter::Counter;
-use crate::health::Health;
+use crate::health::{Health, Verdict};
 use crate::reasons::Reasons;
 use crate::recent::Recent;
 use model::Time;
@@ -37,6 +37,11 @@ impl NodeStats {
     pub fn new(counters: usize, shards: usize) -> NodeStats {
         let zeros = |n| (0..n).map(|_| AtomicU64::new(0)).collect();
         NodeStats { counters: zeros(counters), groups: zeros(shards), ..NodeStats::default() }
+    }
+
+    /// Whether the node fails on every point.
+    pub fn verdict(&self) -> Verdict {
+        self.health.verdict(self.collected.skipped_at())
     }
 
     /// Mean nanoseconds per message, of the sampled ones.

@@ -10,6 +10,7 @@ use crate::node::{AnyNode, Build, Demand, Server};
 use crate::partition::Placement;
 use crate::stats::NodeStats;
 use jiff::tz::TimeZone;
+use lambda::RequiredTags;
 use model::{Level, Name, Origin, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -65,6 +66,8 @@ pub struct Task {
     pub source_stats: Arc<NodeStats>,
     /// The `from` nodes below the source.
     pub sources: Vec<Source>,
+    /// For each source, if the task need not see points with other values of these tags.
+    pub(crate) required_tags: Option<Vec<RequiredTags>>,
     pub placement: Placement,
     /// Nanoseconds that its groups live after their last point, if its script sets this. 0 means forever.
     pub group_ttl: Option<i64>,
@@ -140,6 +143,7 @@ impl Task {
         let mut task = Task {
             source_stats: Arc::new(NodeStats::new(0, shards)),
             sources: Vec::new(),
+            required_tags: None,
             group_ttl: None,
             zone: None,
             memory_max: None,
@@ -161,6 +165,7 @@ impl Task {
         for (at, need) in needs {
             task.add_need(at, need)?;
         }
+        task.required_tags = required_tags(&task);
         Ok(task)
     }
 
@@ -252,6 +257,17 @@ impl Task {
     pub fn stats(&self, node: usize) -> &Arc<NodeStats> {
         self.operators[node].as_ref().map_or(&self.source_stats, |operator| &operator.stats)
     }
+}
+
+/// A `stats` node below the source counts all points in its state, so it must see them. The source's own count is shared by
+/// measurement, which fails if one `from` names a measurement that another one includes.
+fn required_tags(task: &Task) -> Option<Vec<RequiredTags>> {
+    let is_named = task.sources.first()?.measurement.is_some();
+    let is_uniform = task.sources.iter().all(|source| source.measurement.is_some() == is_named);
+    if !is_uniform || !task.graph.nodes[0].taps.is_empty() {
+        return None;
+    }
+    task.sources.iter().map(|source| source.filter.as_ref()?.required_tags()).collect()
 }
 
 /// True for a window that keeps its points, because it sends a point on with each of its batches.

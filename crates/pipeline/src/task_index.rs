@@ -1,5 +1,5 @@
 //! Finds the `from` nodes that need the points of an entry, by measurement and by the tag values that their `where` requires.
-//! A point thus costs nothing in the tasks that it does not match. Adding or removing a task changes only that task's part.
+//! A point thus costs nothing in the tasks that it does not match.
 
 #[cfg(test)]
 mod tests;
@@ -10,7 +10,6 @@ use crate::stats::NodeStats;
 use crate::task::Task;
 use crate::view::{Arrived, Candidates};
 use hashbrown::HashMap;
-use lambda::RequiredTags;
 use model::{Name, Origin, SeriesTable, TagSet, Time};
 use slab::Slab;
 use std::collections::BTreeMap;
@@ -58,8 +57,6 @@ struct Partition {
     routes: Vec<u32>,
     /// Points of this shard that have arrived, whatever their tags.
     arrived: Shared,
-    /// The clock of the last entry with a point that had all keys.
-    decided_at: Option<Time>,
 }
 
 /// Where the points of a series go: the number of a list plus [`FIRST_LIST`], or one of the other constants.
@@ -100,31 +97,20 @@ impl Drop for Arrivals {
     }
 }
 
-/// The required tags of each source, if the task need not see other points at all. A `stats` node below the source counts all
-/// points in its state, and so does the source itself if one `from` names a measurement that another one includes.
-pub(crate) fn required_tags(task: &Task) -> Option<Vec<RequiredTags>> {
-    let is_named = task.sources.first()?.measurement.is_some();
-    let is_uniform = task.sources.iter().all(|source| source.measurement.is_some() == is_named);
-    if !is_uniform || !task.graph.nodes[0].taps.is_empty() {
-        return None;
-    }
-    task.sources.iter().map(|source| source.filter.as_ref()?.required_tags()).collect()
-}
-
 impl TaskIndex {
     pub fn new(shard: u32, shards: u32) -> TaskIndex {
         TaskIndex { shard, shards, origins: HashMap::new(), wildcards: 0 }
     }
 
-    /// Adds the sources of a task. If it has [`required_tags`], the result counts the points that reach them.
+    /// Adds the sources of a task. If it has [`Task::required_tags`], the result counts the points that reach them.
     pub fn add(&mut self, task: &Task, slot: usize) -> Vec<Arrivals> {
-        let (required, mut arrivals) = (required_tags(task), Vec::new());
+        let (required, mut arrivals) = (task.required_tags.as_ref(), Vec::new());
         for (origin, sources) in self.origins_of(task) {
             self.wildcards += usize::from(origin.name.is_empty() && !self.origins.contains_key(&origin));
             let readers = self.origins.entry(origin).or_default();
             for &source in &sources {
                 let reader = (task.id.clone(), source);
-                let Some(required) = &required else {
+                let Some(required) = required else {
                     readers.unfiltered.insert(reader, slot);
                     continue;
                 };
@@ -146,13 +132,12 @@ impl TaskIndex {
 
     /// Removes the sources of a task, if it has any here.
     pub fn remove(&mut self, task: &Task) {
-        let required = required_tags(task);
         for (origin, sources) in self.origins_of(task) {
             let Some(readers) = self.origins.get_mut(&origin) else { continue };
             for source in sources {
                 let reader = (task.id.clone(), source);
                 readers.unfiltered.remove(&reader);
-                if let Some(tags) = required.as_ref().map(|required| &required[source].tags)
+                if let Some(tags) = task.required_tags.as_ref().map(|required| &required[source].tags)
                     && let Some(at) = readers.partition_of(task, tags)
                 {
                     readers.partitions[at].remove(tags, &reader);
@@ -239,7 +224,6 @@ impl Partition {
             lists: Slab::new(),
             routes: Vec::new(),
             arrived: Shared::default(),
-            decided_at: None,
         }
     }
 
@@ -307,11 +291,12 @@ impl Partition {
             }
             arrived += 1;
         }
-        self.arrived.fetch_add(arrived, Relaxed);
-        let is_any_decided = arrived > undecided.len() as u64;
-        self.decided_at = if is_any_decided { Some(now) } else { self.decided_at };
-        let decided_before = self.decided_at.filter(|_| !is_any_decided);
-        let candidates = |rows| Candidates { rows, arrived, has_tags: undecided.is_empty(), decided_before };
+        self.arrived.points.fetch_add(arrived, Relaxed);
+        let own = if self.lists.len() == 1 { matched.len() } else { 0 };
+        if arrived > (undecided.len() + own) as u64 {
+            self.arrived.skipped_at.store(now, Relaxed);
+        }
+        let candidates = |rows| Candidates { rows, arrived, has_tags: undecided.is_empty() };
         matched.sort_unstable();
         let rows_of = |matches: &[(usize, u32)]| matches.iter().map(|&(_, row)| row).collect::<Vec<u32>>();
         if undecided.is_empty() {

@@ -7,8 +7,8 @@ use crate::memory::Allowance;
 use crate::partition::Placement;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
-use lambda::{Binding, Env, Errors, Input, Lambda, State, States};
-use model::{Field, Name, OriginColumn, Rows, SeriesTable, SourceRun, TagColumn, Time};
+use lambda::{Binding, Env, Errors, Input, Lambda, RequiredTags, State, States};
+use model::{Field, Name, OriginColumn, Rows, SeriesTable, SourceRun, TagColumn};
 use slab::Slab;
 use std::sync::Arc;
 
@@ -61,8 +61,6 @@ pub struct Candidates {
     pub arrived: u64,
     /// All rows have the tags that the filter requires.
     pub has_tags: bool,
-    /// If no point of the run has tags of these names: the clock of the last entry in which one had.
-    pub decided_before: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -120,18 +118,18 @@ impl States for Stateless<'_> {
 }
 
 impl Views {
-    /// The number of the view with these conditions, which has one more user now.
+    /// The number of the view with these conditions, which has one more user now. `required` is set for an indexed task.
     pub fn add(
         &mut self,
         placement: &Placement,
         filter: Option<&Arc<Lambda>>,
         zone: &Option<TimeZone>,
-        is_indexed: bool,
+        required: Option<&RequiredTags>,
     ) -> usize {
         let text = filter.map(|filter| format!("{filter} in {zone:?}"));
-        let conditions = Conditions { placement: placement.clone(), filter: text, is_indexed };
+        let conditions =
+            Conditions { placement: placement.clone(), filter: text, is_indexed: required.is_some() };
         let number = *self.numbers.entry(conditions.clone()).or_insert_with(|| {
-            let required = filter.and_then(|filter| filter.required_tags());
             self.views.insert(View {
                 conditions,
                 filter: filter.cloned(),

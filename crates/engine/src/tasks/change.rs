@@ -139,7 +139,7 @@ impl Engine {
         let catalog = self.catalog();
         let templates = || catalog.templates().map(|template| (&template.id, template.script.len()));
         let total = catalog.task_bytes() + templates().map(|(_, bytes)| bytes).sum::<usize>();
-        if (total + now).saturating_sub(before) as u64 <= self.memory_for(limits::Share::Scripts) {
+        if self.has_memory(limits::Share::Scripts, total, before, now) {
             return Ok(());
         }
         let tasks = catalog.tasks().map(|task| (&task.id, task.bytes()));

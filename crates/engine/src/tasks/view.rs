@@ -261,7 +261,7 @@ impl Engine {
         let throughput = running.as_ref().map_or(0.0, |running| self.host.throughput.of(running));
         let failed = running.as_ref().and_then(|running| running.failure());
         let failing_node = running.as_ref().and_then(|running| {
-            (0..running.names.len()).find(|node| running.stats(*node).health.verdict() == Verdict::Failing)
+            (0..running.names.len()).find(|node| running.stats(*node).verdict() == Verdict::Failing)
         });
         let (functions, missing, lost, built) = (self.functions(), Vec::new(), Vec::new(), OnceLock::new());
         let mut view = TaskView {

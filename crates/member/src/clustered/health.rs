@@ -233,8 +233,7 @@ impl Member {
                 return false;
             };
             // Nobody can catch up with a shard that has no quorum, and the other shards need this member.
-            let has_quorum =
-                has_majority(&place.voters, |id| self.status_of(id) == Some(MemberStatus::Alive));
+            let has_quorum = has_majority(&place.voters, |id| self.catalog().is_available(id));
             self.replica(*shard)
                 .is_some_and(|replica| is_isolated || !has_quorum || replica.group.status().has_caught_up)
         };

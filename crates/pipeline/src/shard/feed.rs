@@ -12,6 +12,7 @@ use crate::task_index::Wanted;
 use crate::view::{Arrived, Surroundings, groups_of};
 use lambda::Env;
 use model::{Entry, Identity, SeriesTable, Time};
+use std::collections::BTreeSet;
 
 /// One entry in this many is timed.
 const TIMED_EVERY: u64 = 16;
@@ -123,7 +124,7 @@ impl Shard {
         let task = running.task.clone();
         let mut pieces = Pieces::new(task.sources.len(), task.multiplies);
         // Each run counts once for the source, however many of its `from` nodes want it.
-        let (mut came, mut counted) = (0, vec![false; arrived.len()]);
+        let (mut came, mut counted) = (0, BTreeSet::new());
         for of_source in wanted.chunk_by(|a, b| a.source == b.source) {
             let number = of_source[0].source;
             let source = &task.sources[number];
@@ -140,15 +141,11 @@ impl Shard {
             let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
             for &Wanted { run, ref candidates, .. } in of_source {
                 let candidates = candidates.as_deref();
-                if let Some(clock) = candidates.and_then(|candidates| candidates.decided_before) {
-                    // The filter would have worked on points that the index kept from it.
-                    operator.stats.health.record(1, 0, clock);
-                }
                 let selected =
                     arrived[run].select(running.views[number], &mut self.views, candidates, &around);
                 dropped += selected.arrived - selected.rows.len() as u64;
                 passed += selected.rows.len() as u64;
-                if !std::mem::replace(&mut counted[run], true) {
+                if task.sources.len() == 1 || counted.insert(run) {
                     came += selected.arrived;
                 }
                 failed.0 += selected.failed.0;

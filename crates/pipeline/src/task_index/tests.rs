@@ -1,7 +1,7 @@
 //! A task gives the same results and statistics with the index as without, and other tasks' points cost it nothing.
 
-use super::required_tags;
 use crate::fixture::{named_task, task};
+use crate::health::Verdict;
 use crate::task::Restored;
 use crate::{Effects, Shard, Task};
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet};
@@ -75,11 +75,10 @@ fn random_entry(chance: &Chance, clock: i64) -> Entry {
     Entry { clock, runs: (0..).zip(["m", "n"]).map(run).collect(), ..Entry::default() }
 }
 
-fn statistics(task: &Task) -> Vec<String> {
+fn statistics(task: &Task) -> Vec<[u64; 3]> {
     let of_node = |node: usize| {
         let stats = task.stats(node);
-        let is_failing = stats.health.verdict() == crate::health::Verdict::Failing;
-        format!("{:?} {is_failing}", [stats.collected.get(), stats.emitted.get(), stats.errors.load(Relaxed)])
+        [stats.collected.get(), stats.emitted.get(), stats.errors.load(Relaxed)]
     };
     (0..task.names.len()).map(of_node).collect()
 }
@@ -102,7 +101,7 @@ fn the_index_changes_neither_events_nor_statistics() {
                 {
                     let script = script.replace("lambda: F", &format!("lambda: {prefix}{filter}"));
                     let task = named_task(&id, &script, shards as usize);
-                    assert_eq!(required_tags(&task).is_some(), is_indexed, "{script}");
+                    assert_eq!(task.required_tags.is_some(), is_indexed, "{script}");
                     start(shard, &task);
                 }
             }
@@ -129,7 +128,7 @@ fn a_task_that_counts_all_points_or_may_fail_on_them_is_not_indexed() {
         "stream|from().where(lambda: \"s\" == 'a')\nstream|stats(1s)",
         "stream|from().where(lambda: \"s\" == 'a')\nstream|from().measurement('m').where(lambda: \"s\" == 'a')",
     ] {
-        assert_eq!(required_tags(&task(script)), None, "{script}");
+        assert_eq!(task(script).required_tags, None, "{script}");
     }
 }
 
@@ -160,4 +159,25 @@ fn a_point_runs_only_the_task_that_it_matches_however_many_there_are() {
                 .all(|task| task.stats(0).collected.get() == 10 && task.stats(1).collected.get() == 10)
         );
     }
+}
+
+#[test]
+fn points_that_the_index_skips_show_that_a_filter_works() {
+    let verdict = |filter: &str, services: &[&str]| {
+        let task = task(&format!("stream|from().where(lambda: {filter})"));
+        let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
+        start(&mut shard, &task);
+        for (at, service) in (0..).zip(services) {
+            let tags = TagSet::new(Some(("s", *service)).filter(|_| !service.is_empty()));
+            let (new_series, runs) =
+                (vec![Series { origin: origin("m"), tags }], vec![run_of("m", vec![at], 1, 0)]);
+            let entry = Entry { clock: at.into(), first_series: at, new_series, runs };
+            shard.apply(at.into(), entry, &mut Effects::default());
+        }
+        task.stats(1).verdict()
+    };
+    assert_eq!(verdict(r#""s" == 'a'"#, &[""]), Verdict::Failing);
+    assert_eq!(verdict(r#""s" == 'a'"#, &["", "b"]), Verdict::Working);
+    assert_eq!(verdict(r#""s" == 'a'"#, &["b", ""]), Verdict::Working);
+    assert_eq!(verdict(r#""s" == 'a' AND "absent" > 1"#, &["a", "a"]), Verdict::Failing);
 }
