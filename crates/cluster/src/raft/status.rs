@@ -98,6 +98,11 @@ impl Status {
     pub fn confirmed_leader(&self) -> Option<MemberId> {
         self.leader.filter(|_| self.silence.is_none_or(|silence| silence <= self.silence_max))
     }
+
+    /// The leader, unless this replica has stopped or waits for disk space: it then keeps its last view.
+    pub fn known_leader(&self) -> Option<MemberId> {
+        self.leader.filter(|_| self.fatal.is_none() && self.stalled.is_none())
+    }
 }
 
 impl Group {

@@ -344,3 +344,24 @@ fn a_firing_alert_resolves_after_its_shard_restarted_empty() {
         story.close().await;
     });
 }
+
+#[test]
+fn a_member_with_a_full_disk_forwards_writes_for_the_shards_that_it_led() {
+    super::scene(async || {
+        let (story, clients) = open().await;
+        let full = until_async("a shard leader that does not lead the control group", async || {
+            let control = leader(&clients, None).await?;
+            let of_shards = join_all((0..SHARDS as usize).map(|shard| leader(&clients, Some(shard)))).await;
+            of_shards.into_iter().flatten().find(|client| client.id != control.id)
+        })
+        .await;
+        let others: Vec<Client> = clients.iter().filter(|client| client.id != full.id).cloned().collect();
+        full.set_disk_full(true);
+        for shard in 0..SHARDS as usize {
+            until_async("a new leader", async || leader(&others, Some(shard)).await).await;
+        }
+        probe(&full).await.unwrap();
+        full.set_disk_full(false);
+        story.close().await;
+    });
+}

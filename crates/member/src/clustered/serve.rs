@@ -182,7 +182,7 @@ impl Member {
     fn ingest(&self, number: u64, frames: Frames) -> Result<BoxStream<'static, Bytes>, String> {
         let replica = self.replica_of(number).ok_or_else(|| not_leading(None))?;
         if !replica.intake.accepts_points() {
-            let leader = replica.group.status().leader.filter(|leader| *leader != self.me());
+            let leader = replica.group.status().known_leader().filter(|leader| *leader != self.me());
             return Err(not_leading(leader));
         }
         let (acks, outgoing) = mpsc::channel(ACKS_MAX);

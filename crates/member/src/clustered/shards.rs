@@ -244,8 +244,7 @@ impl Member {
 
     /// The shard's leader, if the local replica knows one other than `leader`.
     pub fn replaced(&self, shard: u32, leader: MemberId) -> Option<MemberId> {
-        let status = self.replica(shard)?.group.status();
-        status.leader.filter(|now| *now != leader && status.fatal.is_none())
+        self.replica(shard)?.group.status().known_leader().filter(|now| *now != leader)
     }
 
     /// Explains to a client why a write to the shard timed out.
@@ -274,11 +273,8 @@ impl Member {
     /// members that hold a replica, since they can supply a hint.
     pub fn leader_of(&self, shard: u32, hint: Option<MemberId>) -> Option<MemberId> {
         static TURN: AtomicUsize = AtomicUsize::new(0);
-        let own = self.replica(shard).and_then(|replica| {
-            // A replica that has stopped keeps its last view.
-            let status = Some(replica.group.status()).filter(|status| status.fatal.is_none())?;
-            status.leader.filter(|leader| *leader == self.me() || self.is_seen(*leader))
-        });
+        let own = self.replica(shard).and_then(|replica| replica.group.status().known_leader());
+        let own = own.filter(|leader| self.is_seen(*leader));
         let hint = hint.filter(|id| *id != self.me() && self.is_seen(*id));
         own.or(hint).or_else(|| {
             let catalog = self.catalog();
