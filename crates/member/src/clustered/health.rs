@@ -47,14 +47,20 @@ impl Member {
             replicas.iter().filter(|replica| test(replica)).map(|replica| replica.shard).collect()
         };
         let relayed = |id| Some((id, self.carrier.via(id)?));
-        Report {
+        let mut report = Report {
             accepting: shards(&|replica| self.accepts_points(replica)),
             catching_up: shards(&|replica| !replica.group.status().has_caught_up),
             empty: shards(&|replica| replica.group.status().last_index.is_none()),
             disk_failure: self.disk_failure(),
             isolated: *self.isolated.borrow(),
             relays: self.probed_peers().into_iter().filter_map(relayed).collect(),
-        }
+        };
+        // A replica is closed for a while after a start or a reset, although its group counts on it.
+        let is_closed = |(shard, place): &(u32, &ShardPlace)| {
+            place.voters.contains(&self.me()) && replicas.iter().all(|replica| replica.shard != *shard)
+        };
+        report.catching_up.extend(self.catalog().places().filter(is_closed).map(|(shard, _)| shard));
+        report
     }
 
     fn accepts_points(&self, replica: &GroupReplica) -> bool {
