@@ -385,7 +385,7 @@ async fn a_machine_that_waits_is_dropped_when_its_group_stops() {
     group.propose(proposal("applied")).await.unwrap();
     let _closed = notes.gate.lock().await;
     let _waiting = group.propose(proposal("waits"));
-    until(&group, |status| status.commit_index > status.applied_index).await;
+    test_support::until("the commit", || group.status().commit_index > group.applied()).await;
     let stopped = tokio::time::timeout(LIMIT, group.stop_and_drop_machine()).await;
     stopped.expect("the group stops although its machine waits");
     assert_eq!(Arc::strong_count(&notes.gate), 1, "the machine can no longer save anything");
