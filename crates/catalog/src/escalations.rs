@@ -80,9 +80,13 @@ impl Catalog {
         if known.is_some_and(|known| known.level == state.level) {
             return Fate::Nothing;
         }
-        // The other topic may have a later state from an isolated member, which this one corrects.
-        let later = known
-            .filter(|known| self.has_reconciler() && known.level != Level::Ok && known.time > state.time);
+        // The other topic may have a later state from an isolated member, which this one corrects. A recovery is wrong only
+        // if no backfilled point confirms it, so it stands until the rejoin ends.
+        let sent = self.topics.get(&to.topic).map(|topic| topic.log.of(id)).unwrap_or_default();
+        let is_unconfirmed = self.topics.rejoining.is_empty() && sent.iter().any(|sent| sent.isolated);
+        let later = known.filter(|known| {
+            self.has_reconciler() && (known.level != Level::Ok || is_unconfirmed) && known.time > state.time
+        });
         let time = later.map_or(state.time, |later| later.time.saturating_add(1));
         Fate::Escalated(Box::new(Event {
             topics: vec![to.topic.clone()],

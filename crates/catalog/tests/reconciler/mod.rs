@@ -324,6 +324,28 @@ fn a_receiver_is_uncertain_when_two_sides_reached_the_same_level_in_different_wa
 }
 
 #[test]
+fn an_escalation_is_later_than_the_recovery_that_an_isolated_member_has_sent() {
+    let mut world = World::new(OutboxLimits::default());
+    world.step(&point(Critical));
+    let side = &mut world.cluster;
+    let firing = side.member.catalog.topic("cpu").unwrap().events(Critical).next().unwrap().clone();
+    let (fork, time) = (side.member.catalog.applied(), firing.time + 1);
+    let state = model::EventState { level: Ok, time, ..(*firing).clone() };
+    let identity = model::Identity { shard: alert::NO_SHARD, index: fork + 1, sequence: 0 };
+    let event = catalog::received::event(state, Critical, model::TagSet::empty(), Vec::new());
+    let (handler, index, event) = ("p".into(), fork + 1, model::Event { identity, ..event }.into());
+    let sent =
+        vec![alert::Sent { handler, level: Ok, time, at: 0, index, member: 2, isolated: false, history: 1 }];
+    let alerts = vec![catalog::rejoin::Merged { topic: "boss".into(), event, sent, deadline: None }];
+    side.apply(catalog::Command::Merge { member: 2, fork, alerts });
+    side.apply(catalog::Command::EndRejoin { member: 2, now: time, limits: OutboxLimits::default() });
+    side.run_timers(time + 60 * SECOND);
+    let escalated = side.member.catalog.deliveries().filter(|one| &*one.topic == "boss");
+    let escalated: Vec<_> = escalated.map(|one| (one.event.state.level, one.event.state.time)).collect();
+    assert_eq!(escalated, [(Critical, time + 1)]);
+}
+
+#[test]
 fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
     let mut world = World::new(OutboxLimits::default());
     ["a", "b"].iter().for_each(|host| world.step(&Step::Point { host, level: Critical, isolated: false }));
