@@ -11,7 +11,7 @@ use std::fs;
 use std::sync::Arc;
 use store::DataDir;
 use tempfile::TempDir;
-use test_support::{LIMIT, until};
+use test_support::{LIMIT, until, until_async};
 
 const TEMPLATE: &str = "var level = 90\nstream|from().measurement('cpu')|alert().crit(lambda: \"v\" > level)";
 const OF_TEMPLATE: &str = "template-id: limits\ndbrps:\n  - db: telegraf\n    rp: autogen\nvars:\n  level:\n    type: int\n    value: 70\n";
@@ -37,6 +37,8 @@ impl Member {
         change(&mut options);
         let data_dir = DataDir::open(&data).expect("a data directory");
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
+        // Otherwise it reconciles in the background, and may start a task that another member has just loaded once more.
+        until_async("an up-to-date catalog", async || engine.ready().await.is_ok()).await;
         engine.reconcile().await;
         let load_dir = LoadDir::new(files.path().to_owned());
         Member { jobs: jobs::Jobs::start(&engine).await, engine, files, load_dir }
