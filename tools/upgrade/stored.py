@@ -173,7 +173,8 @@ class Installation:
                     time.sleep(POLL_SECONDS)
                 report += found[:3]
             if report:
-                raise Failure("\n".join([f"stage {stage['name']} differs:", *report]))
+                logs = [f"{server.name}:\n{server.log_tail()}" for server in self.servers]
+                raise Failure("\n".join([f"stage {stage['name']} differs:", *report, *logs]))
             previous = stage["expected"]
 
     def compare(self, stage: dict[str, Any], probe: str) -> list[str]:

@@ -1,15 +1,17 @@
 //! Orders the entries of a shard's log and proposes them. The intake is closed while another member leads the shard.
 
 use crate::journal::{Journal, Proposed};
-use cluster::raft::Proposal;
+use cluster::raft::{Proposal, ProposeError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, ready};
+use limits::Backoff;
 use model::{Entry, Series, Time};
 use parking_lot::{Mutex, MutexGuard};
+use pipeline::node::Answer;
 use shard::clock::Clock;
 use shard::definition::Run;
 use shard::directory::Directory;
-use shard::entry::{Other, kind};
+use shard::entry::{Answered, Other, kind};
 use shard::recovery::Led;
 use shard::sequencer::Sequencer;
 use std::collections::BTreeMap;
@@ -17,6 +19,8 @@ use std::sync::Arc;
 
 /// Maximum nanoseconds by which a write's clock may be ahead of the local clock. Later times are clamped.
 const CLOCK_SKEW_MAX: Time = 1_000_000_000;
+
+const RESPONSE_BACKOFF: Backoff = Backoff::millis(10, 500);
 
 /// Resolves when a write is committed.
 pub type Pending = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
@@ -132,6 +136,20 @@ impl Intake {
         })
     }
 
+    /// Logs the response to a call. Only the next leader would repeat the call, so a refusal (an expired lease, a leadership
+    /// transfer that may fail, a full disk) is retried for as long as the intake is open.
+    pub async fn log_response(&self, answer: &Answer) -> Result<(), ProposeError> {
+        let mut backoff = RESPONSE_BACKOFF;
+        loop {
+            let proposed =
+                self.propose_other(|clock| Other::Answered(Answered { clock, answer: answer.clone() }));
+            match proposed.ok_or(ProposeError::NotLeader { leader: None })?.await {
+                Err(ProposeError::Retry(_)) => tokio::time::sleep(backoff.fail()).await,
+                logged => return logged.map(drop),
+            }
+        }
+    }
+
     /// Opens a session for a sender. `None` unless this member leads and accepts points.
     pub fn session(&self) -> Option<Session> {
         let open = self.open.lock();
@@ -240,7 +258,7 @@ impl Open {
 mod tests {
     use super::*;
     use bytes::Bytes;
-    use cluster::raft::{EntryId, ProposeError};
+    use cluster::raft::EntryId;
     use model::{Origin, TagSet};
     use shard::entry::{Chain, HEADER, Header};
     use shard::taken::Taken;
@@ -306,6 +324,24 @@ mod tests {
             known += model::codec::decode(&proposal.bytes[HEADER..], known).unwrap().new_series.len() as u32;
         }
         assert_eq!((entries.len(), known), (2, 1));
+    }
+
+    #[tokio::test]
+    async fn a_refused_response_is_retried_while_the_intake_is_open() {
+        for stays_leader in [true, false] {
+            let log = Arc::new(TestLog { is_full: true.into(), ..TestLog::default() });
+            let intake = open(&log);
+            let answer =
+                Answer { task: "t".into(), node: "n".into(), call: (1, 0), last: true, bytes: vec![] };
+            let mut logging = std::pin::pin!(intake.log_response(&answer));
+            assert!(futures::poll!(&mut logging).is_pending());
+            log.is_full.store(false, Relaxed);
+            if !stays_leader {
+                intake.close();
+            }
+            assert_eq!(logging.await.is_ok(), stays_leader);
+            assert_eq!(log.entries.lock().len(), usize::from(stays_leader));
+        }
     }
 
     #[test]

@@ -1,9 +1,11 @@
 //! Logs responses to calls, and the reloaded content of sideload sources, in the shards that this member leads.
 
 use super::Host;
+use crate::replica::Replica;
 use limits::{Failure, transient};
 use pipeline::node::Answer;
 use shard::entry::{Answered, Other};
+use std::sync::Arc;
 
 impl Host {
     /// Reloads the sideload sources of the shards that this member leads.
@@ -28,7 +30,7 @@ impl Host {
                 for shard in self.led() {
                     let (task, node, bytes) = (task.id.clone(), sideload.node.clone(), content.clone());
                     let answer = Answer { task, node, call: (0, 0), last: true, bytes };
-                    if let Err(why) = self.log_response(shard, answer).await {
+                    if let Err(why) = self.log_source(shard, answer).await {
                         let context = format!("shard {shard} did not accept the content of a source");
                         failed.get_or_insert(why.context(context));
                     }
@@ -38,14 +40,26 @@ impl Host {
         failed.map_or(Ok(()), Err)
     }
 
+    /// Makes one attempt, because a client waits for the result.
+    async fn log_source(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
+        self.restored_replica(shard)
+            .await?
+            .log_other(|clock| Other::Answered(Answered { clock, answer }))
+            .await
+    }
+
     /// Logs the response to an external call in a shard that this member leads.
     pub async fn log_response(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
+        self.restored_replica(shard).await?.intake.log_response(&answer).await.map_err(Failure::transient)
+    }
+
+    async fn restored_replica(&self, shard: u32) -> Result<Arc<Replica>, Failure> {
         let replica =
             self.replica(shard).ok_or_else(|| transient!("this member has no replica of the shard"))?;
         if !replica.intake.is_open() {
             // A new leader repeats the open calls while it restores the shard, and holds this until its intake is open.
             drop(replica.hold_checkpoints().await);
         }
-        replica.log_other(|clock| Other::Answered(Answered { clock, answer })).await
+        Ok(replica)
     }
 }
