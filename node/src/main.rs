@@ -9,6 +9,7 @@ mod open_files;
 mod options;
 mod pidfile;
 mod ports;
+mod predecessor;
 mod repeat_filter;
 mod run;
 mod scalers;

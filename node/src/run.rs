@@ -3,7 +3,7 @@
 use crate::cpu_profile::ProfileFile;
 use crate::pidfile::Pidfile;
 use crate::signals::Stops;
-use crate::{logging, options, ports};
+use crate::{logging, options, ports, predecessor};
 use api::load_dir::LoadDir;
 use config::{Config, Loaded};
 use engine::Engine;
@@ -134,15 +134,16 @@ async fn serve(
     };
     let stops = Stops::new(reload, stopping);
     let mut stops = stops.map_err(|error| format!("cannot install signal handlers: {error}"))?;
-    let mut listener = api::bind(&config.http.bind_address, "http").await?.with_tls(tls);
+    let mut listener = predecessor::bind(&config.http.bind_address, "http").await?.with_tls(tls);
     // Whoever gets here is the only server: the file of another one that runs stays.
     let _pidfile = pidfile.as_deref().map(Pidfile::write).transpose()?;
     if config.opentelemetry.enabled {
         let address = &config.opentelemetry.bind_address;
-        listener = listener.with_opentelemetry(api::bind(address, "opentelemetry").await?);
+        listener = listener.with_opentelemetry(predecessor::bind(address, "opentelemetry").await?);
         tracing::info!(address, "listening for OpenTelemetry over gRPC");
     }
-    let (engine, server) = open(config, disabled)?;
+    let data_dir = predecessor::open_data_dir(Path::new(&config.data_dir)).await?;
+    let (engine, server) = open(config, data_dir, disabled)?;
     let database = &config.storage.boltdb;
     if engine.catalog().tasks().next().is_none() && Path::new(database).exists() {
         tracing::info!(
@@ -276,9 +277,11 @@ fn id(data_dir: &DataDir, name: &str) -> Result<String, String> {
     data_dir.read_or_create(name, &fresh).map_err(|error| error.to_string())
 }
 
-fn open(config: &Config, disabled: &str) -> Result<(Arc<Engine>, pipeline::Server), String> {
-    let path = Path::new(&config.data_dir);
-    let data_dir = DataDir::open(path).map_err(|error| error.to_string())?;
+fn open(
+    config: &Config,
+    data_dir: DataDir,
+    disabled: &str,
+) -> Result<(Arc<Engine>, pipeline::Server), String> {
     let id = |name| id(&data_dir, name);
     let server = pipeline::Server {
         hostname: config.hostname.clone(),

@@ -172,6 +172,25 @@ fn a_second_server_is_told_what_is_in_its_way() {
 }
 
 #[test]
+fn a_server_waits_for_the_port_and_the_data_of_one_that_is_being_killed() {
+    let site = Site::new();
+    for port in [site.port(), test_support::free_port()] {
+        let previous = site.start();
+        let mut command = site.command(&["run"]);
+        command.env("KAPACITOR_HTTP_BIND_ADDRESS", format!("127.0.0.1:{port}"));
+        let mut next = command.stderr(std::process::Stdio::piped()).spawn().expect("kapacitord starts");
+        let log = std::io::BufReader::new(next.stderr.take().expect("a pipe"));
+        let mut log = std::io::BufRead::lines(log).map_while(Result::ok);
+        let has_waited = log.any(|line| line.contains("waiting for the previous server"));
+        previous.kill();
+        let has_started = log.any(|line| line.contains("msg=listening"));
+        next.kill().expect("it is ours");
+        next.wait().expect("it ends");
+        assert!(has_waited && has_started, "port {port}: {has_waited}, {has_started}");
+    }
+}
+
+#[test]
 fn what_is_wrong_with_the_configuration_is_said() {
     let site = Site::new();
     type Case<'a> = (&'a str, &'a [&'a str], &'a [(&'a str, &'a str)], &'a [&'a str]);

@@ -44,9 +44,10 @@ impl Listener {
 
 /// Binds an address: `:9092` for all interfaces (IPv4 too where the machine has both), `host:9092` for one. `table` is
 /// the table of the configuration that has the address.
-pub async fn bind(address: &str, table: &str) -> Result<Listener, String> {
+pub async fn bind(address: &str, table: &str) -> io::Result<Listener> {
     let listener = |api| Listener { api, tls: None, opentsdb: None, opentelemetry: None };
-    cluster::listen(address).await.map(listener).map_err(|error| explain(address, table, &error))
+    let explained = |error: io::Error| io::Error::new(error.kind(), explain(address, table, &error));
+    cluster::listen(address).await.map(listener).map_err(explained)
 }
 
 fn explain(address: &str, table: &str, error: &io::Error) -> String {

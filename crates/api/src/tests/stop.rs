@@ -29,7 +29,8 @@ async fn running_requests_are_finished() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_taken_port_is_told() {
     let server = Fixture::start(0).await;
-    let error = crate::bind(&server.address.to_string(), "http").await.expect_err("the port is taken");
+    let error =
+        crate::bind(&server.address.to_string(), "http").await.expect_err("the port is taken").to_string();
     let expected = format!("cannot listen on {}: ", server.address);
     assert!(error.starts_with(&expected) && error.contains("another process listens there"), "{error}");
     for address in [":x", "nonsense", ":99999"] {
