@@ -112,6 +112,7 @@ impl Reference {
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
         let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
         let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
+        let mut repeated: Vec<EventKey> = Vec::new();
         for (key, idempotency_key, event) in deliveries.iter().map(read) {
             let mut expected = self.events.get(&key).map(|event| event.parse::<Value>().expect("JSON"));
             let is_provisional = event["provisional"] == true;
@@ -126,7 +127,10 @@ impl Reference {
             let unknown = if key.2 == "OK" { "CRITICAL" } else { "OK" };
             let is_possible =
                 |(id, _, level): &EventKey| *id == key.0 && (previous == level || previous == unknown);
-            if let Some(expected) = expected.as_mut().filter(|_| provisional.iter().any(is_possible)) {
+            // What a member sent just before its isolation is not provisional, and shows only in that another repeats it.
+            let has_both_sides = provisional.iter().any(is_possible)
+                || !provisional.is_empty() && repeated.iter().any(is_possible);
+            if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 expected["previousLevel"] = previous.clone();
             }
             if let Some(expected) = expected.as_mut().filter(|_| found.contains_key(&key)) {
@@ -148,7 +152,8 @@ impl Reference {
             } else if is_wrong {
                 wrong.push(format!("the event {event} came instead of {expected:?}"));
             }
-            let before = found.insert(key, idempotency_key);
+            let before = found.insert(key.clone(), idempotency_key);
+            repeated.extend(before.map(|_| key));
             if before.is_some_and(|before| before != idempotency_key) || idempotency_key.is_empty() {
                 wrong.push(format!("{event} came under the keys {before:?} and {idempotency_key}"));
             }
