@@ -32,6 +32,7 @@ pub fn engine(
     options.log_bytes_max = farad.log_bytes_max.0;
     options.queue_bytes_max = usize::try_from(farad.queue_bytes_max.0).unwrap_or(usize::MAX);
     options.write_timeout = farad.write_timeout;
+    options.commit_window = farad.commit_window;
     options.future_limit = farad.future_limit;
     options.group_ttl = farad.group_ttl;
     options.group_memory_max = farad.group_memory_max.0;

@@ -131,9 +131,13 @@ fn refused_series_fire_and_are_resolved() {
     let mut hosts = 0..;
     until("the alert", || {
         let lines: String = hosts.by_ref().take(200).map(|host| format!("m,host=h{host} v=1 1\n")).collect();
-        server.write("db", "rp", &lines);
-        !operator.server.requests().is_empty()
+        let response = server.request("POST", "/kapacitor/v1/write?db=db&rp=rp", &lines);
+        let is_partial =
+            response.status == 400 && response.body.contains("partial write: series limit exceeded");
+        assert!(response.status == 204 || is_partial, "{}", response.body);
+        is_partial && !operator.server.requests().is_empty()
     });
+    assert!(server.request("GET", "/health", "").body.contains("refuses new series of database db"));
     operator.expect("series-refused:database=db", RESOLVED);
 }
 

@@ -60,6 +60,8 @@ pub mod kind {
     pub const FORCE_VOTER: u32 = 28;
     /// Asks for the address at which an InfluxDB reaches a member.
     pub const SUBSCRIPTION_ADDRESS: u32 = 29;
+    /// Asks for a member's warnings about series and groups.
+    pub const CARDINALITY: u32 = 30;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

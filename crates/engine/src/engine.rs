@@ -2,6 +2,7 @@
 
 use crate::builders::Builders;
 use crate::ending::Ending;
+use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
 use crate::unread::Unread;
@@ -10,6 +11,7 @@ use handler::Deliverer;
 use limits::Failure;
 use member::clustered::Member;
 use member::host::Host;
+use member::host::queries::GetCardinality;
 use member::membership::Membership;
 use member::options::Options;
 use parking_lot::{Mutex, RwLockReadGuard};
@@ -27,6 +29,9 @@ const REPORTS_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// Maximum time allowed at shutdown for the queued calls of nodes.
 const CALLS_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The cluster version from which members serve [`GetCardinality`].
+const CARDINALITY_VERSION: u32 = 3;
+
 pub struct Engine {
     /// For background tasks, which must not keep the engine alive.
     pub(crate) weak: Weak<Engine>,
@@ -36,6 +41,7 @@ pub struct Engine {
     pub(crate) cluster: Option<Arc<Member>>,
     pub deliverer: Deliverer,
     pub(crate) builders: Builders,
+    pub(crate) group_commit: Arc<GroupCommit>,
     /// Serialises task changes.
     pub(crate) changing: tokio::sync::Mutex<()>,
     /// Serialises the definitions of handlers and Flux tasks.
@@ -125,7 +131,14 @@ impl Engine {
 
     /// The cluster status, merged from all members.
     pub async fn cluster_status(&self) -> ClusterStatus {
-        self.membership.status().await
+        let of_peers = async {
+            let is_served = self.catalog().version() >= CARDINALITY_VERSION;
+            if is_served { self.membership.call_all(&GetCardinality).await.received } else { Vec::new() }
+        };
+        let (mut status, of_peers) = tokio::join!(self.membership.status(), of_peers);
+        status.problems.extend(self.host.cardinality.problems(&self.options().server.hostname));
+        status.problems.extend(of_peers.into_iter().flat_map(|(_, problems)| problems));
+        status
     }
 
     /// The cluster status as this member sees it, without contacting the others.

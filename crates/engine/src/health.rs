@@ -14,6 +14,7 @@ impl Engine {
                 .warnings
                 .push("this member is isolated: it alerts on the points that it receives itself".to_owned());
         }
+        health.warnings.extend(self.host.cardinality.refusal("this server").map(|problem| problem.what));
         health
     }
 

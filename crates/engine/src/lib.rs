@@ -14,6 +14,7 @@ mod error;
 mod far_ahead;
 #[cfg(test)]
 mod golden;
+mod group_commit;
 mod health;
 pub mod inputs;
 mod isolation;
@@ -38,6 +39,7 @@ pub use effects::clusters::{Clusters as InfluxClusters, Subscriptions, UdpSettin
 pub use effects::scale::Scalers;
 pub use engine::Engine;
 pub use error::TaskError;
+pub use member::cardinality::REFUSAL_ADVICE as SERIES_LIMIT_ADVICE;
 pub use member::clustered::member_id;
 pub use member::error::{Error, WriteError};
 pub use member::options::{self, Alone, ClusterOptions, Configure, Configured, Options};
@@ -48,4 +50,4 @@ pub use stats::Waiting;
 pub use status;
 pub use tasks::{NewTask, Reloaded, TaskChange, TaskView};
 pub use users::SUBSCRIBER;
-pub use write::Write;
+pub use write::{Accepted, Write};

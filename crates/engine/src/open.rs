@@ -3,6 +3,7 @@
 use crate::builders::Builders;
 use crate::ending::Ending;
 use crate::engine::Engine;
+use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
 use crate::unread::Unread;
@@ -27,6 +28,7 @@ impl Engine {
             weak: weak.clone(),
             scripts: ScriptQueue::new(host.options.memory),
             deliverer: host.replicated.deliverer.clone(),
+            group_commit: GroupCommit::new(membership.clone(), host.options.commit_window),
             host,
             membership,
             cluster,

@@ -128,7 +128,7 @@ impl Engine {
             unread: self.unread.counts(),
             entries_skipped: host.recovery.crashes.skipped(),
             control_failures: host.replicated.failures.load(Relaxed),
-            series: host.router.directories.iter().map(|directory| directory.lock().len()).collect(),
+            series: host.router.series(),
             next_index: (0..host.options.shards).map(next_index).collect(),
             log: host.recovery.log.stats(),
             lanes: self.deliverer.stats().into_iter().chain(self.waiting_lanes()).collect(),

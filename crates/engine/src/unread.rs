@@ -1,6 +1,7 @@
 //! Accepted points that reach no task, probably by mistake. They are counted by database and reason, and logged.
 
 use limits::LogThrottle;
+use member::cardinality::REFUSAL_ADVICE;
 use model::Name;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -90,7 +91,7 @@ impl Unread {
             tracing::warn!(
                 database = &**db,
                 points,
-                "points of new series do not reach every task that reads them: series names have reached their memory limit; look for a tag with unbounded cardinality, or raise [farad] series-memory-max"
+                "points of new series do not reach every task that reads them: series names have reached their memory limit; {REFUSAL_ADVICE}"
             );
         }
     }

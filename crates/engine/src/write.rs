@@ -4,12 +4,13 @@ use crate::engine::Engine;
 use catalog::Catalog;
 use line::{Builder, Limits, Parser, Precision, Summary};
 use member::error::WriteError;
-use member::router::{Database, Lanes, Resolver};
+use member::router::{Database, Lanes, Points};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use store::Position;
+use tokio::time::timeout_at;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Longest time that a write waits until the member's catalog is up to date.
@@ -27,6 +28,14 @@ enum Key {
     Loopback((u64, u64)),
 }
 
+/// The outcome of a write that was logged.
+#[derive(Clone, Copy, Debug)]
+pub struct Accepted {
+    pub summary: Summary,
+    /// Points that do not reach every task that reads them, because there is no memory for their new series.
+    pub refused: u64,
+}
+
 /// A write in progress.
 pub struct Write<'e> {
     engine: &'e Engine,
@@ -36,7 +45,8 @@ pub struct Write<'e> {
     key: Option<Key>,
     /// A hash of the database and the retention policy.
     destination: u64,
-    has_begun: bool,
+    /// The size of the body so far.
+    bytes: u64,
     /// It names no retention policy, and has the default one.
     lacks_policy: bool,
     /// The part of the write timeout that was spent before the write began.
@@ -55,7 +65,7 @@ impl Engine {
             builder: self.builders.take(),
             key: None,
             destination: destination(db, rp),
-            has_begun: false,
+            bytes: 0,
             lacks_policy,
             waited: Duration::ZERO,
         }
@@ -70,50 +80,6 @@ impl Engine {
             Ok(_) = isolated.wait_for(Option::is_some) => Ok(()),
         }
     }
-
-    /// Waits for queue capacity, then logs the builder's points.
-    async fn admit(
-        &self,
-        builder: &mut Builder,
-        key: Option<Key>,
-        waited: Duration,
-    ) -> Result<Option<Position>, WriteError> {
-        let (limit, backlog) = (self.host.options.write_timeout, &self.host.backlog);
-        let deadline = tokio::time::Instant::now() + limit.saturating_sub(waited);
-        let room = async {
-            // Loopback writes drain the queue, so waiting here would deadlock.
-            if !matches!(key, Some(Key::Loopback(_))) {
-                self.host.effects.wait_for_room().await;
-                backlog.wait_for_room().await;
-            }
-        };
-        if self.host.is_stopping() {
-            return Err(WriteError::Stopping);
-        }
-        if tokio::time::timeout_at(deadline, room).await.is_err() {
-            builder.clear();
-            self.refused.fetch_add(1, Relaxed);
-            return Err(WriteError::Busy(limit, backlog.bytes()));
-        }
-        if self.host.is_stopping() {
-            return Err(WriteError::Stopping);
-        }
-        let mut lanes: Lanes = builder.take().collect();
-        let shards = self.host.options.shards;
-        let recorded = lanes.split_off(lanes.partition_point(|(lane, _)| *lane < shards));
-        self.drop_far_ahead(&mut lanes);
-        if lanes.is_empty() {
-            self.host.record(recorded).await;
-            return Ok(None);
-        }
-        let identity = key.map(|key| match key {
-            Key::Name(name) => (name, 1),
-            Key::Loopback(identity) => identity,
-        });
-        let written = self.membership.write(lanes, identity, deadline).await?;
-        self.host.record(recorded).await;
-        Ok(written)
-    }
 }
 
 impl Write<'_> {
@@ -121,10 +87,11 @@ impl Write<'_> {
     pub fn feed(&mut self, chunk: &[u8]) {
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
-        let mut resolver = Resolver { routes, shards: &self.engine.host.router.directories };
-        self.parser.feed(chunk, index, &mut resolver, &mut self.builder);
+        self.parser.feed(chunk, index, routes, &mut self.builder);
         database.bound_index();
-        if !std::mem::replace(&mut self.has_begun, true) && database.sampling.is_due() {
+        let is_first = self.bytes == 0;
+        self.bytes += chunk.len() as u64;
+        if is_first && database.sampling.is_due() {
             let (db, policy) = (database.name().clone(), database.policy().clone());
             drop(database);
             self.engine.host.arrivals.learn(&db, &policy, chunk);
@@ -159,25 +126,71 @@ impl Write<'_> {
     }
 
     /// Accepts the write: on return its points are logged and queued for the tasks.
-    pub async fn finish(mut self) -> Result<Summary, WriteError> {
+    pub async fn finish(mut self) -> Result<Accepted, WriteError> {
         let parsed = match self.end() {
             parsed @ (Ok(_) | Err(line::Error::Partial { .. })) => parsed,
             Err(error) => return Err(error.into()),
         };
         let counts = self.builder.counts_by_plan().collect();
-        let position = self.engine.admit(&mut self.builder, self.key, self.waited).await?;
-        self.count(counts);
+        let position = self.admit().await?;
+        let refused = self.count(counts);
         if let Some(position) = position
             && self.engine.host.options.sync == store::Sync::Always
         {
             self.engine.host.recovery.log.durable(position).await?;
         }
-        let builder = std::mem::take(&mut self.builder);
-        self.engine.builders.give(builder);
-        Ok(parsed?)
+        Ok(Accepted { summary: parsed?, refused })
     }
 
-    fn count(&self, counts: Vec<(u32, u64)>) {
+    /// Waits for queue capacity, then logs the points.
+    async fn admit(&mut self) -> Result<Option<Position>, WriteError> {
+        let Engine { host, membership, group_commit, .. } = self.engine;
+        let limit = host.options.write_timeout;
+        let deadline = tokio::time::Instant::now() + limit.saturating_sub(self.waited);
+        self.wait_for_room(deadline).await?;
+        let mut lanes: Lanes = self.builder.take().collect();
+        let recorded = lanes.split_off(lanes.partition_point(|(lane, _)| *lane < host.options.shards));
+        self.engine.drop_far_ahead(&mut lanes);
+        let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
+        let submission = (!lanes.is_empty()).then(|| {
+            let identity = self.key.map(|key| match key {
+                Key::Name(name) => (name, 1),
+                Key::Loopback(identity) => identity,
+            });
+            let points = Points { lanes, directories: self.database.lock().directories().clone() };
+            group_commit.submit(points, identity, self.bytes, |run| self.builder.recycle(run))
+        });
+        // The next write can use the builder while this one waits.
+        self.engine.builders.give(std::mem::take(&mut self.builder));
+        let mut position = None;
+        if let Some(submission) = submission {
+            let submitted = submission.submitted().await.ok_or(WriteError::Stopping)?;
+            for (shard, commit) in submitted.commits.iter().filter(|(shard, _)| shards.contains(shard)) {
+                let unconfirmed = |_| WriteError::Unconfirmed(limit, membership.explain_timeout(*shard));
+                position = timeout_at(deadline, commit.clone()).await.map_err(unconfirmed)??;
+            }
+        }
+        host.record(recorded).await;
+        Ok(position)
+    }
+
+    async fn wait_for_room(&self, deadline: tokio::time::Instant) -> Result<(), WriteError> {
+        let host = &self.engine.host;
+        // Loopback writes drain the queue, so waiting here would deadlock.
+        let must_wait = !matches!(self.key, Some(Key::Loopback(_))) && !host.is_stopping();
+        let room = async {
+            host.effects.wait_for_room().await;
+            host.backlog.wait_for_room().await;
+        };
+        if must_wait && timeout_at(deadline, room).await.is_err() {
+            self.engine.refused.fetch_add(1, Relaxed);
+            return Err(WriteError::Busy(host.options.write_timeout, host.backlog.bytes()));
+        }
+        if host.is_stopping() { Err(WriteError::Stopping) } else { Ok(()) }
+    }
+
+    /// Counts the accepted points. Returns the number of those whose series were refused.
+    fn count(&self, counts: Vec<(u32, u64)>) -> u64 {
         let mut database = self.database.lock();
         let (mut all, mut without_number) = (0, 0);
         for (plan, points) in counts {
@@ -192,17 +205,18 @@ impl Write<'_> {
         let missed = (self.lacks_policy && all > 0).then(|| router.policy_read(&db, &default)).flatten();
         if without_number > 0 {
             self.engine.unread.of_new_series(&db, without_number);
+            self.engine.host.cardinality.note_refusal(&db);
         }
         if let Some(policy) = missed {
             self.engine.unread.without_policy(&db, &default, &policy, all);
         }
+        without_number
     }
 
     fn end(&mut self) -> Result<Summary, line::Error> {
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
-        let mut resolver = Resolver { routes, shards: &self.engine.host.router.directories };
-        self.parser.finish(index, &mut resolver, &mut self.builder)
+        self.parser.finish(index, routes, &mut self.builder)
     }
 }
 

@@ -399,30 +399,6 @@ async fn points_far_ahead_of_the_clock_reach_no_task() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn series_for_whose_names_there_is_no_memory_reach_no_task() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let open = || Member::open_with(dir.path(), |options| options.memory.set(limits::Share::Series, 1000));
-    let member = open().await;
-    member.define("t", COUNT).await;
-    for host in 0..100 {
-        member.write(&format!("m,host=h{host} v=1 1\n")).await;
-    }
-    let known = |member: &Member| member.engine.stats().series.iter().sum::<u32>();
-    let unread = |member: &Member| member.engine.stats().unread;
-    let series = known(&member);
-    assert!((2..10).contains(&series), "{series}");
-    let left_out = u64::from(100 - series);
-    assert_eq!(unread(&member), [("db".into(), engine::unread::Reason::TooManySeries, left_out)]);
-    member.write("m,host=h0 v=2 2\nother v=1 2\n").await;
-    assert_eq!(unread(&member)[0].2, left_out, "what is known goes on, and what nobody reads is not missed");
-    member.stop().await;
-    let member = open().await;
-    member.write("m,host=h0 v=1 3\nm,host=h99 v=1 3\n").await;
-    assert_eq!((known(&member), unread(&member)[0].2), (series, 1), "the names are still there");
-    member.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn points_that_miss_their_tasks_for_want_of_a_policy_are_counted() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open(dir.path()).await;

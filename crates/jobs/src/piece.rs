@@ -82,12 +82,17 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
     });
     let received = received.collect::<Result<_, Failure>>()?;
     let led = host.replica(*shard).and_then(|replica| {
-        let directory = replica.intake.with(|open| open.sequencer.directory.clone())?;
-        Some((directory, replica.feed.committed() + 1))
+        let series = replica
+            .intake
+            .with(|open| (open.sequencer.directory.clone(), open.sequencer.numbered_since()))?;
+        Some((series, replica.feed.committed() + 1))
     });
-    let (directory, end) = led.ok_or_else(|| transient!("this member does not lead the shard"))?;
+    let ((directory, numbered_since), end) =
+        led.ok_or_else(|| transient!("this member does not lead the shard"))?;
     let place = (*shard, host.options.shards);
-    let mut reading = Reading { received, place, since: *since, directory, points: Vec::new(), bytes: 0 };
+    // The series of earlier entries have been freed.
+    let since = numbered_since.max(*since);
+    let mut reading = Reading { received, place, since, directory, points: Vec::new(), bytes: 0 };
     let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
     let (mut decoder, mut read) = (Decoder::new(), 0);
     for record in host.recovery.log.read_purged(group(*shard), cursor.index..cursor.end) {

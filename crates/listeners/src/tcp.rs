@@ -213,7 +213,7 @@ impl Lines {
         let mut write = engine.write(&self.source.place.0, &self.source.place.1, Precision::Nano);
         write.name(name);
         write.feed(points);
-        Ok(write.finish().await?.points)
+        Ok(write.finish().await?.summary.points)
     }
 }
 

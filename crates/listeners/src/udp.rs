@@ -271,6 +271,6 @@ impl Writer {
             write.feed(&datagram.text);
             write.feed(b"\n");
         }
-        Ok(write.finish().await?.points)
+        Ok(write.finish().await?.summary.points)
     }
 }

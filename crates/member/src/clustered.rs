@@ -12,6 +12,7 @@ mod bootstrap;
 mod checkpoint;
 #[cfg(test)]
 mod checkpoint_tests;
+mod frames;
 pub mod gather;
 #[cfg(test)]
 pub(crate) mod golden;
@@ -159,8 +160,7 @@ impl Member {
         let groups = Groups::new();
         groups.add(&control);
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
-        let directories = host.router.directories.iter().enumerate();
-        let senders = directories.map(|(shard, d)| Arc::new(Sender::new(shard as u32, sender, d.clone())));
+        let senders = (0..host.options.shards).map(|shard| Arc::new(Sender::new(shard, sender)));
         let member = Arc::new(Member {
             senders: senders.collect(),
             host,

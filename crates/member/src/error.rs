@@ -38,7 +38,7 @@ pub fn needs_newer_build(index: u64, error: impl std::fmt::Display) -> String {
 }
 
 /// A write failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum WriteError {
     /// The body is not line protocol.
     #[error(transparent)]

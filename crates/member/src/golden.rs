@@ -54,6 +54,7 @@ fn calls(samples: &mut Samples) {
     call::<GetTrends>(samples, "GetTrends");
     call::<GetRecent>(samples, "GetRecent");
     call::<GetArrivals>(samples, "GetArrivals");
+    call::<GetCardinality>(samples, "GetCardinality");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");

@@ -8,6 +8,7 @@ mod taps;
 pub mod unusable;
 
 use crate::calls::Calls;
+use crate::cardinality::Cardinality;
 use crate::configuration::Configuration;
 use crate::options::Options;
 use crate::replica::Replica;
@@ -62,6 +63,7 @@ pub struct Host {
     pub effects: Arc<Effects>,
     pub throughput: Throughput,
     pub trends: Trends,
+    pub cardinality: Cardinality,
     /// The nodes whose results a user is watching.
     pub watched: Watched,
     pub arrivals: Arrivals,

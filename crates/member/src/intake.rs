@@ -5,15 +5,18 @@ use cluster::raft::{Proposal, ProposeError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, ready};
 use limits::Backoff;
-use model::{Entry, Series, Time};
+use model::{Entry, Series, SourceRun, Time};
 use parking_lot::{Mutex, MutexGuard};
 use pipeline::node::Answer;
 use shard::clock::Clock;
 use shard::definition::Run;
-use shard::directory::Directory;
+use shard::directory::{Directory, SharedDirectory};
 use shard::entry::{Answered, Other, kind};
 use shard::recovery::Led;
 use shard::sequencer::Sequencer;
+use shard::series_memory::Room;
+use shard::taken::FREE_SERIES;
+use shard::translation::{Translation, swap_series};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,8 +40,12 @@ pub struct Intake {
 /// The state of an open intake.
 pub struct Open {
     pub sequencer: Sequencer,
-    /// Random, and new each time the intake opens. Sessions of an earlier epoch are refused.
+    /// Random, and new each time the intake opens.
     epoch: u64,
+    /// Only sessions with this number are accepted. It changes when the series are freed.
+    sessions: u64,
+    /// For a single server's writes, which need no session.
+    translation: Translation,
     journal: Arc<dyn Journal>,
     /// The Raft term in which this member leads. In a later term other leaders may have added to the log.
     term: u64,
@@ -53,17 +60,27 @@ pub struct Open {
 }
 
 /// Maps a sender's series numbers to the shard's.
-#[derive(Default)]
 pub struct Session {
-    epoch: u64,
+    number: u64,
+    /// For the series that another member has defined.
     numbers: Vec<u32>,
+    /// For this member's own writes.
+    translation: Translation,
 }
 
 impl Session {
-    /// Number of the sender's series that are mapped.
+    /// Number of series that the sender has defined.
     pub fn known(&self) -> u32 {
         self.numbers.len() as u32
     }
+
+    fn learn(&mut self, directory: &mut Directory, series: &[Series]) {
+        self.numbers.extend(series.iter().map(|one| directory.number(&one.origin, &one.tags)));
+    }
+}
+
+fn random() -> u64 {
+    uuid::Uuid::new_v4().as_u64_pair().0
 }
 
 impl Intake {
@@ -71,15 +88,22 @@ impl Intake {
         Intake { clock, open: Arc::default() }
     }
 
-    /// Accepts task entries while this member leads in `term`, and points after [`Intake::admit_points`]. `directory`
-    /// numbers the series and must contain those in the log.
-    pub fn open(&self, journal: Arc<dyn Journal>, term: u64, led: &Led, directory: Arc<Mutex<Directory>>) {
-        let epoch = uuid::Uuid::new_v4().as_u64_pair().0;
-        let sequencer = Sequencer::new(epoch, directory, led);
-        let (in_flight, runs) = (BTreeMap::new(), led.runs.clone());
-        let (resets, accepts_points) = (Arc::default(), false);
-        *self.open.lock() =
-            Some(Open { sequencer, epoch, journal, term, in_flight, runs, resets, accepts_points });
+    /// Accepts task entries while this member leads in `term`, and points after [`Intake::admit_points`]. The shard's series
+    /// count in `room`.
+    pub fn open(&self, journal: Arc<dyn Journal>, term: u64, mut led: Led, room: Arc<Room>) {
+        let epoch = random();
+        *self.open.lock() = Some(Open {
+            sequencer: Sequencer::new(epoch, &mut led, room),
+            epoch,
+            sessions: epoch,
+            translation: Translation::default(),
+            journal,
+            term,
+            in_flight: BTreeMap::new(),
+            runs: led.runs,
+            resets: Arc::default(),
+            accepts_points: false,
+        });
     }
 
     /// Starts accepting points. Call this once the starts of all running tasks are logged.
@@ -91,7 +115,7 @@ impl Intake {
     pub fn refuse_points(&self) {
         self.with(|open| {
             open.accepts_points = false;
-            open.epoch = uuid::Uuid::new_v4().as_u64_pair().0;
+            open.sessions = random();
         });
     }
 
@@ -154,19 +178,18 @@ impl Intake {
     pub fn session(&self) -> Option<Session> {
         let open = self.open.lock();
         let open = open.as_ref().filter(|open| open.accepts_points)?;
-        Some(Session { epoch: open.epoch, numbers: Vec::new() })
+        Some(Session { number: open.sessions, numbers: Vec::new(), translation: Translation::default() })
     }
 
-    /// Registers a sender's series.
+    /// Registers another member's series.
     pub fn define(&self, session: &mut Session, series: &[Series]) -> Result<(), NotAccepted> {
         let mut slot = self.open.lock();
-        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotAccepted)?;
-        open.learn(session, series);
+        let open = slot.as_mut().filter(|open| open.sessions == session.number).ok_or(NotAccepted)?;
+        session.learn(&mut open.sequencer.directory.lock(), series);
         Ok(())
     }
 
-    /// Accepts a write, deduplicated by `identity`. `entry` uses the session's series numbers and is left unchanged;
-    /// `series` are those new to the session.
+    /// Accepts another member's write. `entry` uses the session's series numbers; `series` are those new to the session.
     pub fn offer(
         &self,
         session: &mut Session,
@@ -174,27 +197,68 @@ impl Intake {
         series: &[Series],
         entry: &mut Entry,
     ) -> Result<Pending, NotAccepted> {
+        self.accept(session.number, identity, entry, |directory, runs| {
+            session.learn(directory, series);
+            let number = |&series: &u32| session.numbers.get(series as usize).copied();
+            runs.iter().map(|run| run.series.iter().map(number).collect()).collect()
+        })
+    }
+
+    /// Accepts a write of this member. `entry` uses the series numbers of `source`.
+    pub fn offer_own(
+        &self,
+        session: &mut Session,
+        identity: (u64, u64),
+        source: &SharedDirectory,
+        entry: &mut Entry,
+    ) -> Result<Pending, NotAccepted> {
+        self.accept(session.number, identity, entry, |directory, runs| {
+            Some(session.translation.columns(source, runs, |one| directory.number(&one.origin, &one.tags)))
+        })
+    }
+
+    /// Proposes a write, deduplicated by `identity`. `translate` gives its series columns in the shard's numbers. `entry` is
+    /// left unchanged.
+    fn accept(
+        &self,
+        session: u64,
+        identity: (u64, u64),
+        entry: &mut Entry,
+        translate: impl FnOnce(&mut Directory, &[SourceRun]) -> Option<Vec<Vec<u32>>>,
+    ) -> Result<Pending, NotAccepted> {
         let mut slot = self.open.lock();
-        let open = slot.as_mut().filter(|open| open.epoch == session.epoch).ok_or(NotAccepted)?;
-        open.learn(session, series);
-        let is_taken = open.sequencer.has_taken(identity);
-        if is_taken && !(open.journal.repeats_writes() && open.defines(session, entry)) {
+        let open = slot.as_mut().filter(|open| open.sessions == session).ok_or(NotAccepted)?;
+        let mut columns = translate(&mut open.sequencer.directory.lock(), &entry.runs).ok_or(NotAccepted)?;
+        if open.sequencer.has_taken(identity) && !(open.journal.repeats_writes() && open.defines(&columns)) {
             return Ok(open.duplicate(identity));
         }
-        let mut own = Vec::with_capacity(entry.runs.len());
-        for run in &mut entry.runs {
-            let number = |&series: &u32| session.numbers.get(series as usize).copied();
-            let mapped: Option<Vec<u32>> = run.series.iter().map(number).collect();
-            own.push(std::mem::replace(&mut run.series, mapped.ok_or(NotAccepted)?));
-        }
+        swap_series(&mut entry.runs, &mut columns);
         let (clock, first_series) = (entry.clock, entry.first_series);
-        let mut sequenced =
-            open.sequencer.next(identity, clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX)), entry);
-        (entry.clock, entry.first_series) = (clock, first_series);
-        entry.new_series = Vec::new();
-        for (run, series) in entry.runs.iter_mut().zip(own) {
-            run.series = series;
-        }
+        let pending =
+            self.propose(open, identity, clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX)), entry);
+        (entry.clock, entry.first_series, entry.new_series) = (clock, first_series, Vec::new());
+        swap_series(&mut entry.runs, &mut columns);
+        pending
+    }
+
+    /// Proposes to free all series of the shard, and ends all sessions. The senders then define those that they still use.
+    pub fn free_series(&self) -> Result<Pending, NotAccepted> {
+        let mut slot = self.open.lock();
+        let open = slot.as_mut().filter(|open| open.accepts_points).ok_or(NotAccepted)?;
+        let identity = (FREE_SERIES, open.sequencer.last_of(FREE_SERIES) + 1);
+        let pending = self.propose(open, identity, self.clock.now(), &mut Entry::default())?;
+        (open.sessions, open.translation) = (random(), Translation::default());
+        Ok(pending)
+    }
+
+    fn propose(
+        &self,
+        open: &mut Open,
+        identity: (u64, u64),
+        clock: Time,
+        entry: &mut Entry,
+    ) -> Result<Pending, NotAccepted> {
+        let mut sequenced = open.sequencer.next(identity, clock, entry);
         let proposal = Proposal { kind: kind::POINTS, bytes: std::mem::take(&mut sequenced.bytes).into() };
         let mut proposed = open.journal.propose(open.term, proposal);
         proposed = match (&mut proposed).now_or_never() {
@@ -206,7 +270,7 @@ impl Intake {
             Some(logged) => ready(logged).boxed(),
             None => proposed,
         };
-        if !is_taken {
+        if !open.sequencer.has_taken(identity) {
             open.sequencer.accept(&sequenced);
         }
         let pending = self.pending(open.epoch, proposed);
@@ -233,16 +297,18 @@ impl Intake {
 }
 
 impl Open {
-    fn learn(&self, session: &mut Session, series: &[Series]) {
+    /// Gives runs with the series numbers of `source` those of the shard.
+    pub fn translate(&mut self, source: &SharedDirectory, runs: &mut [SourceRun]) {
         let mut directory = self.sequencer.directory.lock();
-        session.numbers.extend(series.iter().map(|one| directory.number(&one.origin, &one.tags)));
+        let mut columns =
+            self.translation.columns(source, runs, |one| directory.number(&one.origin, &one.tags));
+        swap_series(runs, &mut columns);
     }
 
-    /// Whether the log already defines all series of the write.
-    fn defines(&self, session: &Session, entry: &Entry) -> bool {
+    /// Whether the log already defines all these series.
+    fn defines(&self, columns: &[Vec<u32>]) -> bool {
         let logged = self.sequencer.directory.lock().logged();
-        let mut series = entry.runs.iter().flat_map(|run| &run.series);
-        series.all(|series| session.numbers.get(*series as usize).is_some_and(|number| *number < logged))
+        columns.iter().flatten().all(|series| *series < logged)
     }
 
     /// The result of a duplicate write, whose original is committed or in flight.
@@ -299,7 +365,7 @@ mod tests {
         let intake = Intake::new(Arc::default());
         let (directory, taken) = (Directory::default(), Taken::default());
         let led = Led { directory, taken, runs: BTreeMap::new(), clock: 0 };
-        intake.open(log.clone(), 1, &led, Arc::default());
+        intake.open(log.clone(), 1, led, Room::new(usize::MAX));
         intake.admit_points();
         intake
     }

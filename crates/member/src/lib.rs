@@ -7,11 +7,13 @@
 mod annotations;
 pub mod batches;
 pub mod calls;
+pub mod cardinality;
 pub mod clustered;
 mod commits;
 pub mod configuration;
 pub mod error;
 pub mod fork;
+mod freeing;
 #[cfg(test)]
 mod golden;
 pub mod host;

@@ -4,13 +4,13 @@
 use crate::calls::{Call, decode_response, encode_request};
 use crate::error::{Error, WriteError};
 use crate::host::Host;
-use crate::router::Lanes;
+use crate::router::Points;
 use crate::wire::{Applied, Settled};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::{MemberId, Topic};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join_all};
+use futures::future::{BoxFuture, Shared, join_all};
 use limits::{Failure, permanent, transient};
 use status::{ClusterError, ClusterStatus, MemberVersion};
 use std::future::ready;
@@ -19,6 +19,10 @@ use std::time::Duration;
 use store::Position;
 
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Resolves when the points of a write for one shard are committed. Gives the local log position, for callers that wait for
+/// durability. Points that are not sent yet are dropped with the last clone.
+pub type Commit = Shared<BoxFuture<'static, Result<Option<Position>, WriteError>>>;
 
 /// The responses of the other members to a call.
 pub struct Responses<T> {
@@ -59,14 +63,14 @@ pub trait Membership: Send + Sync + 'static {
     /// Waits until a catalog change has taken effect on all live members. Returns false if any did not confirm in time.
     fn settle(&self, index: u64, wanted: Settled) -> BoxFuture<'_, bool>;
 
-    /// Logs a write. Each shard accepts only the first write with a given identity (sender and number). Returns the local
-    /// log position, for callers that wait for durability.
-    fn write(
-        &self,
-        lanes: Lanes,
-        identity: Option<(u64, u64)>,
-        deadline: tokio::time::Instant,
-    ) -> BoxFuture<'_, Result<Option<Position>, WriteError>>;
+    /// Submits a write, after those of earlier calls. Each shard accepts only the first write with a given identity (sender
+    /// and number). Returns the commit of each shard.
+    fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)>;
+
+    /// Why a shard has not committed a write in time.
+    fn explain_timeout(&self, shard: u32) -> String {
+        format!("shard {shard} is busy")
+    }
 
     /// Fails if the shard logs have no space for a task start or stop.
     fn check_disk_space(&self) -> store::Result<()> {

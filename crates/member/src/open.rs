@@ -1,6 +1,7 @@
 //! Opens a member: its store, the shards that the last process left, and its connections to other members.
 
 use crate::calls::Calls;
+use crate::cardinality::Cardinality;
 use crate::clustered::{Member, member_id};
 use crate::configuration::Configuration;
 use crate::error::Error;
@@ -16,7 +17,7 @@ use crate::standalone::Standalone;
 use crate::task_stats::Throughput;
 use crate::trends::{self, Trends};
 use crate::wanted::Runs;
-use crate::{ticker, version};
+use crate::{freeing, ticker, version};
 use effects::agents::Agents;
 use effects::outlet::Outlet;
 use effects::{Effects, Home, ServerRequest};
@@ -128,6 +129,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         effects,
         throughput: Throughput::default(),
         trends: Trends::default(),
+        cardinality: Cardinality::default(),
         watched: Watched::default(),
         arrivals: Arrivals::default(),
         calls: Calls::default(),
@@ -171,10 +173,13 @@ fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
         host.spawn_on(&runtime, ticker::tick(host.clone()));
         let sampled = host.clone();
         host.spawn_on(&runtime, async move { trends::sample(&sampled.trends, &sampled.router).await });
+        let watched = host.clone();
+        host.spawn_on(&runtime, async move { watched.cardinality.watch(&watched.router).await });
     }
     // An isolated member cannot tell which builds the others have.
     if host.options.provisional.is_none() {
         host.spawn_on(&runtime, version::raise(host.clone(), membership.clone()));
+        host.spawn_on(&runtime, freeing::free_unused_series(host.clone()));
     }
 }
 

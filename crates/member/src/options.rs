@@ -56,6 +56,8 @@ pub struct Options {
     pub memory_budget: Arc<Budget>,
     /// The budget for input that is not written yet.
     pub incoming_memory: Arc<MemoryBudget>,
+    /// Longest time for which a small write waits to be committed with others; zero for no waiting.
+    pub commit_window: Duration,
     /// Points further in the future reach no task; zero for no limit.
     pub future_limit: Duration,
     /// Retention policy of writes that name none.
@@ -202,6 +204,7 @@ impl Options {
             memory_meter: None,
             memory_budget: memory_budget(|| ()),
             incoming_memory: MemoryBudget::of(&memory, Share::Input, 0),
+            commit_window: Duration::from_millis(60),
             future_limit: FUTURE_LIMIT,
             default_retention_policy: String::new(),
             deadman: Default::default(),

@@ -11,12 +11,13 @@ use model::{Name, Origin, SourceRun, TagSet};
 use parking_lot::{Mutex, RwLock};
 use pipeline::nodes::alert::Alert;
 use pipeline::task::Task;
-use shard::directory::Directory;
-use shard::series_memory::{Kept, SeriesMemory};
+use shard::directory::{Directory, SharedDirectory};
+use shard::series_memory::{Kept, Room, SeriesMemory};
 use smallvec::SmallVec;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tokio::sync::watch;
 
 /// Maximum database and retention policy pairs whose series are cached between writes.
@@ -24,6 +25,15 @@ const DATABASES_MAX: usize = 4096;
 
 /// The points of a write, by shard in ascending order.
 pub type Lanes = Vec<(u32, Vec<SourceRun>)>;
+
+/// The router's numbers for the series of each shard.
+pub type Directories = Arc<[SharedDirectory]>;
+
+/// The points of a write, and the directories that number their series.
+pub struct Points {
+    pub lanes: Lanes,
+    pub directories: Directories,
+}
 
 type Databases = BTreeMap<(String, String), Arc<Mutex<Database>>>;
 
@@ -72,21 +82,39 @@ pub struct Router {
     pub taps: watch::Sender<Taps>,
     /// By name and retention policy.
     databases: RwLock<Databases>,
-    /// The series of each shard.
-    pub directories: Vec<Arc<Mutex<Directory>>>,
+    /// Replaced only while `databases` is locked.
+    directories: RwLock<Directories>,
     pub memory: SeriesMemory,
 }
 
 impl Router {
     pub fn new(shards: u32, memory: SeriesMemory) -> Router {
-        let directory = |_| {
-            let mut directory = Directory::default();
-            directory.charge_to(&memory);
-            Arc::new(Mutex::new(directory))
-        };
-        let directories = (0..shards).map(directory).collect();
+        let directories = RwLock::new(empty_directories(shards as usize, &memory));
         let taps = watch::Sender::new([].into());
         Router { tasks: RwLock::default(), taps, databases: RwLock::default(), directories, memory }
+    }
+
+    pub fn directories(&self) -> Directories {
+        self.directories.read().clone()
+    }
+
+    /// The number of series that the router has for each shard.
+    pub fn series(&self) -> Vec<u32> {
+        self.directories().iter().map(|directory| directory.lock().len()).collect()
+    }
+
+    /// Frees all series. Writes in progress keep their databases and directories.
+    pub fn free_series(&self) {
+        let mut databases = self.databases.write();
+        let directories = empty_directories(self.directories().len(), &self.memory);
+        let previous = std::mem::replace(&mut *self.directories.write(), directories.clone());
+        // A slow write must not keep later ones from adding series.
+        let room = Room::new(self.memory.series.bytes_max().saturating_mul(2));
+        previous.iter().for_each(|directory| directory.lock().charge_to(&room));
+        for database in databases.values_mut() {
+            let successor = database.lock().successor(directories.clone(), &self.memory);
+            *database = Arc::new(Mutex::new(successor));
+        }
     }
 
     /// Adds, replaces or removes a running task.
@@ -152,7 +180,7 @@ impl Router {
         let mut databases = self.databases.write();
         // Created under the lock, so that it misses no update of tasks or recordings.
         let fresh = || {
-            let mut database = Database::new(db, rp, self.directories.len() as u32, &self.memory);
+            let mut database = Database::new(db, rp, self.directories(), &self.memory);
             self.tasks.read().of_database(db, rp).for_each(|task| database.replace_task(None, Some(task)));
             database.set_taps(self.taps());
             Arc::new(Mutex::new(database))
@@ -167,6 +195,10 @@ impl Router {
     pub fn databases(&self) -> Vec<Arc<Mutex<Database>>> {
         self.databases.read().values().cloned().collect()
     }
+}
+
+fn empty_directories(shards: usize, memory: &SeriesMemory) -> Directories {
+    (0..shards).map(|_| Directory::default().shared_in(&memory.series)).collect()
 }
 
 pub type Tasks = Arc<[Arc<Task>]>;
@@ -186,6 +218,7 @@ pub struct Database {
 pub struct Routes {
     db: Name,
     rp: Name,
+    directories: Directories,
     destinations: Destinations,
     taps: Taps,
     /// Memory of the measurements' names.
@@ -195,24 +228,20 @@ pub struct Routes {
     more: Vec<Box<[(u32, u32)]>>,
 }
 
+#[derive(Clone)]
 struct OriginRoutes {
     origin: Arc<Origin>,
     /// Points accepted since the process started.
-    points: u64,
-}
-
-/// Resolves new series for the parser.
-pub struct Resolver<'a> {
-    pub routes: &'a mut Routes,
-    pub shards: &'a [Arc<Mutex<Directory>>],
+    points: Arc<AtomicU64>,
 }
 
 impl Database {
-    pub fn new(db: &str, rp: &str, shards: u32, memory: &SeriesMemory) -> Database {
+    pub fn new(db: &str, rp: &str, directories: Directories, memory: &SeriesMemory) -> Database {
         let routes = Routes {
             db: db.into(),
             rp: rp.into(),
-            destinations: Destinations::new(shards),
+            destinations: Destinations::new(directories.len() as u32),
+            directories,
             taps: [].into(),
             names: Kept::new(&memory.measurements),
             origins: Vec::new(),
@@ -221,6 +250,22 @@ impl Database {
         };
         let keys = Kept::new(&memory.keys);
         Database { index: SeriesIndex::default(), routes, keys, sampling: Sampling::default() }
+    }
+
+    /// A database with the same routes and counters, and no series.
+    fn successor(&mut self, directories: Directories, memory: &SeriesMemory) -> Database {
+        let mut next = Database::new(&self.routes.db, &self.routes.rp, directories, memory);
+        next.routes.destinations.clone_from(&self.routes.destinations);
+        next.routes.taps.clone_from(&self.routes.taps);
+        next.routes.origins.clone_from(&self.routes.origins);
+        next.routes.numbers.clone_from(&self.routes.numbers);
+        std::mem::swap(&mut next.routes.names, &mut self.routes.names);
+        std::mem::swap(&mut next.sampling, &mut self.sampling);
+        next
+    }
+
+    pub fn directories(&self) -> &Directories {
+        &self.routes.directories
     }
 
     /// Keeps the index unless a measurement in it gains or loses a destination.
@@ -255,7 +300,7 @@ impl Database {
     /// Counts accepted points under the parser's `plan`. Returns false if their series is missing from a shard that needs
     /// it.
     pub fn count(&mut self, plan: u32, points: u64) -> bool {
-        self.routes.origins[plan as usize / 2].points += points;
+        self.routes.origins[plan as usize / 2].points.fetch_add(points, Relaxed);
         plan.is_multiple_of(2)
     }
 
@@ -279,7 +324,7 @@ impl Database {
 
     /// Accepted points, by origin.
     pub fn points(&self) -> impl Iterator<Item = (&Arc<Origin>, u64)> {
-        self.routes.origins.iter().map(|origin| (&origin.origin, origin.points))
+        self.routes.origins.iter().map(|origin| (&origin.origin, origin.points.load(Relaxed)))
     }
 }
 
@@ -296,53 +341,51 @@ impl Routes {
         let name = Name::from(measurement);
         let origin = Arc::new(Origin { db: self.db.clone(), rp: self.rp.clone(), name: name.clone() });
         let number = self.origins.len() as u32;
-        self.origins.push(OriginRoutes { origin, points: 0 });
+        self.origins.push(OriginRoutes { origin, points: Arc::default() });
         self.numbers.insert(name, number);
         number
     }
-}
 
-impl Resolver<'_> {
     /// The number of a series in a shard. `None` if it is new and the directory is full.
     fn series(&self, shard: u32, origin: &Arc<Origin>, tags: &TagSet) -> Option<u32> {
-        let mut directory = self.shards[shard as usize].lock();
+        let mut directory = self.directories[shard as usize].lock();
         directory.find(origin, tags).or_else(|| (!directory.is_full()).then(|| directory.add(origin, tags)))
     }
 }
 
-impl line::Router for Resolver<'_> {
+impl line::Router for Routes {
     fn cleared(&mut self) {
-        self.routes.more.clear();
+        self.more.clear();
     }
 
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
-        let number = self.routes.number(measurement);
-        let origin = self.routes.origins[number as usize].origin.clone();
-        let (shards, lanes) = (self.shards.len() as u32, self.routes.destinations.shards(measurement, tags));
+        let number = self.number(measurement);
+        let origin = self.origins[number as usize].origin.clone();
+        let (shards, lanes) = (self.directories.len() as u32, self.destinations.shards(measurement, tags));
         // There was no memory for the measurement's name.
         let unknown = *origin.name != *measurement;
         let places = lanes.iter().filter(|_| !unknown);
         let places = places.filter_map(|&lane| Some((lane, self.series(lane, &origin, tags)?)));
         let mut places: SmallVec<[(u32, u32); 4]> = places.collect();
         let plan = 2 * number + u32::from(places.len() < lanes.len());
-        let taps = self.routes.taps.iter().filter(|tap| !unknown && tap.selects(&origin));
+        let taps = self.taps.iter().filter(|tap| !unknown && tap.selects(&origin));
         places.extend(taps.filter_map(|tap| tap.place(&origin, tags, shards)));
         let mut slot = Slot { origin: number, plan, lane: LANE_NONE, series: 0, more: MORE_NONE };
         if let Some((&first, others)) = places.split_first() {
             (slot.lane, slot.series) = first;
             if !others.is_empty() {
-                slot.more = self.routes.more.len() as u32;
-                self.routes.more.push(others.into());
+                slot.more = self.more.len() as u32;
+                self.more.push(others.into());
             }
         }
         slot
     }
 
     fn more(&self, list: u32) -> &[(u32, u32)] {
-        &self.routes.more[list as usize]
+        &self.more[list as usize]
     }
 
     fn origin(&self, origin: u32) -> &Arc<Origin> {
-        &self.routes.origins[origin as usize].origin
+        &self.origins[origin as usize].origin
     }
 }

@@ -4,10 +4,10 @@ use crate::clustered::is_clustered;
 use crate::error::{Error, WriteError};
 use crate::host::Host;
 use crate::journal::{Journal, Proposed};
-use crate::membership::Membership;
+use crate::membership::{Commit, Membership};
 use crate::replica::Replica;
 use crate::replicated::ReplicatedState;
-use crate::router::Lanes;
+use crate::router::Points;
 use crate::supervisor;
 use crate::wire::{Applied, Settled};
 use bytes::Bytes;
@@ -22,6 +22,7 @@ use futures::future::{BoxFuture, join_all, ready};
 use limits::{Failure, transient};
 use model::Entry;
 use parking_lot::Mutex;
+use shard::directory::Directory;
 use shard::entry::{HEADER, POINTS_BYTES_MAX, group, kind};
 use shard::feed::Feed;
 use shard::sequencer::Sequenced;
@@ -124,20 +125,22 @@ impl Standalone {
     /// Sequences each shard's part of a write, and logs all parts in one append.
     fn log_write(
         &self,
-        lanes: Lanes,
+        points: Points,
         identity: Option<(u64, u64)>,
-    ) -> Result<(Option<Position>, Vec<u32>), WriteError> {
+    ) -> Result<(Position, Vec<u32>), WriteError> {
+        let Points { lanes, directories } = points;
         let shards: Vec<&Shard> = lanes.iter().map(|(shard, _)| &self.shards[*shard as usize]).collect();
         let mut opened: Vec<_> = shards.iter().map(|shard| shard.replica.intake.lock()).collect();
         let clock = self.host.recovery.clock.now();
         let identity = identity.unwrap_or_else(|| (self.sender, self.number.fetch_add(1, Relaxed) + 1));
         let mut entries: Vec<(usize, Sequenced, Entry)> = Vec::with_capacity(lanes.len());
-        for (at, (_, runs)) in lanes.into_iter().enumerate() {
-            let open = opened[at].as_ref().filter(|open| open.accepts_points);
+        for (at, (shard, mut runs)) in lanes.into_iter().enumerate() {
+            let open = opened[at].as_mut().filter(|open| open.accepts_points);
             let open = open.ok_or_else(|| WriteError::NotReady("a shard is being restored".to_owned()))?;
             if open.sequencer.has_taken(identity) {
                 continue;
             }
+            open.translate(&directories[shard as usize], &mut runs);
             let mut entry = Entry { clock, first_series: 0, new_series: Vec::new(), runs };
             let sequenced = open.sequencer.next(identity, clock, &mut entry);
             check_size(&sequenced, &entry)?;
@@ -160,7 +163,7 @@ impl Standalone {
             journal.feed.pass_points(committed, sequenced.bytes.len(), entry);
             written.push(journal.feed.shard);
         }
-        Ok((Some(position), written))
+        Ok((position, written))
     }
 
     async fn submit(&self, command: Command) -> Option<Result<Applied, Failure>> {
@@ -306,14 +309,17 @@ impl Membership for Standalone {
         }
         host.replicated.set_delivering(!host.options.is_quiet());
         host.update_runs();
-        let shards = || self.shards.iter().map(|shard| &shard.replica).zip(&host.router.directories);
-        let led =
-            shards().map(|(replica, directory)| supervisor::lead(host, replica, Some(directory.clone())));
+        let led = self.shards.iter().map(|shard| supervisor::lead(host, &shard.replica));
         for led in futures::executor::block_on(join_all(led)) {
             led.map_err(|why| Error::Shard(why.into()))?;
         }
-        for (replica, directory) in shards() {
-            host.spawn(supervisor::supervise(host.clone(), replica.clone(), directory.clone()));
+        for (Shard { replica, .. }, directory) in self.shards.iter().zip(&*host.router.directories()) {
+            // At the memory limit, the router accepts only the series that it knows.
+            let known = replica.intake.with(|open| Directory::of(open.sequencer.directory.lock().table()));
+            let mut known = known.unwrap_or_default();
+            known.charge_to(&host.router.memory.series);
+            *directory.lock() = known;
+            host.spawn(supervisor::supervise(host.clone(), replica.clone()));
         }
         Ok(())
     }
@@ -338,13 +344,9 @@ impl Membership for Standalone {
         self.host.settle(index, wanted).boxed()
     }
 
-    fn write(
-        &self,
-        lanes: Lanes,
-        identity: Option<(u64, u64)>,
-        _deadline: tokio::time::Instant,
-    ) -> BoxFuture<'_, Result<Option<Position>, WriteError>> {
-        let logged = self.log_write(lanes, identity).map(|(position, shards)| {
+    fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)> {
+        let shards: Vec<u32> = points.lanes.iter().map(|(shard, _)| *shard).collect();
+        let logged = self.log_write(points, identity).map(|(position, shards)| {
             let workers = self.host.workers.len();
             // One shard of each worker.
             for (at, &shard) in shards.iter().enumerate() {
@@ -352,9 +354,10 @@ impl Membership for Standalone {
                     self.host.worker(shard).run_entries(shard);
                 }
             }
-            position
+            Some(position)
         });
-        ready(logged).boxed()
+        let commit = ready(logged).boxed().shared();
+        shards.into_iter().map(|shard| (shard, commit.clone())).collect()
     }
 
     fn save_all(&self) -> BoxFuture<'_, ()> {

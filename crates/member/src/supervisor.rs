@@ -9,10 +9,8 @@ use cluster::raft::ProposeError;
 use futures::future::join_all;
 use limits::{Failure, transient};
 use model::Level;
-use parking_lot::Mutex;
 use pipeline::task::{Restored, Task};
 use shard::definition::Run;
-use shard::directory::Directory;
 use shard::entry::TaskEntry;
 use shard::queue::Job;
 use std::collections::BTreeMap;
@@ -28,28 +26,14 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PADDING_BATCH_MAX: u64 = 10_000;
 
 /// Restores the pipeline up to the end of the log, and returns the leader's term. The shard accepts points after the first
-/// [`reconcile`]. Pass the router's series directory as `router` if it is the shard's only writer.
-pub async fn lead(
-    host: &Host,
-    replica: &Replica,
-    router: Option<Arc<Mutex<Directory>>>,
-) -> Result<u64, Failure> {
+/// [`reconcile`].
+pub async fn lead(host: &Host, replica: &Replica) -> Result<u64, Failure> {
     let begun = Instant::now();
     let _held = replica.hold_checkpoints().await;
     let term = replica.journal.begin().await?;
     let led = replica.feed.lead().await;
-    let mut led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
-    let own = std::mem::take(&mut led.directory);
-    let directory = router.unwrap_or_default();
-    {
-        let mut directory = directory.lock();
-        // If a shard is restored while the server runs, the router knows more series than the log.
-        if directory.is_empty() {
-            *directory = own;
-        }
-        directory.charge_to(&host.router.memory);
-    }
-    replica.intake.open(replica.journal.clone(), term, &led, directory);
+    let led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
+    replica.intake.open(replica.journal.clone(), term, led, host.router.memory.logged.clone());
     // Replays the log after the checkpoint even if no new entry arrives.
     host.worker(replica.shard).push(Job::CarryOut);
     tracing::info!(shard = replica.shard, term, took = ?begun.elapsed(), "leads the shard");
@@ -57,14 +41,14 @@ pub async fn lead(
 }
 
 /// Supervises a shard of a standalone server.
-pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>, directory: Arc<Mutex<Directory>>) {
+pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
     let mut routed = host.runs.routed.subscribe();
     let mut runs: Option<u64> = None;
     loop {
         routed.borrow_and_update();
         if !replica.intake.is_open() {
             runs = None;
-            if let Err(why) = lead(&host, &replica, Some(directory.clone())).await {
+            if let Err(why) = lead(&host, &replica).await {
                 tracing::error!(shard = replica.shard, %why, "cannot restore the shard; retrying");
             }
         }

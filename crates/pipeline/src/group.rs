@@ -207,8 +207,9 @@ impl GroupTable {
         at
     }
 
-    /// Ends groups, so that their numbers are reused. No node may still have state of them.
-    pub(crate) fn release(&mut self, groups: &[u32]) {
+    /// Ends groups, so that their numbers are reused. No node may still have state of them. Returns the estimated number of
+    /// their series.
+    pub(crate) fn release(&mut self, groups: &[u32]) -> u64 {
         for &group in groups {
             let hash = self.hash(&self.get(group));
             if let Ok(entry) = self.index.find_entry(spread(hash), |&(_, at)| at == group) {
@@ -222,11 +223,19 @@ impl GroupTable {
         // One pass over all series, however many groups have ended.
         let mut over = vec![false; self.tags.len() + 1];
         groups.iter().for_each(|&group| over[group as usize + 1] = true);
+        let mut series = 0;
         for known in &mut self.by_series {
             if over[*known as usize] {
                 *known = 0;
+                series += 1;
             }
         }
+        // A loaded table knows only the series that were written since.
+        series.max(groups.len() as u64)
+    }
+
+    pub(crate) fn forget_series(&mut self) {
+        self.by_series = Vec::new();
     }
 
     /// The groups that got no point for at least `idle` nanoseconds. Empty if that is not recorded.

@@ -50,5 +50,5 @@ pub mod view;
 
 pub use idle::Lifetimes;
 pub use node::{Effects, Server};
-pub use shard::{Shard, checkpoint};
+pub use shard::{SeriesUse, Shard, checkpoint};
 pub use task::Task;

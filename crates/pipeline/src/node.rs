@@ -245,6 +245,9 @@ pub trait Node: Send + Sync + 'static {
         states.forget(group);
     }
 
+    /// Called before the shard frees its series. A state that keeps rows must replace their series numbers with tags.
+    fn release_series(&self, _states: &mut States<Self::State>, _series: &SeriesTable) {}
+
     /// Called when the clock has reached [`States::due`], with `cx.now` at or after that time.
     /// There is no further tick unless the node calls [`States::set_due`].
     fn tick(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>) -> Vec<Flow> {
@@ -286,6 +289,8 @@ pub trait AnyNode: Send + Sync {
     fn turn(&self, cx: &mut Cx<'_>, states: &mut dyn AnyStates, turn: Turn<'_>) -> Vec<Flow>;
 
     fn forget(&self, states: &mut dyn AnyStates, group: u32);
+
+    fn release_series(&self, states: &mut dyn AnyStates, series: &SeriesTable);
 
     fn by_group(&self) -> bool;
 
@@ -333,6 +338,12 @@ impl<N: Node> AnyNode for N {
 
     fn forget(&self, states: &mut dyn AnyStates, group: u32) {
         Node::forget(self, own::<N>(states), group);
+    }
+
+    fn release_series(&self, states: &mut dyn AnyStates, series: &SeriesTable) {
+        let states = own::<N>(states);
+        states.clear_bindings();
+        Node::release_series(self, states, series);
     }
 
     fn by_group(&self) -> bool {

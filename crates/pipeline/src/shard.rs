@@ -4,9 +4,11 @@
 pub mod checkpoint;
 mod feed;
 mod lifetime;
+mod series;
 mod tasks;
 mod walk;
 
+pub use series::SeriesUse;
 pub(crate) use tasks::Running;
 
 use crate::budget::{Budget, Share};
@@ -54,6 +56,8 @@ pub struct Shard {
     /// Time of the next search for expired groups.
     pub(crate) sweep: Time,
     pub(crate) expired: u64,
+    /// See [`SeriesUse::orphaned`].
+    orphaned: u64,
     /// Limit of each task.
     pub(crate) memory: Option<Limit>,
     /// Memory that all tasks hold.
@@ -79,6 +83,7 @@ impl Shard {
             lifetimes: Lifetimes::default(),
             sweep: Time::MAX,
             expired: 0,
+            orphaned: 0,
             memory: None,
             share: Share::default(),
         }
@@ -219,7 +224,8 @@ impl Shard {
     pub(crate) fn release_space(&mut self, at: usize) {
         self.space_users[at] -= 1;
         if self.space_users[at] == 0 {
-            self.spaces[at] = GroupTable::new(GroupBy::default());
+            let ended = std::mem::replace(&mut self.spaces[at], GroupTable::new(GroupBy::default()));
+            self.orphaned += ended.len() as u64;
             self.saved.space_freed(at);
         }
     }

@@ -75,6 +75,10 @@ impl<S> States<S> {
         self.bindings.get_mut(slot).map(std::mem::take).unwrap_or_default()
     }
 
+    pub(crate) fn clear_bindings(&mut self) {
+        self.bindings.clear();
+    }
+
     pub(crate) fn put_binding(&mut self, slot: usize, binding: Binding) {
         if self.bindings.len() <= slot {
             self.bindings.resize_with(slot + 1, Binding::default);
@@ -230,7 +234,8 @@ impl<S: GroupState> AnyStates for States<S> {
                 let chunk = word * 64 + bits.trailing_zeros() as usize;
                 bits &= bits - 1;
                 self.touched[chunk] = 0;
-                let end = ((chunk + 1) * CHUNK).min(self.values.len());
+                // Groups that have ended take no room at the end of a chunk.
+                let end = (chunk + 1) * CHUNK - self.used[chunk].leading_zeros() as usize;
                 let saved = (self.used[chunk], &self.values[chunk * CHUNK..end]);
                 put(chunk as u32, postcard::to_allocvec(&saved).expect("plain values always encode"));
             }

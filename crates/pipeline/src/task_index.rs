@@ -151,6 +151,12 @@ impl TaskIndex {
         }
     }
 
+    /// Clears the routes that are cached by series number.
+    pub fn forget_series(&mut self) {
+        let partitions = self.origins.values_mut().flat_map(|readers| &mut readers.partitions);
+        partitions.for_each(|partition| partition.routes = Vec::new());
+    }
+
     /// What a task reads in this shard, each with the numbers of its sources.
     fn origins_of(&self, task: &Task) -> Vec<(Origin, Vec<usize>)> {
         if task.placement.fixed_shard(self.shards).is_some_and(|shard| shard != self.shard) {

@@ -153,6 +153,13 @@ impl Views {
         }
     }
 
+    /// Clears the results that are cached by series number.
+    pub fn forget_series(&mut self) {
+        for (_, view) in &mut self.views {
+            (view.here, view.passes, view.passes_few, view.binding) = Default::default();
+        }
+    }
+
     pub fn is_shared(&self, number: usize) -> bool {
         self.views[number].users > 1
     }

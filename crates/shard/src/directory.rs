@@ -1,10 +1,13 @@
 //! The series of a shard by what they are.
 
-use crate::series_memory::{Kept, SeriesMemory};
+use crate::series_memory::{Kept, Room};
 use hashbrown::HashTable;
 use model::{Origin, Series, SeriesTable, TagSet};
+use parking_lot::Mutex;
 use std::hash::BuildHasher;
 use std::sync::Arc;
+
+pub type SharedDirectory = Arc<Mutex<Directory>>;
 
 /// Gives series their numbers, in the order in which they are asked for. The next entry of the log defines those that
 /// the log lacks.
@@ -59,9 +62,14 @@ impl Directory {
         self.hasher.hash_one((tags.as_bytes(), &origin.name)) as u32
     }
 
-    /// Counts the names of its series, now and later, in the memory for series.
-    pub fn charge_to(&mut self, memory: &SeriesMemory) {
-        self.names.enter(&memory.series);
+    /// Counts the names of its series, now and later, in `room`.
+    pub fn charge_to(&mut self, room: &Arc<Room>) {
+        self.names.enter(room);
+    }
+
+    pub fn shared_in(mut self, room: &Arc<Room>) -> SharedDirectory {
+        self.charge_to(room);
+        Arc::new(Mutex::new(self))
     }
 
     /// There is no memory for the name of another series.
@@ -81,11 +89,6 @@ impl Directory {
     /// The series that the log does not define yet.
     pub fn unlogged(&self) -> &[Series] {
         self.series.since(self.logged)
-    }
-
-    /// The series with numbers from `from` up to, but without, `to`.
-    pub fn series(&self, from: u32, to: u32) -> Vec<Series> {
-        self.series.since(from)[..(to - from) as usize].to_vec()
     }
 
     /// The log defines the first `series` series now.

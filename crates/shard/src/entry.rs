@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// Kinds of proposal.
 pub mod kind {
-    /// A [`super::Header`] and a [`model::Entry`].
+    /// A [`super::Header`] and a [`model::Entry`]. From the sender [`crate::taken::FREE_SERIES`] it frees all series.
     pub const POINTS: u8 = 1;
     /// A [`super::TaskEntry`].
     pub const TASK: u8 = 2;

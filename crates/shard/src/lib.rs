@@ -26,6 +26,7 @@ pub mod series_memory;
 pub mod status;
 pub mod taken;
 pub mod tasks;
+pub mod translation;
 pub mod worker;
 pub mod world;
 pub mod zone;

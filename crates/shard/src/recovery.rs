@@ -11,7 +11,7 @@ use crate::entry::{Chain, HEADER, Header, Other, TaskEntry, clock_of, group, kin
 use crate::quarantine::Quarantine;
 use crate::running::{Context, RunningShard};
 use crate::saved::{CLOCK, LOOPBACK, SavedShard, TAKEN};
-use crate::taken::Taken;
+use crate::taken::{FREE_SERIES, Taken};
 use crate::tasks::Tasks;
 use crate::world::{World, publish};
 use cluster::raft::{Content, Proposal, read_committed};
@@ -229,6 +229,9 @@ impl Led {
                     self.directory.add(&series.origin, &series.tags);
                 }
                 self.directory.set_logged(self.directory.len());
+                if header.sender == FREE_SERIES {
+                    self.directory = Directory::default();
+                }
                 self.taken.take(header.sender, header.number, entry.clock);
                 self.clock = entry.clock;
             }

@@ -6,7 +6,7 @@ use crate::crashes::{Crashes, key};
 use crate::definition::Run;
 use crate::entry::{self, Chain, HEADER, Header, Other, TaskEntry, kind};
 use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN};
-use crate::taken::{Taken, loopback_number};
+use crate::taken::{FREE_SERIES, Taken, loopback_number};
 use crate::tasks::Tasks;
 use crate::world::{Checkpoint, World, publish};
 use cluster::raft::{Committed, Content, Position, Proposal};
@@ -213,6 +213,9 @@ impl RunningShard {
                     self.apply_in_parts(index, entry, cx.world, effects);
                 } else {
                     self.shard.apply(index, entry, effects);
+                }
+                if header.sender == FREE_SERIES {
+                    self.shard.free_series();
                 }
                 skipped
             }

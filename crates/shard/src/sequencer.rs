@@ -1,15 +1,18 @@
 //! The leader's side of a shard: gives each write its place in the log, once.
 
-use crate::directory::Directory;
+use crate::directory::{Directory, SharedDirectory};
 use crate::entry::{Chain, Header};
 use crate::recovery::Led;
+use crate::series_memory::Room;
+use crate::taken::FREE_SERIES;
 use model::{Entry, Time};
-use parking_lot::Mutex;
 use std::sync::Arc;
 
 pub struct Sequencer {
-    /// The series of the shard. A member that leads all shards shares it with its router.
-    pub directory: Arc<Mutex<Directory>>,
+    /// The series of the shard since they were last freed.
+    pub directory: SharedDirectory,
+    /// The memory in which the directory counts.
+    room: Arc<Room>,
     chain: Chain,
     taken: crate::taken::Taken,
     clock: Time,
@@ -26,8 +29,14 @@ pub struct Sequenced {
 
 impl Sequencer {
     /// Goes on from the end of the log.
-    pub fn new(epoch: u64, directory: Arc<Mutex<Directory>>, led: &Led) -> Sequencer {
-        Sequencer { directory, chain: Chain::begin(epoch), taken: led.taken.clone(), clock: led.clock }
+    pub fn new(epoch: u64, led: &mut Led, room: Arc<Room>) -> Sequencer {
+        let directory = std::mem::take(&mut led.directory).shared_in(&room);
+        Sequencer { directory, room, chain: Chain::begin(epoch), taken: led.taken.clone(), clock: led.clock }
+    }
+
+    /// The clock from which on entries use the series numbers of the directory.
+    pub fn numbered_since(&self) -> Time {
+        self.taken.series_freed_at().map_or(Time::MIN, |clock| clock + 1)
     }
 
     /// The number of the sender's last write; 0 before the first.
@@ -60,6 +69,9 @@ impl Sequencer {
         self.directory.lock().set_logged(entry.series);
         self.taken.take(sender, number, entry.clock);
         (self.chain, self.clock) = (chain, entry.clock);
+        if sender == FREE_SERIES {
+            self.directory = Directory::default().shared_in(&self.room);
+        }
     }
 
     /// The clock of the next entry without points.

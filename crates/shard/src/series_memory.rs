@@ -1,8 +1,7 @@
-//! The memory that the names of series take. A shard never forgets a series, for its log and its state speak of it
-//! by its number; so somebody who makes names up would fill the memory for good.
+//! The memory that the names of series take. It is limited, because clients can make up any number of them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 /// Bytes of a series or a measurement beside its text: in its shard, its directory and their tables.
 const ENTRY_BYTES: usize = 128;
@@ -10,8 +9,10 @@ const ENTRY_BYTES: usize = 128;
 /// The memory of one process for names.
 #[derive(Debug)]
 pub struct SeriesMemory {
-    /// For series, which the shards keep.
+    /// For the series of the router and of recordings. New series are refused while it is full.
     pub series: Arc<Room>,
+    /// For the series of the shards that this member leads. They share their names with the router's.
+    pub logged: Arc<Room>,
     /// For measurements, which the router keeps: a room of their own, for after a start it learns them anew.
     pub measurements: Arc<Room>,
     /// For raw keys, which the router can forget.
@@ -23,6 +24,8 @@ pub struct SeriesMemory {
 pub struct Room {
     bytes_max: usize,
     bytes: AtomicUsize,
+    /// Most of the content is freed once the room is full. Until then it may take twice the limit.
+    is_reclaimable: AtomicBool,
 }
 
 /// The bytes of one owner in a [`Room`]. Dropping it makes room.
@@ -33,11 +36,37 @@ pub struct Kept {
 }
 
 impl SeriesMemory {
-    /// With so many bytes for series, and a quarter of that for each of the others.
+    /// With so many bytes for series, and a quarter of that each for measurements and keys.
     pub fn new(bytes_max: u64) -> SeriesMemory {
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-        let room = |bytes_max| Arc::new(Room { bytes_max, bytes: AtomicUsize::new(0) });
-        SeriesMemory { series: room(bytes_max), measurements: room(bytes_max / 4), keys: room(bytes_max / 4) }
+        let [series, logged, measurements, keys] = [1, 1, 4, 4].map(|parts| Room::new(bytes_max / parts));
+        SeriesMemory { series, logged, measurements, keys }
+    }
+}
+
+impl Room {
+    pub fn new(bytes_max: usize) -> Arc<Room> {
+        Arc::new(Room { bytes_max, bytes: AtomicUsize::new(0), is_reclaimable: AtomicBool::new(false) })
+    }
+
+    pub fn bytes_max(&self) -> usize {
+        self.bytes_max
+    }
+
+    pub fn is_at_limit(&self) -> bool {
+        self.bytes.load(Relaxed) >= self.bytes_max
+    }
+
+    pub fn is_reclaimable(&self) -> bool {
+        self.is_reclaimable.load(Relaxed)
+    }
+
+    pub fn set_reclaimable(&self, is_reclaimable: bool) {
+        self.is_reclaimable.store(is_reclaimable, Relaxed);
+    }
+
+    fn is_full(&self) -> bool {
+        self.bytes.load(Relaxed) >> u8::from(self.is_reclaimable()) >= self.bytes_max
     }
 }
 
@@ -70,7 +99,7 @@ impl Kept {
 
     /// The room has no place for more.
     pub fn is_full(&self) -> bool {
-        self.room.as_ref().is_some_and(|room| room.bytes.load(Relaxed) >= room.bytes_max)
+        self.room.as_ref().is_some_and(|room| room.is_full())
     }
 }
 

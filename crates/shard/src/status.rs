@@ -1,7 +1,8 @@
 //! Next ticks and numbers of groups of the shards that run here, for the rest of the member.
 
 use model::Time;
-use pipeline::Shard;
+use parking_lot::Mutex;
+use pipeline::{SeriesUse, Shard};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
 
 /// One entry for each shard.
@@ -13,6 +14,7 @@ struct ShardStatus {
     tick_pending: AtomicBool,
     groups: AtomicU64,
     expired: AtomicU64,
+    series: Mutex<SeriesUse>,
 }
 
 impl ShardStatuses {
@@ -23,6 +25,7 @@ impl ShardStatuses {
             tick_pending: AtomicBool::new(false),
             groups: AtomicU64::new(0),
             expired: AtomicU64::new(0),
+            series: Mutex::default(),
         };
         ShardStatuses((0..shards).map(status).collect())
     }
@@ -31,6 +34,7 @@ impl ShardStatuses {
         let status = &self.0[number as usize];
         status.due.store(shard.due(), Relaxed);
         status.groups.store(shard.groups() as u64, Relaxed);
+        *status.series.lock() = shard.series_use();
         let expired = shard.take_expired();
         if expired > 0 {
             status.expired.fetch_add(expired, Relaxed);
@@ -41,6 +45,11 @@ impl ShardStatuses {
     pub fn clear(&self, number: u32) {
         self.0[number as usize].due.store(Time::MAX, Relaxed);
         self.0[number as usize].groups.store(0, Relaxed);
+        *self.0[number as usize].series.lock() = SeriesUse::default();
+    }
+
+    pub fn series_use(&self, shard: u32) -> SeriesUse {
+        *self.0[shard as usize].series.lock()
     }
 
     /// The shards that want a tick now. Each is named once until [`Self::tick_done`].

@@ -10,6 +10,9 @@ const SENDERS_MAX: usize = 8192;
 /// The sender of the points that the tasks of a shard write back is this plus the shard. No member has such a number.
 const LOOPBACK: u64 = 0x4c4f_4f50_0000_0000;
 
+/// The sender of an entry that frees all series of the shard. Needs cluster version 3.
+pub const FREE_SERIES: u64 = 0x4652_4545_0000_0000;
+
 const SHARDS_MAX: u64 = 1 << 16;
 
 pub fn loopback_sender(shard: u32) -> u64 {
@@ -45,6 +48,11 @@ impl Taken {
         self.0.get(&sender).map_or(0, |&(number, _)| number)
     }
 
+    /// The clock of the entry that last freed the series. Earlier entries have other series numbers.
+    pub fn series_freed_at(&self) -> Option<i64> {
+        self.0.get(&FREE_SERIES).map(|&(_, clock)| clock)
+    }
+
     /// Remembers a write. When there are too many senders, the half that has been silent longest is forgotten.
     pub fn take(&mut self, sender: u64, number: u64, clock: i64) {
         self.0.insert(sender, (number, clock));
@@ -52,7 +60,8 @@ impl Taken {
             let mut clocks: Vec<i64> = self.0.values().map(|&(_, clock)| clock).collect();
             let (_, &mut middle, _) = clocks.select_nth_unstable(SENDERS_MAX / 2);
             // Shards are few, and may send again after any time.
-            self.0.retain(|&sender, &mut (_, clock)| clock > middle || is_loopback(sender));
+            let is_permanent = |sender| is_loopback(sender) || sender == FREE_SERIES;
+            self.0.retain(|&sender, &mut (_, clock)| clock > middle || is_permanent(sender));
         }
     }
 }

@@ -16,10 +16,12 @@ pub struct Way {
     pub saved: bool,
     /// The task is started again with the same script before every write, and keeps its state.
     pub reloaded: bool,
+    /// The shards free their series before every write.
+    pub freed: bool,
 }
 
 /// The first is the plain way, whose results become the expectations.
-pub const WAYS: [Way; 7] = [
+pub const WAYS: [Way; 9] = [
     STRAIGHT,
     Way { name: "saved and loaded before every line", saved: true, ..STRAIGHT },
     Way { name: "all lines in one write", whole: true, ..STRAIGHT },
@@ -27,9 +29,12 @@ pub const WAYS: [Way; 7] = [
     Way { name: "over 7 shards", shards: 7, ..STRAIGHT },
     Way { name: "reloaded before every line", reloaded: true, ..STRAIGHT },
     Way { name: "reloaded, saved and loaded before every line", reloaded: true, saved: true, ..STRAIGHT },
+    Way { name: "series freed before every line", freed: true, shards: 2, ..STRAIGHT },
+    Way { name: "series freed, saved and loaded before every line", freed: true, saved: true, ..STRAIGHT },
 ];
 
-const STRAIGHT: Way = Way { name: "straight", shards: 1, whole: false, saved: false, reloaded: false };
+const STRAIGHT: Way =
+    Way { name: "straight", shards: 1, whole: false, saved: false, reloaded: false, freed: false };
 
 impl Way {
     /// Runs a script over an input (see [`crate::steps`]). A script that is refused is a result too.
@@ -56,6 +61,9 @@ impl Way {
     fn interrupt(self, server: &mut Server) -> Result<(), Error> {
         if self.reloaded {
             server.reload()?;
+        }
+        if self.freed {
+            server.free_series();
         }
         if self.saved {
             server.restart()?;

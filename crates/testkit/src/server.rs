@@ -222,6 +222,13 @@ impl Server {
         self.take(at, effects)
     }
 
+    /// Frees the series of the router and of all shards.
+    pub fn free_series(&mut self) {
+        self.index.clear();
+        self.routes.directories.fill_with(Default::default);
+        self.shards.iter_mut().for_each(|one| one.shard.free_series());
+    }
+
     /// Moves the clock to `after` nanoseconds after the start. Shards get the ticks that are due on
     /// the way, in order of time.
     pub fn tick(&mut self, after: Time) -> Result<(), Error> {

@@ -168,7 +168,7 @@ pub fn series(
             &format!(
                 "{me} refuses new series of database {db}: series names have reached their memory limit"
             ),
-            "look for a tag with unbounded cardinality, or raise [farad] series-memory-max",
+            engine::SERIES_LIMIT_ADVICE,
         );
         Finding { tags: finding.tags.with(REPORTER_TAG, me), ..finding }
     };

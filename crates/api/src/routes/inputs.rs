@@ -219,7 +219,7 @@ async fn take<T: Send>(
     if let Err(Error::TooLarge(_)) = converted {
         converted = call.server.cpu.acquire().await.run(|| convert(false));
     }
-    let (mut write, (written, parsed)) = converted.map_err(|error| {
+    let (mut write, (mut written, parsed)) = converted.map_err(|error| {
         let reply = match error {
             // The body itself takes memory, too. A request that can never fit must not be told to come again.
             Error::NoMemory(bytes) => body::without_memory(memory.no_room(bytes + body.len()), Reply::error),
@@ -237,13 +237,17 @@ async fn take<T: Send>(
         // Senders repeat a request when they do not hear the answer. Another one with the same points has other times.
         write.name(&format!("{input} {:x}", xxh3_128(&body)));
     }
-    write.finish().await.map_err(|error| match error {
+    let accepted = write.finish().await.map_err(|error| match error {
         WriteError::Line(error) => Reply::bad_request(&error.to_string()),
         error => not_taken(&error),
     })?;
     engine.inputs.count(input, written.points, 0);
     engine.inputs.lose(input, written.dropped, &written.rejection);
     call.server.health.log_written();
+    if accepted.refused > 0 {
+        (written.rejected, written.rejection) =
+            (written.rejected + accepted.refused, super::write::series_limit());
+    }
     Ok((written, parsed))
 }
 

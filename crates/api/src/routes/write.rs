@@ -11,7 +11,7 @@ use crate::body::{self, Unreadable};
 use crate::call::Call;
 use crate::path::BASE;
 use crate::reply::Reply;
-use engine::WriteError;
+use engine::{Accepted, WriteError};
 use files::EncodingError;
 use http::header::{CONTENT_ENCODING, EXPECT};
 use http::{HeaderName, StatusCode};
@@ -54,6 +54,8 @@ enum Refusal {
     Write(WriteError),
     Line(line::Error),
     NoDatabase,
+    /// So many points of new series were dropped, and the others accepted.
+    SeriesLimit(u64),
 }
 
 /// The large variant is the usual one, so a box would only cost.
@@ -74,7 +76,10 @@ impl Target<'_> {
 
     async fn finish(self) -> Result<Summary, Refusal> {
         match self {
-            Target::Write(write) => write.finish().await.map_err(Refusal::Write),
+            Target::Write(write) => match write.finish().await.map_err(Refusal::Write)? {
+                Accepted { summary, refused: 0 } => Ok(summary),
+                Accepted { refused, .. } => Err(Refusal::SeriesLimit(refused)),
+            },
             Target::Check(check) => check.finish().map_err(Refusal::Line).and(Err(Refusal::NoDatabase)),
         }
     }
@@ -189,6 +194,11 @@ async fn take(
     target.finish().await
 }
 
+/// Why points of new series are dropped.
+pub(super) fn series_limit() -> String {
+    format!("series limit exceeded: {}", engine::SERIES_LIMIT_ADVICE)
+}
+
 fn explain(refusal: Refusal) -> Reply {
     let bad = |text: &str| Reply::text(StatusCode::BAD_REQUEST, text);
     match refusal {
@@ -208,6 +218,8 @@ fn explain(refusal: Refusal) -> Reply {
             "cannot read the body: {error}. Send line protocol, plain or with Content-Encoding: gzip"
         )),
         Refusal::Encoding(error) => bad(&format!("cannot read the body: {error}")),
+        // InfluxDB's wording, after which clients do not send the accepted points again.
+        Refusal::SeriesLimit(points) => bad(&format!("partial write: {} dropped={points}", series_limit())),
         Refusal::NoDatabase => bad("database is required"),
         Refusal::Line(error) | Refusal::Write(WriteError::Line(error)) => bad(&error.to_string()),
         Refusal::Write(error) => not_taken(&error),

@@ -55,12 +55,15 @@ tables! {
         /// Memory that a task may use before it is stopped with an error, divided equally among the shards. 0
         /// derives it from the memory of the machine or container.
         task_memory_max "task-memory-max": Size = Size(0), own;
-        /// Memory for series names, which are never freed. When it is full, points of new series are counted
-        /// but reach no task. 0 derives it from the memory of the machine or container.
+        /// Memory for series names. Unused ones are freed; if groups need them all, points of new series are
+        /// refused. 0 derives it from the memory of the machine or container.
         series_memory_max "series-memory-max": Size = Size(0), own;
         /// Points that are further ahead of the server's clock reach no task, because they would stall
         /// windows and joins; 0s means no limit.
         future_limit "future-limit": Duration = days(30), own;
+        /// Longest time for which a small write waits to be committed together with others, which saves CPU.
+        /// Writes wait only while many independent clients write; 0s means never.
+        commit_window "commit-window": Duration = Duration::from_millis(60), own;
         /// How long a write may wait for queue capacity, and in a cluster for its commit, before it gets 503.
         write_timeout "write-timeout": Duration = seconds(30), own, filled;
         /// Size of the write-ahead log that triggers an immediate checkpoint, so that the log can be

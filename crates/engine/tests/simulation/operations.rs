@@ -5,6 +5,8 @@ use super::story::{ORDER_TIMEOUT, Story};
 use crate::support::receivers::{TOPIC, alert_script, silence};
 use alert::{HandlerSpec, SilenceSpec};
 use engine::{Engine, TaskChange, TaskError};
+use futures::future::join_all;
+use std::time::Duration;
 
 /// The id of the task, the handler and the silence that come and go.
 pub const SPARE: &str = "spare";
@@ -20,6 +22,24 @@ enum Operation {
 }
 
 impl Story {
+    /// Frees the series of a member's router, or of the shards that it leads, some time later.
+    pub fn free_series(&mut self) {
+        let Some(client) = self.client() else { return };
+        let (of_router, delay) = (self.chance.one_in(3), Duration::from_millis(self.chance.below(500)));
+        let whose = if of_router { "router" } else { "shards" };
+        self.log.note(format!("{} frees the series of its {whose} in {delay:?}", name(client.id)));
+        self.orders.spawn(async move {
+            tokio::time::sleep(delay).await;
+            let done = client.ask(move |engine| async move {
+                if of_router {
+                    return engine.host.router.free_series();
+                }
+                join_all(engine.host.led().into_iter().map(|shard| engine.host.free_series(shard))).await;
+            });
+            let _ = tokio::time::timeout(ORDER_TIMEOUT, done).await;
+        });
+    }
+
     pub fn operate(&mut self) {
         let Some(client) = self.client() else { return };
         let (operation, what) = match self.chance.below(4) {

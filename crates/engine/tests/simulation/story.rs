@@ -170,6 +170,7 @@ impl Story {
 
     /// What may happen to a member alone as well.
     pub fn happen_anywhere(&mut self) {
+        self.free_series();
         match self.chance.below(8) {
             0 => self.checkpoint(),
             5..=7 => self.operate(),

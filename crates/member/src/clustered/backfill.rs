@@ -9,6 +9,7 @@ use cluster::raft::{Content, read_committed};
 use limits::{Failure, transient};
 use model::Entry;
 use model::codec::Decoder;
+use shard::directory::SharedDirectory;
 use shard::entry::{HEADER, Header, group, kind};
 use shard::taken::is_loopback;
 use std::collections::VecDeque;
@@ -42,18 +43,23 @@ impl Member {
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
         let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
         // Each write keeps its original identity.
-        let sender = Sender::new(shard, 0, directory);
+        let sender = Sender::new(shard, 0);
         let (_always, write_target) = watch::channel(WriteTarget::Cluster);
         tokio::select! {
             () = sender.run(self, write_target) => Err(transient!("the server is stopping")),
-            sent = send_all(&sender, from, entries) => sent,
+            sent = send_all(&sender, from, &directory, entries) => sent,
         }
     }
 }
 
-async fn send_all(sender: &Sender, from: &Host, entries: RangeInclusive<u64>) -> Result<u64, Failure> {
+async fn send_all(
+    sender: &Sender,
+    from: &Host,
+    directory: &SharedDirectory,
+    entries: RangeInclusive<u64>,
+) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
-    let known = sender.directory.lock().len();
+    let known = directory.lock().len();
     let (mut decoder, mut sent, mut bytes, mut points) = (Decoder::new(), VecDeque::new(), 0, 0);
     loop {
         let read = tokio::task::block_in_place(|| {
@@ -68,7 +74,8 @@ async fn send_all(sender: &Sender, from: &Host, entries: RangeInclusive<u64>) ->
         }
         for logged in read.into_iter().flatten() {
             points += logged.entry.points() as u64;
-            let ack = sender.send(logged.entry.clock, logged.entry.runs, Some(logged.identity));
+            let ack =
+                sender.send(logged.entry.clock, directory.clone(), logged.entry.runs, Some(logged.identity));
             bytes += logged.bytes;
             sent.push_back((ack, logged.bytes));
             while sent.len() > IN_FLIGHT_MAX.0 || bytes > IN_FLIGHT_MAX.1 {

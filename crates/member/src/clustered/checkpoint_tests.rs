@@ -6,7 +6,6 @@ use crate::replica::Replica;
 use cluster::raft::{EntryId, Group, Options, PROPOSAL_BYTES_MAX, Position, Timing};
 use cluster::rpc::{Identity, Link, LinkOptions, Security};
 use futures::FutureExt;
-use parking_lot::Mutex;
 use pipeline::budget::Budget;
 use shard::backlog::Backlog;
 use shard::changes::Changes;
@@ -17,6 +16,7 @@ use shard::entry::group;
 use shard::feed::Feed;
 use shard::recovery::{Led, Recovery, Settings};
 use shard::saved::{POSITION, SavedShard, prefix};
+use shard::series_memory::Room;
 use shard::status::ShardStatuses;
 use shard::taken::Taken;
 use shard::tasks::Tasks;
@@ -83,7 +83,7 @@ impl Leader {
         let term = self.replica.group.last_entry().await.unwrap().unwrap().term;
         let (directory, runs) = (Directory::default(), BTreeMap::new());
         let led = Led { directory, taken: Taken::default(), runs, clock: 0 };
-        self.replica.intake.open(self.replica.journal.clone(), term, &led, Arc::new(Mutex::default()));
+        self.replica.intake.open(self.replica.journal.clone(), term, led, Room::new(usize::MAX));
     }
 
     /// Saves a checkpoint as the worker would. It contains one key: its last index.

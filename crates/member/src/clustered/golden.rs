@@ -1,11 +1,10 @@
 //! Golden bytes of replicated checkpoints, snapshots and forwarded writes.
 
 use super::checkpoint::{End, Part};
+use super::frames::frame;
 use super::replica::{read_pairs, write_pair};
-use super::unsent::{Sender, Write};
 use crate::golden::message;
 use golden::Samples;
-use std::sync::Arc;
 
 pub fn declare(samples: &mut Samples) {
     message::<Part>(samples, "checkpoint part entry");
@@ -23,8 +22,6 @@ pub fn declare(samples: &mut Samples) {
         read_pairs(bytes, |key, value| pairs.push((key, value))).map(|()| pairs)
     });
 
-    let entry = model::Entry { clock: 4, first_series: 0, new_series: Vec::new(), runs: Vec::new() };
-    let done = tokio::sync::oneshot::channel().0;
-    let mut write = Write { number: 7, identity: (8, 9), entry, series: 5, done };
-    samples.bytes("INGEST frame", &Sender::new(0, 8, Arc::default()).frame(&mut write, &mut 5));
+    let entry = model::Entry { clock: 4, first_series: 5, new_series: Vec::new(), runs: Vec::new() };
+    samples.bytes("INGEST frame", &frame(7, (8, 9), &entry));
 }

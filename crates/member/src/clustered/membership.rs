@@ -2,21 +2,20 @@
 
 use super::{Member, join, peers, placement, shards};
 use crate::error::{Error, WriteError};
-use crate::membership::{Membership, WriteTarget};
-use crate::router::Lanes;
+use crate::membership::{Commit, Membership, WriteTarget};
+use crate::router::{Lanes, Points};
 use crate::wire::{Applied, Settled};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::Group;
 use cluster::{Carrier, MemberId, Topic};
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, ready};
 use limits::{Failure, transient};
 use status::{ClusterError, ClusterStatus, MemberVersion};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use store::Position;
 use tokio::time::timeout_at;
 
 /// Time without quorum after startup before users are admitted based on the local catalog.
@@ -54,35 +53,28 @@ impl Membership for Member {
         self.settle_all(index, wanted).boxed()
     }
 
-    /// Sends the points to their shard leaders and waits until all are committed.
-    fn write(
-        &self,
-        lanes: Lanes,
-        identity: Option<(u64, u64)>,
-        deadline: tokio::time::Instant,
-    ) -> BoxFuture<'_, Result<Option<Position>, WriteError>> {
-        async move {
-            let (clock, limit) = (self.host.recovery.clock.now(), self.host.options.write_timeout);
-            // The other shards keep working, and the client need not wait for one that cannot respond.
-            let is_routed = !*self.isolated.borrow();
-            let (lost, lanes): (Lanes, Lanes) =
-                lanes.into_iter().partition(|(shard, _)| is_routed && self.is_lost(*shard));
-            let sent: Vec<_> = lanes
-                .into_iter()
-                .map(|(shard, runs)| (shard, self.senders[shard as usize].send(clock, runs, identity)))
-                .collect();
-            for (shard, ack) in sent {
-                match timeout_at(deadline, ack).await {
-                    Ok(Ok(ack)) => ack?,
-                    Ok(Err(_)) => {
-                        return Err(WriteError::Unconfirmed(limit, "the server is stopping".into()));
-                    }
-                    Err(_) => return Err(WriteError::Unconfirmed(limit, self.explain_timeout(shard))),
-                }
-            }
-            lost.first().map_or(Ok(None), |(shard, _)| Err(WriteError::Lost(*shard)))
-        }
-        .boxed()
+    /// Sends the points to the leaders of their shards.
+    fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)> {
+        let Points { lanes, directories } = points;
+        let (clock, limit) = (self.host.recovery.clock.now(), self.host.options.write_timeout);
+        // The other shards keep working, and the client need not wait for one that cannot respond.
+        let is_routed = !*self.isolated.borrow();
+        let (lost, lanes): (Lanes, Lanes) =
+            lanes.into_iter().partition(|(shard, _)| is_routed && self.is_lost(*shard));
+        let sent = lanes.into_iter().map(|(shard, runs)| {
+            let directory = directories[shard as usize].clone();
+            let ack = self.senders[shard as usize].send(clock, directory, runs, identity);
+            let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
+            (shard, async move { ack.await.map_err(stopping)?.map(|()| None) }.boxed().shared())
+        });
+        // Last, because the error says that the other shards have accepted their points.
+        let lost =
+            lost.into_iter().map(|(shard, _)| (shard, ready(Err(WriteError::Lost(shard))).boxed().shared()));
+        sent.chain(lost).collect()
+    }
+
+    fn explain_timeout(&self, shard: u32) -> String {
+        Member::explain_timeout(self, shard)
     }
 
     fn ready(&self, limit: Duration) -> BoxFuture<'_, Result<(), Failure>> {

@@ -2,6 +2,7 @@
 //! shard deduplicates them by identity.
 
 use super::Member;
+use super::frames::{Encoder, HEADER};
 use super::unsent::{Sender, Write};
 use crate::intake::{NotAccepted, Pending, Session};
 use crate::membership::WriteTarget;
@@ -10,7 +11,6 @@ use bytes::Bytes;
 use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
 use futures::stream::{FuturesOrdered, StreamExt};
 use limits::{Backoff, Failure, permanent, transient};
-use model::Entry;
 use model::codec::Decoder;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,12 +23,6 @@ const IN_FLIGHT_MAX: usize = 256;
 
 const LEADER_BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
 
-/// Bytes before the entry in a frame: the write's number and both parts of its identity.
-const HEADER: usize = 24;
-
-/// Maximum series per frame. After a failover, all known series are sent to the new leader.
-const SERIES_MAX: u32 = 20_000;
-
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Capacity of the outgoing frame queue.
@@ -38,7 +32,7 @@ const FRAMES_MAX: usize = 64;
 enum Ended {
     /// The member is not the leader. Carries a leader hint.
     NotLeading(Option<MemberId>),
-    /// The connection was lost.
+    /// The connection was lost, or must be replaced.
     Lost,
 }
 
@@ -105,7 +99,8 @@ impl Sender {
         let mut offered = 0;
         loop {
             while offered < unacked.len() {
-                match self.offer(replica, &mut session, &mut unacked[offered]) {
+                let Write { identity, directory, entry, .. } = &mut unacked[offered];
+                match replica.intake.offer_own(&mut session, *identity, directory, entry) {
                     Ok(response) => pending.push_back(response),
                     Err(NotAccepted) => return Ended::NotLeading(None),
                 }
@@ -128,18 +123,6 @@ impl Sender {
         }
     }
 
-    fn offer(
-        &self,
-        replica: &Replica,
-        session: &mut Session,
-        write: &mut Write,
-    ) -> Result<Pending, NotAccepted> {
-        let known = session.known();
-        let new =
-            if write.series > known { self.directory.lock().series(known, write.series) } else { Vec::new() };
-        replica.intake.offer(session, write.identity, &new, &mut write.entry)
-    }
-
     /// Sends to another member.
     async fn remote(&self, member: &Member, leader: MemberId, unacked: &mut VecDeque<Write>) -> Ended {
         let (frames, outgoing) = mpsc::channel(FRAMES_MAX);
@@ -150,17 +133,13 @@ impl Sender {
             Err(CarryError::Refused(text)) => return Ended::NotLeading(read_hint(&text)),
             Err(_) => return Ended::Lost,
         };
-        let (mut known, mut sent) = (0, 0);
+        let (mut encoder, mut sent) = (Encoder::default(), 0);
         loop {
             while sent < unacked.len() {
-                while unacked[sent].series - known.min(unacked[sent].series) > SERIES_MAX {
-                    if frames.send(self.define(&mut known)).await.is_err() {
+                for frame in encoder.encode(&mut unacked[sent]) {
+                    if frames.send(frame).await.is_err() {
                         return Ended::Lost;
                     }
-                }
-                let frame = self.frame(&mut unacked[sent], &mut known);
-                if frames.send(frame).await.is_err() {
-                    return Ended::Lost;
                 }
                 sent += 1;
             }
@@ -171,9 +150,14 @@ impl Sender {
                     let Some(number) = ack.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)) else {
                         return Ended::NotLeading(None);
                     };
-                    while unacked.front().is_some_and(|write| write.number <= number) && sent > 0 {
+                    let mut is_outdated = false;
+                    while let Some(write) = unacked.front().filter(|write| write.number <= number && sent > 0) {
+                        is_outdated |= encoder.is_outdated_by(write);
                         sent -= 1;
                         acknowledge(unacked.pop_front());
+                    }
+                    if is_outdated {
+                        return Ended::Lost;
                     }
                 }
                 () = self.wait_for_write(), if sent < IN_FLIGHT_MAX => unacked.extend(self.next()),
@@ -189,33 +173,6 @@ impl Sender {
                 return next;
             }
         }
-    }
-
-    /// Encodes the next series that the receiver lacks, in a frame without a write.
-    fn define(&self, known: &mut u32) -> Bytes {
-        let first_series = *known;
-        *known += SERIES_MAX;
-        let new_series = self.directory.lock().series(first_series, *known);
-        let mut frame = vec![0; HEADER];
-        model::codec::encode(&Entry { clock: 0, first_series, new_series, runs: Vec::new() }, &mut frame);
-        frame.into()
-    }
-
-    /// Encodes a write: number, identity, and the entry with any series that the receiver lacks.
-    pub(super) fn frame(&self, write: &mut Write, known: &mut u32) -> Bytes {
-        let entry = &mut write.entry;
-        if write.series > *known {
-            entry.new_series = self.directory.lock().series(*known, write.series);
-        }
-        entry.first_series = *known;
-        *known = (*known).max(write.series);
-        let mut frame = Vec::with_capacity(80 + entry.points() * 48);
-        for word in [write.number, write.identity.0, write.identity.1] {
-            frame.extend(word.to_le_bytes());
-        }
-        model::codec::encode(entry, &mut frame);
-        entry.new_series = Vec::new();
-        frame.into()
     }
 }
 

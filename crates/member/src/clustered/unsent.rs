@@ -4,9 +4,8 @@ use crate::error::WriteError;
 use model::column::Data;
 use model::{Entry, SourceRun, Time, Value};
 use parking_lot::Mutex;
-use shard::directory::Directory;
+use shard::directory::SharedDirectory;
 use std::collections::VecDeque;
-use std::sync::Arc;
 use tokio::sync::{Notify, oneshot};
 
 /// A write below both this number of points and this many string bytes cannot be too large.
@@ -16,7 +15,6 @@ pub struct Sender {
     pub shard: u32,
     /// Identifies this process; changes with each restart.
     pub sender: u64,
-    pub directory: Arc<Mutex<Directory>>,
     queue: Mutex<Queue>,
     wake: Notify,
 }
@@ -27,15 +25,15 @@ struct Queue {
     writes: VecDeque<Write>,
 }
 
-/// An uncommitted write, with this member's series numbers.
+/// An uncommitted write.
 pub struct Write {
     /// Sequence number for acknowledgements.
     pub number: u64,
     /// Sender and number, by which the shard deduplicates.
     pub identity: (u64, u64),
     pub entry: Entry,
-    /// Number of series that the receiver must know.
-    pub series: u32,
+    /// Numbers the series of the entry.
+    pub directory: SharedDirectory,
     pub done: oneshot::Sender<Result<(), WriteError>>,
 }
 
@@ -47,9 +45,8 @@ impl Write {
 }
 
 impl Sender {
-    /// `directory` numbers the shard's series.
-    pub fn new(shard: u32, sender: u64, directory: Arc<Mutex<Directory>>) -> Sender {
-        Sender { shard, sender, directory, queue: Mutex::default(), wake: Notify::new() }
+    pub fn new(shard: u32, sender: u64) -> Sender {
+        Sender { shard, sender, queue: Mutex::default(), wake: Notify::new() }
     }
 
     /// Queues a write. The receiver resolves once it is committed or rejected. The shard accepts only the first write with a
@@ -57,11 +54,11 @@ impl Sender {
     pub fn send(
         &self,
         clock: Time,
+        directory: SharedDirectory,
         runs: Vec<SourceRun>,
         identity: Option<(u64, u64)>,
     ) -> oneshot::Receiver<Result<(), WriteError>> {
         let (done, wait) = oneshot::channel();
-        let series = self.directory.lock().len();
         let entry = Entry { clock, first_series: 0, new_series: Vec::new(), runs };
         if let Some(error) = too_large(&entry) {
             // Cannot fail: the receiver is still held here.
@@ -76,7 +73,7 @@ impl Sender {
         queue.last += 1;
         let number = queue.last;
         let identity = identity.unwrap_or((self.sender, number));
-        queue.writes.push_back(Write { number, identity, entry, series, done });
+        queue.writes.push_back(Write { number, identity, entry, directory, done });
         drop(queue);
         self.wake.notify_one();
         wait

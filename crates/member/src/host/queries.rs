@@ -1,12 +1,15 @@
 //! Calls for what only one member knows about the shards that it leads and the writes that it receives.
 
 use super::Host;
+use crate::calls::{Call, Envelope};
 use crate::gather_calls;
 use crate::samples::{Measurement, Place};
 use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
+use cluster::carrier::kind;
 use pipeline::endpoint::Shown;
 use serde::{Deserialize, Serialize};
+use status::Problem;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::task::block_in_place;
@@ -50,6 +53,15 @@ pub struct GetRecent(pub String, pub usize);
 #[derive(Serialize, Deserialize)]
 pub struct GetArrivals;
 
+/// The member's warnings about series and groups. Needs cluster version 3.
+#[derive(Serialize, Deserialize)]
+pub struct GetCardinality;
+
+impl Call for GetCardinality {
+    type Response = Vec<Problem>;
+    const ENVELOPE: Envelope = Envelope::Own(kind::CARDINALITY);
+}
+
 gather_calls! {
     GetTaskStats => (BTreeMap<String, TaskStats>, Vec<Ingress>), 0, 0;
     GetEndpoint => Vec<Shown>, 1, 2;
@@ -76,6 +88,9 @@ pub(crate) fn serve(host: &Arc<Host>) {
         |host, ReloadSources| async move { host.reload_sources().await.err().map(String::from) },
     );
     calls.serve(host, |host, GetFunctions| async move { host.effects.agents.known().into_keys().collect() });
+    calls.serve(host, |host, GetCardinality| async move {
+        host.cardinality.problems(&host.options.server.hostname)
+    });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

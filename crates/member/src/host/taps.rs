@@ -35,7 +35,7 @@ impl Host {
     fn new_tap(&self, recording: &Arc<Recording>) -> Arc<Tap> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let mut series = Directory::default();
-        series.charge_to(&self.router.memory);
+        series.charge_to(&self.router.memory.series);
         let (writes, waiting) = mpsc::channel(WRITES_MAX);
         Arc::new(Tap {
             recording: recording.clone(),

@@ -8,12 +8,13 @@ use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 /// Tasks with equal destinations need a series in the same shard.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Destination {
     Shard(u32),
     ByTags(Placement),
 }
 
+#[derive(Clone)]
 pub struct Destinations {
     shards: u32,
     /// By measurement, the number of `from` nodes with each destination. An empty name stands for all measurements.

@@ -84,6 +84,11 @@ impl Kept {
         }
     }
 
+    /// Replaces the series numbers of the rows with tags.
+    pub fn release_series(&mut self, series: &SeriesTable) {
+        own_tags(&mut self.rows.tags, series);
+    }
+
     /// Removes rows at the front.
     pub fn give(&mut self, rows: usize) {
         self.given += rows;
@@ -131,15 +136,20 @@ fn append_origins(old: &mut OriginColumn, len: usize, rows: &Rows, picked: &[u32
     }
 }
 
+/// Replaces series numbers with their tags.
+pub fn own_tags(tags: &mut TagColumn, series: &SeriesTable) {
+    if let TagColumn::Series(ids) = tags {
+        let sets = ids.iter().map(|&id| series.get(id).tags.clone()).collect();
+        *tags = TagColumn::Sets(Arc::new(sets));
+    }
+}
+
 fn append_tags(old: &mut TagColumn, rows: &Rows, picked: &[u32], series: &SeriesTable) {
     if let (TagColumn::Series(old), TagColumn::Series(new)) = (&mut *old, &rows.tags) {
         Arc::make_mut(old).extend(picked.iter().map(|&row| new[row as usize]));
         return;
     }
-    if let TagColumn::Series(ids) = old {
-        let sets = ids.iter().map(|&id| series.get(id).tags.clone()).collect();
-        *old = TagColumn::Sets(Arc::new(sets));
-    }
+    own_tags(old, series);
     if let TagColumn::Sets(sets) = old {
         Arc::make_mut(sets).extend(picked.iter().map(|&row| rows.tags.get(row as usize, series).clone()));
     }

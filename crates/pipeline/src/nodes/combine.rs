@@ -21,7 +21,7 @@ use crate::rowwise::{Predicate, compile_lambda};
 use crate::state::States;
 use choose::combinations;
 use made::Made;
-use model::{Name, Rows, Time};
+use model::{Name, Rows, SeriesTable, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -161,6 +161,10 @@ struct Dues {
 
 impl Node for Operator {
     type State = Set;
+
+    fn release_series(&self, states: &mut States<Set>, series: &SeriesTable) {
+        states.used().into_iter().for_each(|group| states.get(group).kept.release_series(series));
+    }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Set>, inputs: &mut [Message]) -> Message {
         match std::mem::take(&mut inputs[0]) {

@@ -12,7 +12,7 @@ use crate::properties;
 use crate::state::States;
 use crate::view::groups_of;
 use hashbrown::HashMap;
-use model::{Name, Origin, TagSet, Time};
+use model::{Name, Origin, SeriesTable, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -114,6 +114,10 @@ impl Node for OfBatches {
     type State = Collected;
 
     const BY_GROUP: bool = false;
+
+    fn release_series(&self, states: &mut States<Collected>, series: &SeriesTable) {
+        states.get(0).groups.values_mut().for_each(|points| points.rows.release_series(series));
+    }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Collected>, inputs: &mut [Message]) -> Message {
         let Message::Batches(batches) = &inputs[0] else { return Message::None };

@@ -21,7 +21,7 @@ use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
 use crate::state::{GroupState, States};
 use hashbrown::HashMap;
-use model::{Name, Origin, OriginColumn, Time};
+use model::{Name, Origin, OriginColumn, SeriesTable, Time};
 use queues::{Let, Over, Queues, What};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -128,6 +128,9 @@ trait Edge: Send + Sync + 'static {
         ordinals: &[u32],
     ) -> Message;
 
+    /// See [`Node::release_series`].
+    fn release_series(kept: &mut Self::Kept, series: &SeriesTable);
+
     /// Number of waiting points that are not items in the queues, because they are in batches.
     fn inside(kept: &Self::Kept) -> usize;
 
@@ -168,6 +171,10 @@ impl<E: Edge> Node for Operator<E> {
 
     /// For parents that become idle, and for the marks that are put off.
     const TIMED: bool = true;
+
+    fn release_series(&self, states: &mut States<Self::State>, series: &SeriesTable) {
+        self.state(states).kept.iter_mut().for_each(|kept| E::release_series(kept, series));
+    }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>, inputs: &mut [Message]) -> Message {
         let state = self.state(states);

@@ -70,6 +70,11 @@ impl Saved {
         self.dropped.push(states_prefix(id));
     }
 
+    pub(crate) fn series_freed(&mut self) {
+        self.series = 0;
+        self.dropped.push(b"s".to_vec());
+    }
+
     pub(crate) fn space_freed(&mut self, at: usize) {
         self.dropped.push(space_prefix(b'g', at));
         self.dropped.push(space_prefix(b'l', at));

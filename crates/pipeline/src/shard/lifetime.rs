@@ -84,7 +84,7 @@ impl Shard {
             running.forget(space, &groups, self.number);
         }
         self.expired += groups.len() as u64;
-        self.spaces[space].release(&groups);
+        self.orphaned += self.spaces[space].release(&groups);
     }
 
     /// Frees the numbers of groups that marks have ended, unless a node of any task still has state of them.
@@ -99,7 +99,7 @@ impl Shard {
             for running in self.tasks.iter_mut() {
                 running.forget(space, &groups, self.number);
             }
-            self.spaces[space].release(&groups);
+            self.orphaned += self.spaces[space].release(&groups);
         }
     }
 }

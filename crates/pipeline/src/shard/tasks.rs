@@ -125,6 +125,10 @@ impl Tasks {
         wanted
     }
 
+    pub fn forget_series(&mut self) {
+        self.index.forget_series();
+    }
+
     pub fn slot_of(&self, id: &str) -> Option<usize> {
         self.by_id.get(id).copied()
     }

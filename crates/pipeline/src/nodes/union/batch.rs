@@ -7,7 +7,7 @@ use crate::group::Group;
 use crate::merge::kept::Kept;
 use crate::merge::limit::give_back;
 use crate::node::Cx;
-use model::{Name, Origin, TagSet, Time};
+use model::{Name, Origin, SeriesTable, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -96,6 +96,10 @@ impl Edge for Batches {
             out.extend(sent.map(|batch| renamed(rules, Batch { ordinal, ..batch })));
         }
         if out.is_empty() { Message::None } else { Message::Batches(out) }
+    }
+
+    fn release_series(kept: &mut Waiting, series: &SeriesTable) {
+        kept.batches.iter_mut().for_each(|held| held.rows.release_series(series));
     }
 
     fn inside(kept: &Waiting) -> usize {

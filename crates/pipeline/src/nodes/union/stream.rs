@@ -5,11 +5,11 @@ use super::queues::{Let, What};
 use super::{Arrived, Edge, Rules};
 use crate::edge::{Message, Run};
 use crate::group::Group;
-use crate::merge::kept::Kept;
+use crate::merge::kept::{Kept, own_tags};
 use crate::merge::limit::give_back;
 use crate::merge::{Pick, gather};
 use crate::node::Cx;
-use model::{Rows, TagColumn};
+use model::{Rows, SeriesTable};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -67,7 +67,8 @@ impl Edge for Stream {
         rows.ordinals = Arc::new(ordinals.to_vec());
         if rules.rename.is_some() {
             rows.origins = rules.origins(rows.origins);
-            rows.tags = own_tags(rows.tags, cx);
+            // The points no longer have the measurement of their series.
+            own_tags(&mut rows.tags, cx.series);
         }
         for (source, kept) in kept.iter_mut().enumerate() {
             let gone = picks.iter().filter(|pick| pick.part as usize == source).count();
@@ -77,6 +78,10 @@ impl Edge for Stream {
         }
         let groups_end = groups.iter().max().map_or(0, |max| max + 1);
         Message::Stream(Run { rows, groups: Arc::new(groups), groups_end })
+    }
+
+    fn release_series(kept: &mut Points, series: &SeriesTable) {
+        kept.rows.release_series(series);
     }
 
     fn inside(_kept: &Points) -> usize {
@@ -121,14 +126,4 @@ fn picked(
         }
     }
     (picks, groups)
-}
-
-/// Returns tags that do not refer to the series, because the points no longer have its measurement.
-fn own_tags(tags: TagColumn, cx: &Cx<'_>) -> TagColumn {
-    match tags {
-        TagColumn::Series(ids) => {
-            TagColumn::Sets(Arc::new(ids.iter().map(|&id| cx.series.get(id).tags.clone()).collect()))
-        }
-        sets => sets,
-    }
 }

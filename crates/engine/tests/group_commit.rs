@@ -1,0 +1,62 @@
+//! Small writes of independent clients share log entries, and their points keep their order.
+
+use crate::support::{self, Member};
+use futures::stream::{FuturesUnordered, StreamExt};
+use std::time::Duration;
+
+/// The sum is the last square less the first only if no point is lost or overtaken.
+const SUM_OF_STEPS: &str = "stream|from().measurement('m').groupBy('host')|derivative('square').nonNegative().as('step')\
+                            |cumulativeSum('step').as('sum')|httpOut('sum')";
+
+const HOSTS: usize = 8;
+
+fn entries(members: &[Member]) -> u64 {
+    members[0].engine.host.replicas().iter().map(|replica| replica.feed.committed()).sum()
+}
+
+/// Writes without waiting for responses until most writes have shared an entry, then checks the results.
+async fn write_as_a_fleet(members: Vec<Member>) {
+    members[0].define("t", SUM_OF_STEPS).await;
+    let (mut pending, mut time) = (FuturesUnordered::new(), 0u64);
+    let rounds = async {
+        loop {
+            let before = entries(&members);
+            for _ in 0..200 {
+                time += 1;
+                let lines: String = (0..HOSTS)
+                    .map(|host| format!("m,host=h{host} square={} {time}\n", time * time))
+                    .collect();
+                let member = &members[0];
+                let mut write = Box::pin(async move { member.write(&lines).await });
+                // The first poll submits it.
+                if futures::poll!(tokio::task::unconstrained(&mut write)).is_pending() {
+                    pending.push(write);
+                }
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            while pending.next().await.is_some() {}
+            // Alone, each write would have an entry in several shards.
+            if entries(&members) - before < 200 {
+                break;
+            }
+        }
+    };
+    tokio::time::timeout(support::LIMIT, rounds).await.expect("writes share entries");
+    drop(pending);
+    futures::future::join_all(members.iter().map(|member| member.engine.settle())).await;
+    let (rows, sum) = (members[0].rows("t", "sum").await, format!(",{}]", time * time - 1));
+    assert!(rows.len() == HOSTS && rows.iter().all(|row| row.contains(&sum)), "{sum}: {rows:?}");
+    futures::future::join_all(members.into_iter().map(Member::stop)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_a_single_server() {
+    let dir = tempfile::tempdir().expect("a folder");
+    write_as_a_fleet(vec![Member::open(dir.path()).await]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn in_a_cluster() {
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    write_as_a_fleet(support::three(&dirs, |_| {}).await).await;
+}

@@ -1,0 +1,67 @@
+//! Encodes the writes of one stream to a shard's leader. The stream has its own series numbers, and defines each series when
+//! it is first used.
+
+use super::unsent::Write;
+use bytes::Bytes;
+use model::Entry;
+use parking_lot::Mutex;
+use shard::directory::Directory;
+use shard::translation::{Translation, swap_series};
+use std::sync::{Arc, Weak};
+
+/// Bytes before the entry in a frame: the write's number and both parts of its identity.
+pub const HEADER: usize = 24;
+
+/// Maximum series definitions per frame.
+const SERIES_MAX: usize = 20_000;
+
+#[derive(Default)]
+pub struct Encoder {
+    translation: Translation,
+    /// Number of series that the stream has defined.
+    known: u32,
+    /// The directory of the first write.
+    first_directory: Option<Weak<Mutex<Directory>>>,
+}
+
+impl Encoder {
+    /// The frames of a write: those that define its new series, if they are many, then the write itself.
+    pub fn encode(&mut self, write: &mut Write) -> Vec<Bytes> {
+        let Write { number, identity, entry, directory, .. } = write;
+        self.first_directory.get_or_insert_with(|| Arc::downgrade(directory));
+        let mut new = Vec::new();
+        let mut columns = self.translation.columns(directory, &entry.runs, |series| {
+            new.push(series.clone());
+            self.known + new.len() as u32 - 1
+        });
+        let last = new.split_off(new.len() - new.len() % SERIES_MAX);
+        let mut frames = Vec::with_capacity(1);
+        for series in new.chunks(SERIES_MAX) {
+            let definitions =
+                Entry { first_series: self.known, new_series: series.to_vec(), ..Entry::default() };
+            frames.push(frame(0, (0, 0), &definitions));
+            self.known += series.len() as u32;
+        }
+        (entry.first_series, entry.new_series) = (self.known, last);
+        swap_series(&mut entry.runs, &mut columns);
+        frames.push(frame(*number, *identity, entry));
+        swap_series(&mut entry.runs, &mut columns);
+        self.known += std::mem::take(&mut entry.new_series).len() as u32;
+        frames
+    }
+
+    /// Whether the router has freed its series since the stream began. The leader keeps the stream's numbers until it ends.
+    pub fn is_outdated_by(&self, write: &Write) -> bool {
+        self.first_directory.as_ref().is_some_and(|first| first.as_ptr() != Arc::as_ptr(&write.directory))
+    }
+}
+
+/// A frame with the number 0 only defines series.
+pub fn frame(number: u64, identity: (u64, u64), entry: &Entry) -> Bytes {
+    let mut frame = Vec::with_capacity(80 + entry.points() * 48);
+    for word in [number, identity.0, identity.1] {
+        frame.extend(word.to_le_bytes());
+    }
+    model::codec::encode(entry, &mut frame);
+    frame.into()
+}
