@@ -10,18 +10,20 @@ Prints one JSON object for each run. CPU, memory and disk are the sums over all 
   define_s   to define the tasks
   probe_s    from the first write until another task has alerted on points that were sent after the last
   work_s     until all alerts have arrived too; cpu_s is for the same period
+  other_s    during `alerts`, the longest time from a write to another task until its alert
   restart_s  from a start after kill -9 of all members until new points have raised their alerts
 """
 
 import argparse
 import asyncio
+import functools
 import itertools
 import time
 from collections.abc import Iterator
 from typing import Any
 
 from harness.command import emit, new_parser, positive, run
-from harness.servers import Deployment, deployed
+from harness.servers import WRITE, Deployment, deployed
 from harness.wire import Webhook, listening_webhook
 
 DEFAULT_SIZES = {"series": 100_000, "churn": 200_000, "tasks": 500, "alerts": 20_000}
@@ -32,6 +34,7 @@ LIVE_SERIES = 10_000
 CHURN_PAUSE_SECONDS = 0.1
 # Enough groups to reach every shard.
 PROBES = 64
+OTHER_PAUSE_SECONDS = 0.25
 
 
 def scripts(workload: str, size: int, webhook_url: str) -> dict[str, str]:
@@ -73,6 +76,19 @@ async def probe(deployment: Deployment, webhook: Webhook, prefix: str) -> None:
     await deployment.wait_until(lambda: all(pod in webhook.arrivals for pod in pods))
 
 
+async def watch_other_task(deployment: Deployment, webhook: Webhook, alerts: int) -> float:
+    """Raises single alerts until the webhook has so many besides. Returns the longest time that one took."""
+    connection = deployment.connect(0)
+    delays: list[float] = []
+    while len(webhook.arrivals) < alerts + len(delays):
+        pod, began = f"other-{len(delays)}", time.monotonic()
+        await deployment.call("POST", WRITE, f"probe,pod={pod} v=99\n".encode(), connection)
+        await deployment.wait_until(functools.partial(webhook.arrivals.__contains__, pod))
+        delays.append(time.monotonic() - began)
+        await asyncio.sleep(OTHER_PAUSE_SECONDS)
+    return round(max(delays), 2)
+
+
 def seconds_since(moment: float) -> float:
     return round(time.monotonic() - moment, 1)
 
@@ -86,14 +102,18 @@ async def measure(options: argparse.Namespace, workload: str, size: int, result:
 
         unsent = lines(workload, size)
         began, cpu_before = time.monotonic(), sum(deployment.cpu_seconds())
+        other = None
+        if workload == "alerts":
+            other = asyncio.create_task(watch_other_task(deployment, webhook, size + PROBES))
         while body := "".join(itertools.islice(unsent, BATCH)):
             await deployment.write_with_retries(body.encode())
             if workload == "churn":
                 await asyncio.sleep(CHURN_PAUSE_SECONDS)
         await probe(deployment, webhook, "loaded")
         result["probe_s"] = seconds_since(began)
-        if workload == "alerts":
-            await deployment.wait_until(lambda: len(webhook.arrivals) >= size + PROBES)
+        if other:
+            await deployment.wait_until(other.done)
+            result["other_s"] = other.result()
         result["work_s"] = seconds_since(began)
         result["cpu_s"] = round(sum(deployment.cpu_seconds()) - cpu_before, 2)
 

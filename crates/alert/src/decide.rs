@@ -87,15 +87,33 @@ pub struct Decision {
     pub corrected: Vec<Corrected>,
 }
 
-/// Takes an event, once. The events of a shard arrive in the order of their identities, so an event that is not
-/// above the highest one taken is a replay. Sets the inhibitors of its alert, updates its topics and decides which
-/// handlers get it.
+/// Which earlier events of its shard an event follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// All of them.
+    Shard,
+    /// Only those of its own task.
+    Task,
+}
+
+/// [`decide_in`] for an event in the order of its shard.
 pub fn decide(topics: &mut Topics, event: &Arc<Event>, now: Time) -> Decision {
+    decide_in(Order::Shard, topics, event, now)
+}
+
+/// Takes an event, once: one that is not above the highest one taken of its shard or task is a replay. Sets the inhibitors of
+/// its alert, updates its topics and decides which handlers get it.
+pub fn decide_in(order: Order, topics: &mut Topics, event: &Arc<Event>, now: Time) -> Decision {
     let identity = event.identity;
     let mut decision =
         Decision { identity, reason: Reason::AlreadyTaken, topics: Vec::new(), corrected: Vec::new() };
-    if !topics.take(identity) {
+    if topics.is_taken(event) {
         return decision;
+    }
+    if order == Order::Shard {
+        topics.take(identity);
+    } else {
+        topics.ahead.entry(identity.shard).or_default().insert(event.task.clone(), identity);
     }
     // Comes before the event itself is checked: as in Kapacitor, an alert that inhibits its own category is
     // silent until it recovers.

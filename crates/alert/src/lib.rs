@@ -27,7 +27,9 @@ pub mod v2;
 
 pub use ack::Ack;
 pub use aggregate::{NO_SHARD, aggregate};
-pub use decide::{Corrected, Decision, INHIBITOR_GRACE, Reason, TopicDecision, Verdict, decide};
+pub use decide::{
+    Corrected, Decision, INHIBITOR_GRACE, Order, Reason, TopicDecision, Verdict, decide, decide_in,
+};
 pub use delivery::{Delivery, DeliveryId, DropReason, clip, event_bytes, without_data};
 pub use error::Error;
 pub use history::{Cause, Change, History, Lost};

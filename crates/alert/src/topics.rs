@@ -1,7 +1,7 @@
 //! All topics, and what concerns several of them.
 
 use crate::{Inhibitors, Silences, Topic, UnsettledAlerts, v2};
-use model::{Identity, Level, Name, Time};
+use model::{Event, Identity, Level, Name, Time};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
@@ -10,6 +10,8 @@ use std::ops::Bound;
 pub struct Topics {
     topics: BTreeMap<Name, Topic>,
     taken: BTreeMap<u32, Identity>,
+    /// By shard and task, the last event that was taken before earlier ones of other tasks.
+    pub ahead: BTreeMap<u32, BTreeMap<Name, Identity>>,
     pub inhibitors: Inhibitors,
     pub silences: Silences,
     pub unsettled: UnsettledAlerts,
@@ -79,8 +81,33 @@ impl Topics {
 
     /// Takes events of a shard behind `index` again. Returns false when none was taken.
     pub fn forget_taken_behind(&mut self, shard: u32, index: u64) -> bool {
-        let taken = self.taken.get_mut(&shard).filter(|taken| taken.index > index);
-        taken.map(|taken| *taken = Identity { shard, index, sequence: u32::MAX }).is_some()
+        let ahead = self.ahead.get_mut(&shard).into_iter().flat_map(BTreeMap::values_mut);
+        let later = self.taken.get_mut(&shard).into_iter().chain(ahead).filter(|taken| taken.index > index);
+        later.map(|taken| *taken = Identity { shard, index, sequence: u32::MAX }).count() > 0
+    }
+
+    /// The last log entry of a shard from which an event was taken; 0 if there is none.
+    pub fn last_taken_index(&self, shard: u32) -> u64 {
+        let ahead = self.ahead.get(&shard).into_iter().flat_map(BTreeMap::values);
+        self.taken.get(&shard).into_iter().chain(ahead).map(|taken| taken.index).max().unwrap_or(0)
+    }
+
+    pub fn is_taken(&self, event: &Event) -> bool {
+        let shard = event.identity.shard;
+        let ahead = self.ahead.get(&shard).and_then(|tasks| tasks.get(&event.task));
+        self.taken.get(&shard).max(ahead) >= Some(&event.identity)
+    }
+
+    /// Drops the marks of the tasks that the shard's own mark has reached. Returns false if there were none.
+    pub fn prune_ahead(&mut self, shard: u32) -> bool {
+        let Some(tasks) = self.ahead.get_mut(&shard) else { return false };
+        let before = tasks.len();
+        tasks.retain(|_, last| self.taken.get(&shard) < Some(last));
+        let has_pruned = tasks.len() < before;
+        if tasks.is_empty() {
+            self.ahead.remove(&shard);
+        }
+        has_pruned
     }
 
     /// Marks an event and all earlier ones of its shard as taken. Returns false when it was taken before.

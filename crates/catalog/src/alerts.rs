@@ -6,8 +6,8 @@ use crate::load::of_topic;
 use crate::outbox::{New, OutboxLimits};
 use crate::{Catalog, Outcome, Published, Rejection};
 use alert::{
-    Decision, DeliveryId, Handler, HandlerSpec, Reason, Source, TopicDecision, Verdict, Wake,
-    check_topic_name, decide,
+    Decision, DeliveryId, Handler, HandlerSpec, Order, Reason, Source, TopicDecision, Verdict, Wake,
+    check_topic_name, decide_in,
 };
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeSet;
@@ -22,12 +22,34 @@ struct Queued {
 
 impl Catalog {
     pub(crate) fn publish(&mut self, events: &[Arc<Event>], now: Time, limits: &OutboxLimits) -> Outcome {
+        self.publish_in(Order::Shard, events, (now, limits))
+    }
+
+    /// Publishes the events of tasks, each with the revision of its run.
+    pub(crate) fn publish_of_runs(
+        &mut self,
+        order: Order,
+        events: &[(Arc<Event>, u64)],
+        terms: Terms<'_>,
+    ) -> Outcome {
+        let events: Vec<_> =
+            events.iter().map(|(event, revision)| self.with_present_name(event, *revision)).collect();
+        let outcome = self.publish_in(order, &events, terms);
+        for shard in events.iter().map(|event| event.identity.shard).collect::<BTreeSet<_>>() {
+            if self.topics.prune_ahead(shard) || order == Order::Task {
+                self.dirty.insert(Key::Ahead(shard));
+            }
+        }
+        outcome
+    }
+
+    fn publish_in(&mut self, order: Order, events: &[Arc<Event>], (now, limits): Terms<'_>) -> Outcome {
         if !self.has_reconciler() {
             return self.publish_v2(events, now, limits);
         }
         let (mut published, mut lanes) = (Published::default(), Queued::default());
         for event in events {
-            let decision = decide(&mut self.topics, event, now);
+            let decision = decide_in(order, &mut self.topics, event, now);
             if decision.reason != Reason::AlreadyTaken {
                 self.mark_decision(event, &decision);
                 self.follow_decision(event, &decision);

@@ -197,8 +197,10 @@ impl Catalog {
             Command::Merge { member, fork, alerts } => Ok(self.merge(*member, *fork, alerts)),
             Command::DeliveredLate { deliveries } => Ok(self.delivered_late(deliveries)),
             Command::PublishEventsOfRuns { events, now, limits } => {
-                let events = events.iter().map(|(event, revision)| self.with_present_name(event, *revision));
-                Ok(self.publish(&events.collect::<Vec<_>>(), *now, limits))
+                Ok(self.publish_of_runs(alert::Order::Shard, events, (*now, limits)))
+            }
+            Command::PublishEventsAhead { events, now, limits } => {
+                Ok(self.publish_of_runs(alert::Order::Task, events, (*now, limits)))
             }
             Command::EndRejoin { member, now, limits } => Ok(self.end_rejoin(*member, (*now, limits))),
             Command::Recover { member, cluster, now } => self.recover(*member, cluster, *now),
@@ -244,11 +246,21 @@ impl Catalog {
     /// Takes events of a shard behind `index` again.
     pub fn forget_taken_behind(&mut self, shard: u32, index: u64) {
         if self.topics.forget_taken_behind(shard, index) {
-            self.dirty.insert(Key::Taken(shard));
+            self.dirty.extend([Key::Taken(shard), Key::Ahead(shard)]);
         }
     }
 
-    /// The last event that was taken from a shard. A replay need not publish the events up to it again.
+    /// Whether publishing the event would change nothing, because it is a replay.
+    pub fn is_taken(&self, event: &model::Event) -> bool {
+        self.topics.is_taken(event)
+    }
+
+    /// The last log entry of a shard from which an event was taken; 0 if there is none.
+    pub fn last_taken_index(&self, shard: u32) -> u64 {
+        self.topics.last_taken_index(shard)
+    }
+
+    /// The event of a shard up to which all were taken.
     pub fn taken_of(&self, shard: u32) -> Option<model::Identity> {
         self.topics.taken_of(shard)
     }

@@ -409,6 +409,12 @@ pub enum Command {
     SetStalled {
         members: BTreeSet<MemberId>,
     },
+    /// Like [`Command::PublishEventsOfRuns`], for events that overtake earlier ones of other tasks in their shard.
+    PublishEventsAhead {
+        events: Vec<(Arc<Event>, u64)>,
+        now: Time,
+        limits: OutboxLimits,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -427,7 +433,8 @@ pub struct TaskPatch {
 impl Command {
     /// True if it carries events of the shards.
     pub fn publishes_events(&self) -> bool {
-        matches!(self, Command::PublishEvents { .. } | Command::PublishEventsOfRuns { .. })
+        use Command::*;
+        matches!(self, PublishEvents { .. } | PublishEventsOfRuns { .. } | PublishEventsAhead { .. })
     }
 
     /// True for the frequent commands that alerts and their notifications cause.

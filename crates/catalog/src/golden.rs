@@ -77,6 +77,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Unsettled(..) => value::<alert::Unsettled>,
         Key::Reset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
+        Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
         Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
         Key::Journal(..) => value::<(u64, Event)>,

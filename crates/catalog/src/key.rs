@@ -89,6 +89,8 @@ pub enum Key {
     Renamed,
     /// The members that cannot write to their disks.
     Stalled,
+    /// The last events of the tasks in a shard that have overtaken those of others.
+    Ahead(u32),
 }
 
 impl Key {
@@ -142,6 +144,7 @@ impl Key {
             Key::Fork => out.push(b'K'),
             Key::Renamed => out.push(b'M'),
             Key::Stalled => out.push(b'D'),
+            Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
             Key::Pruned(topic) => put(&mut out, b'Q', &[topic]),
         }
         out
@@ -157,6 +160,7 @@ impl Key {
                 | Key::Removed(_)
                 | Key::Place(_)
                 | Key::Taken(_)
+                | Key::Ahead(_)
                 | Key::OutboxEvent(_)
                 | Key::Delivery(_)
                 | Key::Recording(_)
@@ -246,6 +250,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'K' => Key::Fork,
         b'M' => Key::Renamed,
         b'D' => Key::Stalled,
+        b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
         b'Q' => Key::Pruned(text(&mut rest)?),
         _ => return None,
     };
@@ -321,6 +326,7 @@ mod tests {
             Key::Pruned("t".into()),
             Key::Renamed,
             Key::Stalled,
+            Key::Ahead(7),
         ] {
             let bytes = key.encode();
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));

@@ -82,6 +82,7 @@ impl Catalog {
         }
         keys.extend(self.former_handlers.keys().cloned().map(Key::FormerHandlers));
         keys.extend(self.topics.taken().map(|identity| Key::Taken(identity.shard)));
+        keys.extend(self.topics.ahead.keys().copied().map(Key::Ahead));
         keys.extend(self.outbox.events.keys().map(|number| Key::OutboxEvent(*number)));
         keys.extend(self.outbox.deliveries.keys().map(|number| Key::Delivery(*number)));
         keys.extend(
@@ -142,6 +143,7 @@ impl Catalog {
             Key::FormerHandlers(topic) => self.former_handlers.get(topic).map(codec::encode),
             Key::EventState(topic, id) => self.topics.get(topic)?.event(id).map(codec::encode),
             Key::Taken(shard) => self.topics.taken_of(*shard).map(|identity| codec::encode(&identity)),
+            Key::Ahead(shard) => self.topics.ahead.get(shard).map(codec::encode),
             Key::OutboxEvent(number) => {
                 self.outbox.events.get(number).map(|held| codec::encode(&*held.event))
             }
@@ -294,6 +296,9 @@ impl Catalog {
             Key::Taken(_) => {
                 let identity: Identity = codec::decode("an identity", value)?;
                 self.topics.take(identity);
+            }
+            Key::Ahead(shard) => {
+                self.topics.ahead.insert(shard, codec::decode("the identities of tasks", value)?);
             }
             Key::OutboxEvent(number) => {
                 let event: Event = codec::decode("an event", value)?;

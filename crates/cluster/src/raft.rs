@@ -9,6 +9,7 @@
 //! promise to keep its encoding.
 
 mod apply;
+mod coalesce;
 mod codec;
 mod entries;
 mod error;

@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use bytes::Bytes;
 use catalog::key::Key;
 use member::clustered::replica::write_pair;
-use member::open::SHARDS;
+use member::shard_count;
 use std::io::{self, Write};
 use std::mem::take;
 use std::ops::ControlFlow;
@@ -91,7 +91,7 @@ fn write_all(state: &State, shards: u32, out: &mut Chunks) -> io::Result<()> {
 fn belongs(family: Family, shards: u32, key: &[u8]) -> bool {
     match family {
         Family::Control => Key::decode(key).is_ok_and(|key| key.outlives_cluster()),
-        _ => key == SHARDS || shard_of(key).is_some_and(|shard| shard < shards),
+        _ => key == shard_count::KEY || shard_of(key).is_some_and(|shard| shard < shards),
     }
 }
 

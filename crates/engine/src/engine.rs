@@ -60,8 +60,6 @@ pub struct Engine {
     pub(crate) isolated: watch::Sender<Option<Arc<Engine>>>,
     /// Set when an operator forces this member to continue without the others.
     pub(crate) force_standalone: watch::Sender<bool>,
-    /// Set when the server must restart.
-    pub(crate) restart: watch::Sender<bool>,
     /// Requests an acknowledgement once all delivery reports are committed.
     pub(crate) reported: mpsc::Sender<oneshot::Sender<()>>,
     pub runtime: tokio::runtime::Handle,
@@ -131,14 +129,23 @@ impl Engine {
 
     /// The cluster status, merged from all members.
     pub async fn cluster_status(&self) -> ClusterStatus {
-        let of_peers = async {
-            let is_served = self.catalog().version() >= CARDINALITY_VERSION;
-            if is_served { self.membership.call_all(&GetCardinality).await.received } else { Vec::new() }
-        };
-        let (mut status, of_peers) = tokio::join!(self.membership.status(), of_peers);
-        status.problems.extend(self.host.cardinality.problems(&self.options().server.hostname));
-        status.problems.extend(of_peers.into_iter().flat_map(|(_, problems)| problems));
+        let (mut status, reports) = tokio::join!(self.membership.status(), self.cardinality_reports());
+        status.problems.extend(reports.into_iter().flat_map(|(problems, _)| problems));
         status
+    }
+
+    /// The time at which a shard has last freed its series. The logs are complete only from then on.
+    pub async fn series_freed_at(&self) -> model::Time {
+        self.cardinality_reports().await.into_iter().map(|(_, since)| since).fold(model::Time::MIN, Ord::max)
+    }
+
+    async fn cardinality_reports(&self) -> Vec<(Vec<status::Problem>, model::Time)> {
+        let mut reports = vec![self.host.cardinality_report()];
+        if self.catalog().version() >= CARDINALITY_VERSION {
+            let of_peers = self.membership.call_all(&GetCardinality).await.received;
+            reports.extend(of_peers.into_iter().map(|(_, report)| report));
+        }
+        reports
     }
 
     /// The cluster status as this member sees it, without contacting the others.

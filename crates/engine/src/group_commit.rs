@@ -28,6 +28,9 @@ const BATCH_BYTES_MAX: u64 = 256 << 10;
 /// Uncommitted submissions of small writes, beyond which the next ones are merged.
 const IN_FLIGHT_MAX: usize = 2;
 
+/// Time before and after the end of a window within which the batches of other members are expected at a leader.
+const SPREAD_MAX: Duration = Duration::from_millis(6);
+
 pub struct GroupCommit {
     membership: Arc<dyn Membership>,
     window_max: Duration,
@@ -130,6 +133,10 @@ impl GroupCommit {
         // Windows end at multiples of their length, so that the entries of all members reach a leader together.
         let past = |length: Duration| shard::clock::wall().unsigned_abs() % length.as_nanos().max(1) as u64;
         let end = window.map(|length| now + (length - Duration::from_nanos(past(length))));
+        if let Some(end) = end.filter(|_| window >= Some(self.window_max / 4)) {
+            let spread = (self.window_max / 10).min(SPREAD_MAX);
+            self.membership.expect_burst(end.checked_sub(spread).unwrap_or(end)..end + spread);
+        }
         // A shard without a leader holds its permits, and must not slow the others much.
         let (in_flight, wait_max) = (self.in_flight.clone(), self.window_max / 2);
         let this = Arc::downgrade(self);

@@ -39,7 +39,9 @@ pub use effects::clusters::{Clusters as InfluxClusters, Subscriptions, UdpSettin
 pub use effects::scale::Scalers;
 pub use engine::Engine;
 pub use error::TaskError;
-pub use member::cardinality::REFUSAL_ADVICE as SERIES_LIMIT_ADVICE;
+pub use member::cardinality::{
+    REFUSAL_ADVICE as SERIES_LIMIT_ADVICE, describe_refusal as describe_series_refusal,
+};
 pub use member::clustered::member_id;
 pub use member::error::{Error, WriteError};
 pub use member::options::{self, Alone, ClusterOptions, Configure, Configured, Options};

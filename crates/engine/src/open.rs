@@ -42,7 +42,6 @@ impl Engine {
             unread: Unread::default(),
             started: Instant::now(),
             isolated: watch::Sender::default(),
-            restart: watch::Sender::default(),
             force_standalone: watch::Sender::default(),
             reported,
             runtime: tokio::runtime::Handle::current(),

@@ -201,3 +201,34 @@ async fn a_backup_goes_on_as_a_cluster_and_alone() {
         };
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
+    let (dirs, addresses) =
+        ([(); 3].map(|()| tempfile::tempdir().expect("a folder")), support::cluster::three());
+    let open = |number: usize, shards: u32| {
+        let addresses = &addresses;
+        Member::open_with(dirs[number - 1].path(), move |options| {
+            support::cluster::clustered(options, number, addresses);
+            let cluster = options.cluster.as_mut().expect("set above");
+            cluster.bootstrap_expect = usize::from(number == 1);
+            cluster.peers.truncate(1);
+            options.shards = shards;
+        })
+    };
+    let first = open(1, 4).await;
+    support::formed(std::slice::from_ref(&first)).await;
+
+    let configured = open(3, 5).await;
+    let why = tokio::time::timeout(support::LIMIT, configured.engine.ended()).await.expect("it is refused");
+    assert!(why.starts_with("the cluster has 4 shards, this member's data directory 5"), "{why}");
+    configured.stop().await;
+
+    let second = open(2, 0).await;
+    tokio::time::timeout(support::LIMIT, second.engine.restart()).await.expect("it asks for a restart");
+    second.stop().await;
+    let members = [first, open(2, 0).await];
+    assert_eq!(members[1].engine.options().shards, 4);
+    until_async("the member to accept writes", async || members[1].engine.ready().await).await;
+    futures::future::join_all(members.map(Member::stop)).await;
+}

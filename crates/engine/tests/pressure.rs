@@ -40,6 +40,7 @@ impl Held {
 async fn open(dir: &std::path::Path, wait: Duration) -> Member {
     let member = Member::open_with(dir, |options| {
         options.queue_bytes_max = ROOM;
+        options.memory.set(limits::Share::Events, 0);
         options.write_timeout = wait;
     })
     .await;

@@ -128,6 +128,21 @@ async fn large_writes_come_in_pieces() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_past_of_all_shards_begins_when_one_has_freed_its_series() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = Member::open(dir.path()).await;
+    member.define("t", BY_HOST).await;
+    member.write(&(0..40).map(|host| format!("cpu,host=old{host} v=1 1\n")).collect::<String>()).await;
+    member.engine.host.free_series(0).await;
+    let (lines, expected) = write(2);
+    member.write(&lines).await;
+    member.jobs.record_past("r".into(), "t", HOUR).await.expect("it begins");
+    let view = member.recorded("r").await;
+    assert!(view.error.starts_with("it goes back "), "{view:?}");
+    assert_eq!(recorded_lines(dir.path(), "r"), expected);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_not_there_is_said() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open(dir.path()).await;

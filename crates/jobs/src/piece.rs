@@ -82,10 +82,12 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
     });
     let received = received.collect::<Result<_, Failure>>()?;
     let led = host.replica(*shard).and_then(|replica| {
+        // Read first, so that no entry before it is newer than the directory.
+        let end = replica.feed.committed() + 1;
         let series = replica
             .intake
             .with(|open| (open.sequencer.directory.clone(), open.sequencer.numbered_since()))?;
-        Some((series, replica.feed.committed() + 1))
+        Some((series, end))
     });
     let ((directory, numbered_since), end) =
         led.ok_or_else(|| transient!("this member does not lead the shard"))?;

@@ -11,6 +11,8 @@ use std::sync::LazyLock;
 const SERVER_BYTES: u64 = 256 << 20;
 
 const INPUT_BYTES_MAX: u64 = 1 << 30;
+/// The end of a task waits for the events before it, so they must not take a minute to commit.
+const EVENTS_BYTES_MAX: u64 = 64 << 20;
 const OUTBOX_BYTES_MIN: u64 = 128 << 20;
 const OUTBOX_BYTES_MAX: u64 = 1 << 30;
 
@@ -39,11 +41,13 @@ pub enum Share {
     Handlers,
     /// Configuration overrides. Each change makes a few copies of the whole configuration.
     Overrides,
+    /// The events of an alert storm that wait for their topics. Only further ones count in the write queue.
+    Events,
 }
 
 impl Share {
     /// Every share with its label in `/metrics`, in the order of the variants.
-    pub const ALL: [(Share, &str); 14] = [
+    pub const ALL: [(Share, &str); 15] = [
         (Share::TaskState, "task_state"),
         (Share::Series, "series"),
         (Share::Alerts, "alerts"),
@@ -58,6 +62,7 @@ impl Share {
         (Share::FluxScripts, "flux_scripts"),
         (Share::Handlers, "handlers"),
         (Share::Overrides, "overrides"),
+        (Share::Events, "events"),
     ];
 
     /// The reservation and the maximum in a process with `total` bytes.
@@ -75,6 +80,7 @@ impl Share {
             Share::CompiledTasks => borrowing(total / 32, total / 4),
             Share::Scripts | Share::FluxScripts | Share::Handlers => borrowing(total / 128, total / 32),
             Share::Overrides => fixed(total / 256),
+            Share::Events => fixed((total.saturating_sub(SERVER_BYTES) / 64).min(EVENTS_BYTES_MAX)),
         }
     }
 }
@@ -147,7 +153,7 @@ mod tests {
     fn shares_may_grow_as_large_as_in_release_08c927d9() {
         let plan = MemoryPlan::new(4096 * MIB);
         let maxima = Share::ALL.map(|(share, _)| plan.max(share) / MIB);
-        assert_eq!(maxima, [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16]);
+        assert_eq!(maxima, [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60]);
     }
 
     #[test]

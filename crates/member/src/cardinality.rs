@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-pub const REFUSAL_ADVICE: &str = "let idle groups expire with from().groupTTL() or [farad] group-ttl, remove the tag with \
-                                  unbounded cardinality, or raise [farad] series-memory-max";
+pub const REFUSAL_ADVICE: &str = "let idle groups expire with from().groupTTL() or [farad] group-ttl, stop writing ever new \
+                                  tag values or measurements, or raise [farad] series-memory-max";
 
 const GROWTH_ADVICE: &str =
     "if their groups come and go, let idle ones expire with from().groupTTL() or [farad] group-ttl";
@@ -27,6 +27,10 @@ const GROUPS_MIN: u64 = 1000;
 
 /// Maximum tasks that a warning names.
 const NAMED_MAX: usize = 10;
+
+pub fn describe_refusal(server: &str, db: &str) -> String {
+    format!("{server} refuses new series of database {db}: series names have reached their memory limit")
+}
 
 #[derive(Default)]
 pub struct Cardinality {
@@ -66,10 +70,7 @@ impl Cardinality {
     /// The warning that `server` has recently refused series.
     pub fn refusal(&self, server: &str) -> Option<Problem> {
         let (_, db) = self.refused.lock().clone().filter(|(at, _)| at.elapsed() < REFUSAL_REPORTED_FOR)?;
-        let what = format!(
-            "{server} refuses new series of database {db}: series names have reached their memory limit"
-        );
-        Some(warning(what, REFUSAL_ADVICE))
+        Some(warning(describe_refusal(server, &db), REFUSAL_ADVICE))
     }
 
     pub fn problems(&self, server: &str) -> Vec<Problem> {

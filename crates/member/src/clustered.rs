@@ -70,6 +70,8 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Member {
     host: Arc<Host>,
     options: ClusterOptions,
+    /// Whether the configuration leaves the number of shards to the cluster.
+    adopts_shard_count: bool,
     uuid: String,
     started: Instant,
     gossip_refusals: Refusals,
@@ -121,6 +123,7 @@ impl Member {
     pub fn open(
         host: &Arc<Host>,
         mut options: ClusterOptions,
+        adopts_shard_count: bool,
         runtime: Runtime,
     ) -> Result<Arc<Member>, Error> {
         if options.is_witness() {
@@ -129,12 +132,16 @@ impl Member {
             options.raft.election = election.end..election.end * 2;
         }
         machine::adopt(host)?;
-        let member = runtime.block_on(Member::connect(host.clone(), options))?;
+        let member = runtime.block_on(Member::connect(host.clone(), options, adopts_shard_count))?;
         *member.runtime.lock() = Some(runtime);
         Ok(member)
     }
 
-    async fn connect(host: Arc<Host>, options: ClusterOptions) -> Result<Arc<Member>, Error> {
+    async fn connect(
+        host: Arc<Host>,
+        options: ClusterOptions,
+        adopts_shard_count: bool,
+    ) -> Result<Arc<Member>, Error> {
         let (me, uuid) = (host.replicated.me, host.options.server.server_id.clone());
         let cluster = host.catalog().cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
         let name = options.rpc_advertise.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
@@ -165,6 +172,7 @@ impl Member {
             senders: senders.collect(),
             host,
             options,
+            adopts_shard_count,
             uuid,
             started: Instant::now(),
             gossip_refusals: Refusals::default(),

@@ -80,9 +80,7 @@ fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
         first.push(match host.replica(shard) {
             Some(replica) => copy_log(host, &replica, &state, &log)?,
             // No local replica: start empty, after the shard's last known event.
-            None => {
-                begin_log(host, &state, &log, shard, catalog.taken_of(shard).map_or(0, |last| last.index))?
-            }
+            None => begin_log(host, &state, &log, shard, catalog.last_taken_index(shard))?,
         });
     }
     for shard in 0..host.options.shards {

@@ -2,8 +2,11 @@
 //! that is still written is defined again, so it is done only when most of them are probably unused.
 
 use crate::host::Host;
+use crate::replica::Replica;
 use futures::future::join_all;
+use model::Series;
 use pipeline::SeriesUse;
+use shard::directory::{Directory, SharedDirectory};
 use shard::queue::Job;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,10 +26,50 @@ const SERIES_MIN: u64 = 1024;
 /// Time within which nearly all live series are written.
 const WARM_UP: Duration = Duration::from_secs(600);
 
-/// The number of live series of a shard, estimated as all that it had after the warm-up.
-struct Baseline {
+/// Minimum time until series are freed again at the memory limit, if that was futile the last time.
+const FUTILE_PAUSE: Duration = Duration::from_secs(60);
+
+/// Series that are remembered to tell whether freeing was futile.
+const SAMPLE_SIZE: usize = 32;
+
+/// The time since a shard's series were last freed, or since this member has led it.
+struct Period {
     since: Instant,
-    series: Option<u64>,
+    /// The number of live series, estimated as all that the shard had after the warm-up.
+    baseline: Option<u64>,
+    /// Some of the series that were freed.
+    sample: Vec<Series>,
+}
+
+/// What decides whether a shard frees its series.
+#[derive(Clone, Copy)]
+struct Evidence {
+    figures: SeriesUse,
+    baseline: Option<u64>,
+    is_at_limit: bool,
+    /// The time since the series were freed, if nearly all have returned.
+    futile_for: Option<Duration>,
+}
+
+impl Period {
+    fn new(sample: Vec<Series>) -> Period {
+        Period { since: Instant::now(), baseline: None, sample }
+    }
+
+    fn after_freeing(directory: &Directory) -> Period {
+        let all = directory.table().since(0);
+        Period::new(all.iter().step_by(all.len() / SAMPLE_SIZE + 1).cloned().collect())
+    }
+
+    fn evidence(&mut self, directory: &Directory, figures: SeriesUse, is_at_limit: bool) -> Evidence {
+        let age = self.since.elapsed();
+        if age >= WARM_UP {
+            self.baseline.get_or_insert(figures.series);
+        }
+        let returned = self.sample.iter().filter(|one| directory.find(&one.origin, &one.tags).is_some());
+        let futile_for = (4 * returned.count() > 3 * self.sample.len()).then_some(age);
+        Evidence { figures, baseline: self.baseline, is_at_limit, futile_for }
+    }
 }
 
 /// Whether most series may have no group that needs them.
@@ -34,16 +77,21 @@ fn is_reclaimable(figures: SeriesUse) -> bool {
     figures.series > 2 * figures.groups
 }
 
-fn is_due(figures: SeriesUse, baseline: Option<u64>, is_at_limit: bool) -> bool {
-    let is_large = figures.series >= SERIES_MIN;
-    let has_doubled = baseline.is_some_and(|baseline| figures.series > 2 * baseline);
-    let is_orphaned = 2 * figures.orphaned >= figures.series;
-    is_large && is_orphaned || is_reclaimable(figures) && (is_at_limit || is_large && has_doubled)
+impl Evidence {
+    fn is_due(self) -> bool {
+        let Evidence { figures, baseline, is_at_limit, futile_for } = self;
+        let SeriesUse { series, orphaned, .. } = figures;
+        let has_doubled = is_reclaimable(figures) && baseline.is_some_and(|baseline| series > 2 * baseline);
+        let is_orphaned = 2 * orphaned >= series && futile_for.is_none();
+        let makes_room = (is_reclaimable(figures) || 16 * orphaned > series)
+            && futile_for.is_none_or(|age| age >= FUTILE_PAUSE);
+        series >= SERIES_MIN && (has_doubled || is_orphaned) || is_at_limit && makes_room
+    }
 }
 
 /// Runs for the lifetime of the member. Not for an isolated engine, whose log must stay readable for the backfill.
 pub async fn free_unused_series(host: Arc<Host>) {
-    let mut baselines: BTreeMap<u32, Baseline> = BTreeMap::new();
+    let mut periods: BTreeMap<u32, Period> = BTreeMap::new();
     let memory = &host.router.memory;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -51,22 +99,25 @@ pub async fn free_unused_series(host: Arc<Host>) {
             memory.series.set_reclaimable(false);
             continue;
         }
-        let (led, now) = (host.led(), Instant::now());
+        let led = host.led();
+        periods.retain(|shard, _| led.contains(shard));
         let is_at_limit = memory.series.is_at_limit() || memory.logged.is_at_limit();
         let mut due = Vec::new();
         for &shard in &led {
-            let figures = host.statuses.series_use(shard);
-            let baseline = baselines.entry(shard).or_insert(Baseline { since: now, series: None });
-            if now - baseline.since >= WARM_UP {
-                baseline.series.get_or_insert(figures.series);
+            let Some(directory) = host.directory(shard) else { continue };
+            let (figures, directory) = (host.statuses.series_use(shard), directory.lock());
+            let period = periods.entry(shard).or_insert_with(|| Period::new(Vec::new()));
+            if period.evidence(&directory, figures, is_at_limit).is_due() {
+                *period = Period::after_freeing(&directory);
+                due.push(shard);
             }
-            due.extend(is_due(figures, baseline.series, is_at_limit).then_some(shard));
         }
-        baselines.retain(|shard, _| led.contains(shard) && !due.contains(shard));
         let can_free = |shard| due.contains(&shard) || is_reclaimable(host.statuses.series_use(shard));
         memory.series.set_reclaimable(is_router_unused(&host, &led, can_free));
+        let is_unused = is_router_unused(&host, &led, |shard| due.contains(&shard));
+        // Refusals depend on the router, so at its limit it makes whatever room it can.
         let frees_router =
-            (is_at_limit || !due.is_empty()) && is_router_unused(&host, &led, |shard| due.contains(&shard));
+            if due.is_empty() { is_at_limit && is_unused } else { is_unused || memory.series.is_at_limit() };
         if frees_router {
             host.router.free_series();
         }
@@ -85,6 +136,16 @@ fn is_router_unused(host: &Host, led: &[u32], is_freed: impl Fn(u32) -> bool) ->
 }
 
 impl Host {
+    fn directory(&self, shard: u32) -> Option<SharedDirectory> {
+        self.replica(shard)?.intake.with(|open| open.sequencer.directory.clone())
+    }
+
+    /// The clock from which on the logs of all shards that this member leads can be read.
+    pub fn numbered_since(&self) -> model::Time {
+        let since = |replica: Arc<Replica>| replica.intake.with(|open| open.sequencer.numbered_since());
+        self.replicas().into_iter().filter_map(since).max().unwrap_or(model::Time::MIN)
+    }
+
     /// Frees the series of a shard, if this member leads it, and waits until the shard has done so.
     pub async fn free_series(&self, shard: u32) {
         let Some(Ok(pending)) = self.replica(shard).map(|replica| replica.intake.free_series()) else {
@@ -114,13 +175,33 @@ mod tests {
             ("a few groups have ended", (50_000, 45_000, 5_000), None, false, false),
             ("a small shard", (500, 0, 500), Some(10), false, false),
             ("groups need the series", (50_000, 50_000, 0), Some(100), true, false),
+            ("a few groups have ended at the limit", (50_000, 45_000, 5_000), None, true, true),
             ("an empty shard", (0, 0, 0), None, true, false),
         ] {
+            let figures = SeriesUse { series, groups, orphaned };
             assert_eq!(
-                is_due(SeriesUse { series, groups, orphaned }, baseline, is_at_limit),
+                Evidence { figures, baseline, is_at_limit, futile_for: None }.is_due(),
                 expected,
                 "{case}"
             );
         }
+    }
+
+    #[test]
+    fn series_that_have_returned_are_freed_again_only_at_the_limit_and_after_a_pause() {
+        let origin = Arc::new(model::Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
+        let directory = |hosts: std::ops::Range<u32>| {
+            let mut directory = Directory::default();
+            for host in hosts {
+                directory.add(&origin, &model::TagSet::new([("host", &*host.to_string())]));
+            }
+            directory
+        };
+        let figures = SeriesUse { series: 2000, groups: 0, orphaned: 2000 };
+        let mut period = Period::after_freeing(&directory(0..2000));
+        assert!(period.evidence(&directory(1000..3000), figures, false).is_due());
+        let returned = period.evidence(&directory(0..2000), figures, false);
+        let at_limit = |age| Evidence { is_at_limit: true, futile_for: Some(age), ..returned };
+        assert!(!returned.is_due() && !at_limit(Duration::ZERO).is_due() && at_limit(FUTILE_PAUSE).is_due());
     }
 }

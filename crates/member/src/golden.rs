@@ -62,7 +62,7 @@ fn calls(samples: &mut Samples) {
 }
 
 fn stored(samples: &mut Samples) {
-    samples.bytes("key of the number of shards", crate::open::SHARDS);
+    samples.bytes("key of the number of shards", crate::shard_count::KEY);
     samples.constants("control group key", "member/src/clustered/machine.rs");
     samples.constants("bootstrap key", "member/src/clustered/bootstrap.rs");
     message::<Founder>(samples, "bootstrap promise");

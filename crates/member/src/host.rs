@@ -64,6 +64,8 @@ pub struct Host {
     pub throughput: Throughput,
     pub trends: Trends,
     pub cardinality: Cardinality,
+    /// Set when the server must restart.
+    pub restart: watch::Sender<bool>,
     /// The nodes whose results a user is watching.
     pub watched: Watched,
     pub arrivals: Arrivals,

@@ -28,6 +28,7 @@ pub mod replicated;
 mod reports;
 pub mod router;
 pub mod samples;
+pub mod shard_count;
 pub mod standalone;
 mod supervisor;
 pub mod tap;

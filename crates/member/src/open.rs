@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::fork;
 use crate::host::{Host, queries, runs};
 use crate::membership::Membership;
-use crate::options::{self, ClusterOptions, Options};
+use crate::options::{ClusterOptions, Options};
 use crate::publisher;
 use crate::replicated::{ReplicatedState, load_catalog};
 use crate::router::Router;
@@ -17,7 +17,7 @@ use crate::standalone::Standalone;
 use crate::task_stats::Throughput;
 use crate::trends::{self, Trends};
 use crate::wanted::Runs;
-use crate::{freeing, ticker, version};
+use crate::{freeing, shard_count, ticker, version};
 use effects::agents::Agents;
 use effects::outlet::Outlet;
 use effects::{Effects, Home, ServerRequest};
@@ -37,12 +37,9 @@ use shard::world::World;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use store::{Batch, DataDir, Family, Log, State};
+use store::{DataDir, Log, State};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
-
-/// Key of the shard count. It is in the checkpoint family, where it matches no shard's prefix.
-pub const SHARDS: &[u8] = b"shards";
 
 /// Capacity of the delivery report queue.
 const REPORTS_MAX: usize = 1024;
@@ -71,7 +68,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
     migrate::migrate(data_dir, me, &options.server)?;
     let state = Arc::new(State::open(data_dir.state_dir())?);
-    options.shards = number_of_shards(&state, options.shards, cluster.is_some())?;
+    let adopts_shard_count = options.shards == 0;
+    options.shards = shard_count::open(&state, options.shards, cluster.is_some())?;
     let log = open_log(data_dir, &options)?;
     let kills = limits::process::out_of_memory_kills().unwrap_or_default();
     let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
@@ -96,11 +94,12 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         tasks: tasks(&options, &replicated, &configuration, isolated_from),
     });
     let threads = options.worker_count();
-    let backlog = Arc::new(Backlog::new(options.queue_bytes_max, threads));
+    let burst = usize::try_from(options.memory.max(Share::Events)).unwrap_or(usize::MAX);
+    let backlog = Arc::new(Backlog::new(options.queue_bytes_max, threads).with_burst(burst));
     let statuses = Arc::new(ShardStatuses::new(options.shards));
     let (published, messages) = mpsc::channel(publisher::MESSAGES_MAX);
-    // Events get the same queue capacity as points.
-    let outlet = Outlet::new(published.clone(), backlog.clone(), options.queue_bytes_max);
+    let outlet =
+        Outlet::new(published.clone(), backlog.clone(), options.queue_bytes_max.saturating_add(burst));
     let (shards, bytes_max) = (options.shards, options.queue_bytes_max);
     let router = Arc::new(Router::new(shards, SeriesMemory::new(options.memory.max(Share::Series))));
     let (for_templates, for_effects) = (router.clone(), router.clone());
@@ -139,13 +138,16 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         isolation: Mutex::new(fork::left_over(&data_dir.alone_dir())),
         stopping,
         closed: watch::Sender::new(false),
+        restart: watch::Sender::new(false),
     });
     queries::serve(&host);
     let stopped = |_: &Error| {
         host.close();
         host.end_workers();
     };
-    let cluster = cluster.zip(peers).map(|(options, runtime)| Member::open(&host, options, runtime));
+    let cluster = cluster
+        .zip(peers)
+        .map(|(options, runtime)| Member::open(&host, options, adopts_shard_count, runtime));
     let cluster = cluster.transpose().inspect_err(stopped)?;
     let membership: Arc<dyn Membership> = match &cluster {
         Some(member) => member.clone(),
@@ -251,29 +253,6 @@ fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<Report>) {
     let (reports, receiver) = mpsc::channel(REPORTS_MAX);
     let handlers = Handlers::new(std::mem::take(&mut options.services));
     (Deliverer::new(options.deliveries, handlers, reports, Handle::current()), receiver)
-}
-
-/// The shard count is fixed when the data directory is created.
-fn number_of_shards(state: &State, wanted: u32, clustered: bool) -> Result<u32, Error> {
-    match state.get(Family::Checkpoints, SHARDS)? {
-        Some(found) => {
-            let found = found.try_into().map_or(0, u32::from_be_bytes);
-            let is_valid = found > 0 && (wanted == 0 || found == wanted);
-            if is_valid { Ok(found) } else { Err(Error::Shards { found, wanted }) }
-        }
-        None => {
-            let number = match wanted {
-                // All members must use the same number, regardless of hardware.
-                0 if clustered => options::cluster::SHARDS,
-                0 => (2 * options::cores()).clamp(4, 16) as u32,
-                wanted => wanted,
-            };
-            let mut batch = Batch::new();
-            batch.put(Family::Checkpoints, SHARDS, number.to_be_bytes());
-            state.write(&batch, true)?;
-            Ok(number)
-        }
-    }
 }
 
 /// Requests checkpoints of the shards that are due, or of all shards when the log exceeds its limit.

@@ -1,15 +1,19 @@
-//! Commits shard output: events in order, and each checkpoint after the events that precede it. Proposals are retried until
+//! Commits shard output: the events of each task in order, and each checkpoint after the events that precede it. Proposals are retried until
 //! committed; duplicates count once.
+
+mod queue;
 
 use crate::batches::command_parts;
 use crate::commits::count_inhibited;
 use crate::host::Host;
 use crate::membership::Membership;
 use crate::wire::Applied;
+use alert::Order;
 use catalog::Command;
-use effects::outlet::{EVENTS_MAX, Published, Reservation};
+use effects::outlet::Published;
 use limits::Failure;
 use model::{Event, EventState, Purpose};
+use queue::{Follower, Queue, RunEvent};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -20,68 +24,56 @@ pub const MESSAGES_MAX: usize = 1024;
 /// Interval between checks of the topics' memory use.
 const ALERTS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Publishes until all senders are dropped. Sequential, because an event that was overtaken would count as a duplicate.
+/// Publishes until all senders are dropped. Sequential, because an event counts as a duplicate after a later one of its task.
 pub async fn publish(
     host: Arc<Host>,
     membership: Arc<dyn Membership>,
     mut messages: mpsc::Receiver<Published>,
 ) {
-    let mut received = Vec::new();
+    let (mut queue, turn) = (Queue::default(), host.options.events_per_turn);
     loop {
-        // Send immediately when idle; batch under load.
-        let limit = if messages.is_empty() { 1 } else { MESSAGES_MAX };
-        if messages.recv_many(&mut received, limit).await == 0 {
-            return;
+        if queue.is_empty() {
+            let Some(message) = messages.recv().await else { return };
+            queue.push(message);
         }
-        let mut events = EventBatch::default();
-        for message in received.drain(..) {
-            match message {
-                Published::Events(more) => {
-                    events.list.extend(more.events);
-                    events.reservations.push(more.reservation);
-                    if events.list.len() >= EVENTS_MAX {
-                        publish_events(&host, &*membership, std::mem::take(&mut events)).await;
-                    }
-                }
-                Published::Checkpoint(checkpoint) => {
-                    publish_events(&host, &*membership, std::mem::take(&mut events)).await;
+        std::iter::from_fn(|| messages.try_recv().ok())
+            .take(MESSAGES_MAX)
+            .for_each(|message| queue.push(message));
+        if host.catalog().has_reconciler() {
+            publish_events(&host, &*membership, Order::Task, queue.take_ahead(turn)).await;
+        }
+        publish_events(&host, &*membership, Order::Shard, queue.take_oldest(turn)).await;
+        while let Some(follower) = queue.take_follower() {
+            match follower {
+                Follower::Reservation(reservation) => drop(reservation),
+                Follower::Checkpoint(checkpoint) => {
                     if let Some(replica) = host.replica(checkpoint.shard) {
                         // Events continue meanwhile. The shard makes no other checkpoint until this one is saved.
                         host.spawn(async move { replica.save(checkpoint).await });
                     }
                 }
-                Published::Flush(done) => {
-                    publish_events(&host, &*membership, std::mem::take(&mut events)).await;
-                    let _ = done.send(());
-                }
+                Follower::Flush(done) => done.send(()).unwrap_or_default(),
             }
         }
-        publish_events(&host, &*membership, events).await;
+        // A replay may skip many turns without waiting for anything.
+        tokio::task::consume_budget().await;
     }
 }
 
-#[derive(Default)]
-struct EventBatch {
-    list: Vec<(Arc<Event>, u64)>,
-    /// Released once the events are committed.
-    reservations: Vec<Reservation>,
-}
-
-async fn publish_events(host: &Host, membership: &dyn Membership, mut batch: EventBatch) {
+async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, mut events: Vec<RunEvent>) {
     {
         // After a restart the log is replayed from the last checkpoint, and most of its events are known.
         let catalog = host.catalog();
-        let is_new = |(event, _): &(Arc<Event>, u64)| {
-            catalog.taken_of(event.identity.shard).is_none_or(|taken| taken < event.identity)
-        };
-        batch.list.retain(is_new);
+        events.retain(|(event, _)| !catalog.is_taken(event));
     }
-    let alerts = batch.list.iter().filter(|(event, _)| event.purpose == Purpose::Alert);
+    let alerts = events.iter().filter(|(event, _)| event.purpose == Purpose::Alert);
     alerts.for_each(|(event, _)| log_triggered(event));
-    for events in command_parts(batch.list, |(event, _)| event) {
+    for events in command_parts(events, |(event, _)| event) {
         let limits = host.replicated.outbox_limits();
         let now = host.recovery.clock.wall();
-        let command = if host.catalog().has_reconciler() {
+        let command = if order == Order::Task {
+            Command::PublishEventsAhead { events: events.clone(), now, limits }
+        } else if host.catalog().has_reconciler() {
             Command::PublishEventsOfRuns { events: events.clone(), now, limits }
         } else {
             let events = events.iter().map(|(event, _)| event.clone()).collect();

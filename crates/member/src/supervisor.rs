@@ -118,7 +118,7 @@ async fn log_resets(host: &Host, replica: &Replica, changes: &Changes) -> bool {
 /// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
 /// entries at those indexes would count as duplicates. Returns false if leadership was lost.
 async fn pad_log(host: &Host, replica: &Replica) -> bool {
-    let published = host.catalog().taken_of(replica.shard).map_or(0, |last| last.index);
+    let published = host.catalog().last_taken_index(replica.shard);
     let no_op = TaskEntry::Stop { task: String::new() };
     loop {
         let missing = published.saturating_sub(replica.feed.committed());

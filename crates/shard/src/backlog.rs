@@ -18,6 +18,8 @@ pub struct Backlog {
     /// One a thread.
     loads: Vec<Load>,
     max: usize,
+    /// Bytes of events that do not count against `max`.
+    burst: usize,
     has_waiters: AtomicBool,
     freed: Notify,
 }
@@ -55,9 +57,15 @@ impl Backlog {
             events: AtomicUsize::new(0),
             loads: (0..threads).map(|_| Load::default()).collect(),
             max,
+            burst: 0,
             has_waiters: AtomicBool::new(false),
             freed: Notify::new(),
         }
+    }
+
+    /// Lets so many bytes of events wait without holding up writers.
+    pub fn with_burst(self, burst: usize) -> Backlog {
+        Backlog { burst, ..self }
     }
 
     /// Bytes of entries and events.
@@ -76,7 +84,8 @@ impl Backlog {
     }
 
     fn has_room(&self) -> bool {
-        self.bytes() < self.max && self.loads.iter().all(|load| load.delay() < DELAY_MAX)
+        let counted = self.entry_bytes() + self.event_bytes().saturating_sub(self.burst);
+        counted < self.max && self.loads.iter().all(|load| load.delay() < DELAY_MAX)
     }
 
     /// Waits until there are fewer bytes than the maximum. One write may then go beyond it: a write that is

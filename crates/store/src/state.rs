@@ -270,7 +270,7 @@ impl Drop for State {
 }
 
 fn open_db(path: &Path) -> Result<DB> {
-    let families = Family::ALL.map(|family| (family.name(), options::family()));
+    let families = Family::ALL.map(|family| (family.name(), options::family(family)));
     DB::open_cf_with_opts(&options::database(), path, families)
         .map_err(|error| translate("open", path, 0, error))
 }
@@ -322,9 +322,33 @@ mod tests {
     }
 
     #[test]
+    fn the_catalog_opens_with_either_style_of_compaction() {
+        let dir = tempfile::tempdir().unwrap();
+        // Releases up to 08c927d9 use leveled compaction, as the checkpoints do.
+        let styles = [Family::Checkpoints, Family::Control, Family::Checkpoints];
+        for (round, style) in (0u8..).zip(styles) {
+            let families = Family::ALL.map(|family| (family.name(), options::family(style)));
+            let db = DB::open_cf_with_opts(&options::database(), dir.path(), families).unwrap();
+            let control = db.cf_handle(Family::Control.name()).unwrap();
+            for key in 0..20u8 {
+                assert_eq!(
+                    db.get_cf(control, [key]).unwrap(),
+                    round.checked_sub(1).map(|before| vec![before])
+                );
+                db.put_cf(control, [key], [round]).unwrap();
+                db.flush_cf(control).unwrap();
+                if key == 5 {
+                    db.compact_range_cf(control, None::<&[u8]>, None::<&[u8]>);
+                }
+            }
+        }
+    }
+
+    #[test]
     fn a_state_from_before_a_family_was_added_gets_it() {
         let dir = tempfile::tempdir().unwrap();
-        let old = [Family::Control, Family::Checkpoints].map(|family| (family.name(), options::family()));
+        let old = [Family::Control, Family::Checkpoints]
+            .map(|family| (family.name(), options::family(Family::Control)));
         drop(DB::open_cf_with_opts(&options::database(), dir.path(), old).unwrap());
         let state = State::open(dir.path()).unwrap();
         let mut batch = Batch::new();

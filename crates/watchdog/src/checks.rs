@@ -165,9 +165,7 @@ pub fn series(
             Kind::SeriesRefused,
             &[("database", db)],
             Level::Critical,
-            &format!(
-                "{me} refuses new series of database {db}: series names have reached their memory limit"
-            ),
+            &engine::describe_series_refusal(me, db),
             engine::SERIES_LIMIT_ADVICE,
         );
         Finding { tags: finding.tags.with(REPORTER_TAG, me), ..finding }

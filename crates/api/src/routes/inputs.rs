@@ -245,6 +245,7 @@ async fn take<T: Send>(
     engine.inputs.lose(input, written.dropped, &written.rejection);
     call.server.health.log_written();
     if accepted.refused > 0 {
+        written.points = written.points.saturating_sub(accepted.refused);
         (written.rejected, written.rejection) =
             (written.rejected + accepted.refused, super::write::series_limit());
     }

@@ -21,6 +21,7 @@ use store::{Log, State};
 use tokio::sync::watch;
 
 use super::apply::Applier;
+use super::coalesce::Bursts;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
 use super::ids::{EntryId, Proposal};
@@ -93,6 +94,7 @@ struct Inner {
     applied: watch::Receiver<Option<u64>>,
     spool: Spool,
     fault: Fault,
+    bursts: Bursts,
     /// When a leader was heard last; the start of the group if none was.
     heard: Arc<Mutex<Instant>>,
     joining: Joining,
@@ -131,7 +133,9 @@ impl Group {
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
         let committed_before = entries.committed().max(position);
+        let bursts = Bursts::default();
         let network = Network {
+            bursts: bursts.clone(),
             carrier: carrier.clone(),
             me: options.me,
             group,
@@ -154,6 +158,7 @@ impl Group {
             applied,
             spool,
             fault,
+            bursts,
             heard,
             joining,
             stopped,
@@ -229,6 +234,11 @@ impl Group {
         proposal: Proposal,
     ) -> impl Future<Output = Result<(EntryId, Bytes), ProposeError>> + Send + use<> {
         self.propose_when(Some(term), proposal)
+    }
+
+    /// Announces several proposals within a short interval. Their entries are sent to the followers together, at its end.
+    pub fn expect_burst(&self, interval: Range<Instant>) {
+        self.inner.bursts.expect(interval.start.into()..interval.end.into());
     }
 
     fn propose_when(

@@ -19,6 +19,7 @@ use openraft::network::{
 use openraft::raft::SnapshotResponse;
 
 use super::apply::SnapshotData;
+use super::coalesce::Bursts;
 use super::codec::{Decode, Encode, Torn};
 use super::ids::Position;
 use super::link::Dialer;
@@ -46,6 +47,7 @@ pub(crate) struct Network {
     pub pause_max: Duration,
     /// See `Timing::patience`.
     pub patience: Duration,
+    pub bursts: Bursts,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -74,8 +76,8 @@ pub(crate) struct Peer {
 
 impl Peer {
     fn route(&self) -> Route {
-        let patience = self.patience;
-        Route { me: self.network.me, to: self.to, silence: self.network.silence, patience }
+        let (patience, bursts) = (self.patience, self.network.bursts.clone());
+        Route { me: self.network.me, to: self.to, silence: self.network.silence, patience, bursts }
     }
 
     fn topic(&self, kind: u32) -> Topic {

@@ -99,8 +99,8 @@ tables! {
         /// such as the output of kapacitorctl secret.
         shared_secret "shared-secret": String = "", own, redacted;
         /// Number of shards (1 to 1024), fixed when the data directory is created. 0 keeps the existing
-        /// number; a new directory then gets 6 in a cluster, or twice the number of cores (4 to 16) on a
-        /// single server.
+        /// number; a new directory then gets that of the cluster that it joins, 6 in a new cluster, or
+        /// twice the number of cores (4 to 16) on a single server.
         shards "shards": i64 = 0, own;
         /// Replicas of each shard (1 to 9), or all members if there are fewer. The value of the bootstrapping
         /// member applies permanently. Below 5, a five-member cluster survives the loss of two only if no

@@ -3,7 +3,7 @@
 use super::{Chunks, restore, write_all};
 use catalog::key::Key;
 use cluster::raft::local_position;
-use member::open::SHARDS;
+use member::shard_count;
 use shard::saved::{CLOCK, POSITION, prefix};
 use std::sync::Arc;
 use store::{Batch, DataDir, Family, State};
@@ -16,7 +16,7 @@ fn formats_are_unchanged() {
     let member = member::clustered::member_id(SERVER_ID).unwrap();
     let of_shard = |key: &[u8]| [&prefix(1), key].concat();
     let pairs = [
-        (Family::Checkpoints, SHARDS.to_vec(), vec![0, 0, 0, 2]),
+        (Family::Checkpoints, shard_count::KEY.to_vec(), vec![0, 0, 0, 2]),
         (Family::Checkpoints, of_shard(CLOCK), vec![0, 0, 0, 0, 0, 0, 0, 9]),
         (Family::Checkpoints, of_shard(POSITION), local_position(member, 7).encode()),
         (Family::Control, Key::SubscriptionKey.encode(), b"\x01\x03key".to_vec()),

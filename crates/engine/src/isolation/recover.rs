@@ -50,7 +50,7 @@ impl Engine {
         tracing::warn!(
             "this member is bootstrapping a new cluster from its own state; the old data moves to the directory named replaced"
         );
-        self.restart.send_replace(true);
+        self.host.restart.send_replace(true);
         Ok(())
     }
 
@@ -71,6 +71,6 @@ impl Engine {
     /// Resolves when the server must restart with the same data directory.
     pub async fn restart(&self) {
         // The sender lives as long as the engine.
-        let _ = self.restart.subscribe().wait_for(|restart| *restart).await;
+        let _ = self.host.restart.subscribe().wait_for(|restart| *restart).await;
     }
 }

@@ -309,6 +309,7 @@ fn options_in(dir: &Path, sync: store::Sync) -> Options {
     let mut options = Options::new(dir);
     options.shards = SHARDS;
     options.workers = 1;
+    options.events_per_turn = 3;
     options.sync = sync;
     options.log_segment_bytes = 128 << 10;
     options.past_log_bytes_max = 512 << 10;

@@ -123,7 +123,8 @@ impl Jobs {
         let mut writer = folder.record_stream(id).map_err(file_failure)?;
         let past = Time::try_from(past.as_nanos()).unwrap_or(Time::MAX);
         let now = shard::clock::wall();
-        let since = now.saturating_sub(past);
+        let requested = now.saturating_sub(past);
+        let since = requested.max(self.engine.series_freed_at().await);
         let source = |shard| Source {
             points: VecDeque::new(),
             next: Some(PieceRequest { received: received.to_vec(), shard, since, from: None }),
@@ -138,13 +139,13 @@ impl Jobs {
                 break;
             };
             first.get_or_insert(next.0);
-            job.set_done(next.0.saturating_sub(since) as f64 / past.max(1) as f64);
+            job.set_done(next.0.saturating_sub(since) as f64 / now.saturating_sub(since).max(1) as f64);
             tokio::task::block_in_place(|| write_merged(&mut sources, &mut writer))?;
             job.set_bytes(writer.bytes());
             quota.check(writer.bytes())?;
         }
         let bytes = writer.finish().map_err(file_failure)?.bytes;
-        Ok((bytes, coverage_remark(first, since, now)))
+        Ok((bytes, coverage_remark(first, requested, now)))
     }
 
     /// Fetches a shard's next points if its buffer is empty and more exist.

@@ -65,3 +65,51 @@ pub fn frame(number: u64, identity: (u64, u64), entry: &Entry) -> Bytes {
     model::codec::encode(entry, &mut frame);
     frame.into()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::codec::Decoder;
+    use model::{Origin, SourceRun, TagSet};
+
+    /// A write with one point of each host, in a directory that may have further series.
+    fn write(directory: &Arc<Mutex<Directory>>, hosts: impl Iterator<Item = usize>) -> Write {
+        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
+        let number =
+            |host: usize| directory.lock().number(&origin, &TagSet::new([("host", &*host.to_string())]));
+        let series: Vec<u32> = hosts.map(number).collect();
+        let (times, ordinals) = (vec![0; series.len()], (0..series.len() as u32).collect());
+        let entry = Entry {
+            runs: vec![SourceRun { origin, times, series, ordinals, fields: Vec::new() }],
+            ..Entry::default()
+        };
+        Write {
+            number: 1,
+            identity: (1, 1),
+            entry,
+            directory: directory.clone(),
+            done: tokio::sync::oneshot::channel().0,
+        }
+    }
+
+    #[test]
+    fn the_leader_reads_the_same_hosts_when_series_are_many_or_were_freed() {
+        let (before, after) = (Arc::default(), Arc::default());
+        let (mut encoder, mut decoder, mut defined) = (Encoder::default(), Decoder::new(), Vec::new());
+        for (directory, hosts, frames, is_outdated) in
+            [(&before, 5..8, 1, false), (&before, 0..SERIES_MAX + 10, 2, false), (&after, 6..9, 1, true)]
+        {
+            let mut write = write(directory, hosts.clone());
+            let (encoded, mut found) = (encoder.encode(&mut write), Vec::new());
+            assert_eq!((encoded.len(), encoder.is_outdated_by(&write)), (frames, is_outdated));
+            for frame in encoded {
+                let entry = decoder.decode(&frame[HEADER..], defined.len() as u32).unwrap();
+                defined.extend(entry.new_series.iter().map(|one| one.tags.get("host").unwrap().to_owned()));
+                found.extend(
+                    entry.runs.iter().flat_map(|run| &run.series).map(|at| defined[*at as usize].clone()),
+                );
+            }
+            assert_eq!(found, hosts.map(|host| host.to_string()).collect::<Vec<_>>());
+        }
+    }
+}

@@ -3,6 +3,7 @@
 use super::Member;
 use super::gather::GetStatus;
 use crate::membership::{CALL_TIMEOUT, Responses};
+use crate::shard_count;
 use crate::wire::{self, Join, Joined, ReadIndex, Settled};
 use catalog::{Command, MemberStatus};
 use cluster::{MemberId, Topic, carrier::kind};
@@ -42,7 +43,7 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
     let mut logged_at = Instant::now();
     loop {
         let Some(member) = member.upgrade() else { return };
-        if member.ended.borrow().is_some() {
+        if member.ended.borrow().is_some() || *member.host.restart.borrow() {
             return;
         }
         member.sample_refusals();
@@ -58,6 +59,7 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
             }
             None => {
                 if let Err(why) = member.join_or_bootstrap(&own).await
+                    && !*member.host.restart.borrow()
                     && (logged_at.elapsed() >= LOG_INTERVAL || member.age() < STATUS_POLL_INTERVAL * 2)
                 {
                     tracing::info!("{why}");
@@ -348,12 +350,8 @@ impl Member {
     async fn join_through(&self, members: Vec<MemberId>) -> Result<(), Failure> {
         let mut joined = Ok(());
         for id in members {
-            joined = match self.request_join(id).await {
-                Ok(Joined::Welcome { cluster, .. }) => {
-                    // The control group sends the catalog next.
-                    self.set_cluster_id(&cluster);
-                    return Ok(());
-                }
+            joined = match self.request_join(id).await.map(|response| self.follow(response)) {
+                Ok(Joined::Welcome { .. }) => return Ok(()),
                 Ok(Joined::Refused(why)) => {
                     self.shut_down(why.clone());
                     return Err(Failure::Permanent(why));
@@ -363,6 +361,33 @@ impl Member {
             };
         }
         joined
+    }
+
+    /// Acts on the response to this member's join request, and returns what remains of it.
+    pub(super) fn follow(&self, response: Joined) -> Joined {
+        match &response {
+            // The control group sends the catalog next.
+            Joined::Welcome { cluster, .. } => self.set_cluster_id(cluster),
+            // The only voter has data of its own.
+            Joined::Refused(why) if self.adopts_shard_count && !self.is_only_voter() => {
+                if let Some(shards) = shard_count::of_refusal(why) {
+                    return Joined::NotNow(self.adopt_shard_count(shards));
+                }
+            }
+            Joined::Refused(_) | Joined::NotNow(_) => {}
+        }
+        response
+    }
+
+    /// Restarts this member with the cluster's number of shards. Returns why it cannot join yet.
+    fn adopt_shard_count(&self, shards: u32) -> String {
+        if let Err(error) = shard_count::save(&self.host.recovery.state, shards) {
+            return format!("cannot store the cluster's number of shards: {error}");
+        }
+        if !self.host.restart.send_replace(true) {
+            tracing::info!(shards, "restarting with the cluster's number of shards");
+        }
+        format!("the new member restarts to take the cluster's {shards} shards; add it again")
     }
 
     /// Handles a join request. Any member can.
@@ -382,10 +407,7 @@ impl Member {
             ));
         }
         if cluster.shards != shards {
-            return Joined::Refused(format!(
-                "the cluster has {} shards, this member's data directory {shards}: set [cluster] shards = {} and empty the data directory",
-                cluster.shards, cluster.shards
-            ));
+            return Joined::Refused(shard_count::refusal(cluster.shards, shards));
         }
         if let Some(namesake) = namesake
             && self.is_seen(namesake)

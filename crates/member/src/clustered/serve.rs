@@ -199,12 +199,7 @@ impl Member {
         let topic = Topic { kind: kind::JOIN, group: 0 };
         let response = self.network.call_address(address, topic, wire::encode(&join), SETTLE_TIMEOUT).await;
         match response.map_err(Failure::transient).and_then(|response| wire::decode(&response)) {
-            Ok(joined) => {
-                if let Joined::Welcome { cluster, .. } = &joined {
-                    self.set_cluster_id(cluster);
-                }
-                joined
-            }
+            Ok(joined) => self.follow(joined),
             Err(why) => Joined::NotNow(why.into()),
         }
     }

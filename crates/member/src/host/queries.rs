@@ -53,13 +53,19 @@ pub struct GetRecent(pub String, pub usize);
 #[derive(Serialize, Deserialize)]
 pub struct GetArrivals;
 
-/// The member's warnings about series and groups. Needs cluster version 3.
+/// The member's warnings about series and groups, and its [`Host::numbered_since`]. Needs cluster version 3.
 #[derive(Serialize, Deserialize)]
 pub struct GetCardinality;
 
 impl Call for GetCardinality {
-    type Response = Vec<Problem>;
+    type Response = (Vec<Problem>, model::Time);
     const ENVELOPE: Envelope = Envelope::Own(kind::CARDINALITY);
+}
+
+impl Host {
+    pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
+        (self.cardinality.problems(&self.options.server.hostname), self.numbered_since())
+    }
 }
 
 gather_calls! {
@@ -88,9 +94,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
         |host, ReloadSources| async move { host.reload_sources().await.err().map(String::from) },
     );
     calls.serve(host, |host, GetFunctions| async move { host.effects.agents.known().into_keys().collect() });
-    calls.serve(host, |host, GetCardinality| async move {
-        host.cardinality.problems(&host.options.server.hostname)
-    });
+    calls.serve(host, |host, GetCardinality| async move { host.cardinality_report() });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

@@ -2,7 +2,11 @@
 
 use std::ffi::c_int;
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, InfoLogger, LogLevel, Options};
+use rocksdb::{
+    BlockBasedOptions, Cache, DBCompactionStyle, DBCompressionType, InfoLogger, LogLevel, Options,
+};
+
+use super::Family;
 
 const MEMTABLE_BYTES: usize = 4 << 20;
 const MEMTABLES_BYTES: usize = 8 << 20;
@@ -11,6 +15,8 @@ const BLOCK_BYTES: usize = 16 << 10;
 const WAL_BYTES: u64 = 32 << 20;
 const MANIFEST_BYTES: usize = 4 << 20;
 const OPEN_FILES: c_int = 256;
+/// Sorted runs of the catalog at which they are merged. It is read only at startup, so many do no harm.
+const SORTED_RUNS: c_int = 12;
 /// One flush and one compaction at a time.
 const JOBS: c_int = 2;
 
@@ -34,9 +40,9 @@ pub(crate) fn database() -> Options {
 }
 
 /// The options of each column family, with a block cache of its own.
-pub(crate) fn family() -> Options {
+pub(crate) fn family(family: Family) -> Options {
     let mut blocks = BlockBasedOptions::default();
-    blocks.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES / super::Family::ALL.len()));
+    blocks.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES / Family::ALL.len()));
     blocks.set_block_size(BLOCK_BYTES);
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
@@ -46,6 +52,11 @@ pub(crate) fn family() -> Options {
     options.set_max_write_buffer_number(2);
     options.set_compression_type(DBCompressionType::Lz4);
     options.set_block_based_table_factory(&blocks);
+    if family == Family::Control {
+        // Every flush of an alert storm spans all keys, so leveled compaction would rewrite the whole catalog again and again.
+        options.set_compaction_style(DBCompactionStyle::Universal);
+        options.set_level_zero_file_num_compaction_trigger(SORTED_RUNS);
+    }
     options
 }
 
