@@ -40,6 +40,8 @@ struct State {
     blocked: HashSet<(MemberId, u64)>,
     /// Longest additional delay of a message.
     slow: HashMap<(MemberId, MemberId), Duration>,
+    /// Messages and their bytes so far.
+    traffic: (u64, u64),
 }
 
 /// A connection stays open as long as this does not change.
@@ -117,6 +119,16 @@ impl Net {
         state.members.contains_key(&to) && !state.cut.contains(&(from, to))
     }
 
+    /// The number of requests, responses and frames so far, and their bytes.
+    pub fn traffic(&self) -> (u64, u64) {
+        self.inner.state.lock().traffic
+    }
+
+    fn count(&self, message: &Bytes) {
+        let traffic = &mut self.inner.state.lock().traffic;
+        *traffic = (traffic.0 + 1, traffic.1 + message.len() as u64);
+    }
+
     fn change(&self, change: impl FnOnce(&mut State)) {
         change(&mut self.inner.state.lock());
         self.inner.changed.send_replace(());
@@ -182,7 +194,7 @@ impl Net {
             async move {
                 let mut frames = frames?;
                 let passed = async {
-                    match frames.next().await {
+                    match frames.next().await.inspect(|frame| net.count(frame)) {
                         Some(frame) => net.pass(from, to, token).await.map(|()| Some(frame)),
                         None => Ok(None),
                     }
@@ -222,7 +234,8 @@ impl Carrier for SimCarrier {
         let called = async move {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;
-            let answer = net.receiver(to)?.call(me, topic, body).await;
+            net.count(&body);
+            let answer = net.receiver(to)?.call(me, topic, body).await.inspect(|answer| net.count(answer));
             net.pass(to, me, net.token(to, me)).await?;
             answer.map_err(CarryError::Refused)
         };

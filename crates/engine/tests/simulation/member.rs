@@ -44,6 +44,8 @@ pub struct Cluster {
     pub checkpoint_interval: Duration,
     /// Time without a majority after which members go on alone.
     pub alone_after: Option<Duration>,
+    /// Changes the options of each member.
+    pub tune: fn(&mut Options),
     /// Id and time of the alerts that a member still had to deliver or report when it crashed.
     pub unreported: Arc<Mutex<BTreeSet<(String, Time)>>>,
 }
@@ -268,6 +270,7 @@ impl Member {
             log_bytes_max: 1 << 30,
             options: Arc::new(move |data_dir| Ok(options_in(data_dir.path(), sync))),
         });
+        (self.cluster.tune)(&mut options);
         options
     }
 

@@ -56,6 +56,7 @@ mod power;
 mod scenes;
 mod setup;
 mod story;
+mod traffic;
 mod writers;
 
 use oracle::Reference;

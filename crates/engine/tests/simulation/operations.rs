@@ -6,7 +6,7 @@ use crate::support::receivers::{TOPIC, alert_script, silence};
 use alert::{HandlerSpec, SilenceSpec};
 use engine::{Engine, TaskChange, TaskError};
 use futures::future::join_all;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The id of the task, the handler and the silence that come and go.
 pub const SPARE: &str = "spare";
@@ -37,6 +37,15 @@ impl Story {
                 join_all(engine.host.led().into_iter().map(|shard| engine.host.free_series(shard))).await;
             });
             let _ = tokio::time::timeout(ORDER_TIMEOUT, done).await;
+        });
+    }
+
+    /// Has a member's shards merge their append requests for a while, as at the end of a commit window.
+    pub fn expect_burst(&mut self) {
+        let Some(client) = self.client() else { return };
+        let (now, length) = (Instant::now(), Duration::from_millis(self.chance.below(200)));
+        self.orders.spawn(async move {
+            client.ask(move |engine| async move { engine.membership.expect_burst(now..now + length) }).await;
         });
     }
 

@@ -37,6 +37,7 @@ pub fn cluster(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Clus
     Cluster {
         net: Net::new(founders, Duration::ZERO),
         cards: Cards::default(),
+        tune: |_| {},
         unreported: Default::default(),
         sync,
         flush_time: Duration::ZERO,

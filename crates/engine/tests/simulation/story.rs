@@ -51,6 +51,7 @@ impl Story {
         let cluster = Cluster {
             net: Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000))),
             cards: Cards::default(),
+            tune: |_| {},
             unreported: Default::default(),
             sync: if chance.one_in(2) {
                 store::Sync::Always
@@ -171,6 +172,7 @@ impl Story {
     /// What may happen to a member alone as well.
     pub fn happen_anywhere(&mut self) {
         self.free_series();
+        self.expect_burst();
         match self.chance.below(8) {
             0 => self.checkpoint(),
             5..=7 => self.operate(),
