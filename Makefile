@@ -11,7 +11,7 @@
 # make deny          licences, sources and advisories of the dependencies
 # make fresh         the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
 # make deb           a package for Debian and Ubuntu; make dist: an archive for other systems
-# make load          benchmark large writes; also load-cluster, load-fleet, load-growth. ARGS=--help for options
+# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols. ARGS=--help for options
 # make bench         microbenchmarks; BENCH=crate for one crate
 # make proto         regenerate the protocol code after a change in proto/proto
 
@@ -25,7 +25,8 @@ TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"targ
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
 .PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all upgrade-test \
-	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth fmt lint deny fresh proto check
+	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
+	fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
@@ -88,6 +89,9 @@ load-fleet: release-server
 
 load-growth: release-server
 	$(PYTHON) tools/bench/growth.py "$(SERVER)" $(ARGS)
+
+load-protocols: release-server
+	$(PYTHON) tools/bench/protocols.py "$(SERVER)" $(ARGS)
 
 fmt:
 	$(CARGO) fmt --all --check

@@ -44,6 +44,11 @@ class Generators(unittest.TestCase):
         completed = [result["workload"] for result in results if "restart_s" in result]
         self.assertEqual(completed, ["series", "churn", "tasks", "alerts"])
 
+    def test_protocols(self):
+        results = self.results("protocols.py", "--servers farad --hosts 50 --samples-per-second 5000 --seconds 1")
+        outcomes = [(result["protocol"], result["samples_accepted"], result["alerts"]) for result in results]
+        self.assertEqual(outcomes, [("remote-write", 7500, ["host00049"]), ("otlp", 7500, ["host00049"])])
+
     def test_an_address_in_use_gets_no_load(self):
         with socket.create_server((f"{SUBNET}.1", HTTP_PORT)):
             finished = self.start("fleet.py", "")

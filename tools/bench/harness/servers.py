@@ -81,16 +81,18 @@ class Deployment:
 
     def start(self) -> None:
         for address in self.addresses:
-            # The load must never reach a server that was there before.
-            try:
-                socket.create_server((address, HTTP_PORT)).close()
-            except OSError as error:
-                raise Failure(f"cannot use {address}:{HTTP_PORT}; choose another --subnet: {error}") from error
             configuration = self.directory / f"{address}.conf"
             configuration.write_text(CONFIGURATION.format(address=address, port=HTTP_PORT, data=self.directory / address))
-            with (self.directory / f"{address}.log").open("ab") as log:
-                command = [self.binary, "-config", str(configuration)]
-                self.processes.append(subprocess.Popen(command, env=self.environment(address), stdout=log, stderr=log))
+            self.spawn(address, [self.binary, "-config", str(configuration)], self.environment(address))
+
+    def spawn(self, address: str, command: list[str], environment: dict[str, str]) -> None:
+        # The load must never reach a server that was there before.
+        try:
+            socket.create_server((address, HTTP_PORT)).close()
+        except OSError as error:
+            raise Failure(f"cannot use {address}:{HTTP_PORT}; choose another --subnet: {error}") from error
+        with (self.directory / f"{address}.log").open("ab") as log:
+            self.processes.append(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
 
     def kill(self) -> None:
         for connection in self.connections:
@@ -182,10 +184,10 @@ def is_balanced(cluster: dict[str, Any], members: int) -> bool:
 
 
 @asynccontextmanager
-async def deployed(options: argparse.Namespace) -> AsyncIterator[Deployment]:
+async def deployed(options: argparse.Namespace, kind: type[Deployment] = Deployment) -> AsyncIterator[Deployment]:
     """Fresh servers for one run, which ends at the time limit."""
     with tempfile.TemporaryDirectory(prefix="farad-bench-") as directory:
-        deployment = Deployment(options, Path(directory))
+        deployment = kind(options, Path(directory))
         try:
             async with asyncio.timeout(options.time_limit):
                 deployment.start()

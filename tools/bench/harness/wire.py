@@ -28,12 +28,16 @@ class Connection:
         self.host, self.port = host, port
         self.streams: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
 
-    async def request(self, method: str, path: str, body: bytes = b"") -> tuple[int, bytes]:
-        """Returns the status and the body. Status 0 is a failure of the connection, with its description."""
+    async def request(self, method: str, path: str, body: bytes = b"", headers: str = "") -> tuple[int, bytes]:
+        """Returns the status and the body. Status 0 is a failure of the connection, with its description.
+
+        Each line of `headers` ends with CRLF.
+        """
         try:
             self.streams = self.streams or await asyncio.open_connection(self.host, self.port)
             reader, writer = self.streams
-            writer.write(f"{method} {path} HTTP/1.1\r\nHost: {self.host}\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+            head = f"{method} {path} HTTP/1.1\r\nHost: {self.host}\r\n{headers}Content-Length: {len(body)}\r\n\r\n"
+            writer.write(head.encode() + body)
             status_line, response = await read_message(reader)
         except (OSError, asyncio.IncompleteReadError) as error:
             self.close()
