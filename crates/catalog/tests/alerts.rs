@@ -686,35 +686,3 @@ fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
         assert!(member.catalog().topic(&deleted).is_none(), "nothing is left of the deleted task");
     }
 }
-
-#[test]
-fn events_that_overtake_those_of_other_tasks_count_once() {
-    let mut member = Restarting::default();
-    let mut taken = |is_ahead: bool, events: &[(u64, &str)]| -> Vec<u64> {
-        let of_task = |&(index, task): &(u64, &str)| {
-            (Arc::new(Event { task: task.into(), ..at(index, &["t"], Level::Critical) }), 0)
-        };
-        let (events, now, limits) = (events.iter().map(of_task).collect(), 100, OutboxLimits::default());
-        let decisions = published(member.apply(match is_ahead {
-            true => Command::PublishEventsAhead { events, now, limits },
-            false => Command::PublishEventsOfRuns { events, now, limits },
-        }));
-        let new = decisions.decisions.iter().filter(|decision| decision.reason == Reason::Taken);
-        new.map(|decision| decision.identity.index).collect()
-    };
-    assert_eq!(taken(false, &[(1, "other"), (2, "storm")]), [1, 2]);
-    assert_eq!(taken(true, &[(1, "other"), (4, "other")]), [4]);
-    assert_eq!(taken(true, &[(4, "other"), (9, "third")]), [9]);
-    // The next leader of the shard replays all of them.
-    assert_eq!(taken(false, &[(2, "storm"), (3, "storm"), (4, "other"), (5, "other")]), [3, 5]);
-    let marks = |member: &Restarting| {
-        let ahead = member.0.store.contains_key(&catalog::key::Key::Ahead(0).encode());
-        (member.catalog().last_taken_index(0), ahead)
-    };
-    assert_eq!(marks(&member), (9, true));
-    let events = vec![(Arc::new(at(10, &["t"], Level::Ok)), 0)];
-    member
-        .apply(Command::PublishEventsOfRuns { events, now: 100, limits: OutboxLimits::default() })
-        .expect("accepted");
-    assert_eq!(marks(&member), (10, false));
-}

@@ -7,6 +7,7 @@ mod flux;
 mod heard;
 mod load_dir;
 mod members;
+mod overtaking;
 mod random;
 mod reconciler;
 mod recordings;

@@ -3,6 +3,7 @@
 
 use crate::host::Host;
 use crate::replica::Replica;
+use futures::FutureExt;
 use futures::future::join_all;
 use model::Series;
 use pipeline::SeriesUse;
@@ -102,27 +103,29 @@ pub async fn free_unused_series(host: Arc<Host>) {
         let led = host.led();
         periods.retain(|shard, _| led.contains(shard));
         let is_at_limit = memory.series.is_at_limit() || memory.logged.is_at_limit();
-        let mut due = Vec::new();
+        let mut due = BTreeMap::new();
         for &shard in &led {
             let Some(directory) = host.directory(shard) else { continue };
             let (figures, directory) = (host.statuses.series_use(shard), directory.lock());
             let period = periods.entry(shard).or_insert_with(|| Period::new(Vec::new()));
             if period.evidence(&directory, figures, is_at_limit).is_due() {
-                *period = Period::after_freeing(&directory);
-                due.push(shard);
+                due.insert(shard, Period::after_freeing(&directory));
             }
         }
-        let can_free = |shard| due.contains(&shard) || is_reclaimable(host.statuses.series_use(shard));
+        let can_free = |shard| due.contains_key(&shard) || is_reclaimable(host.statuses.series_use(shard));
         memory.series.set_reclaimable(is_router_unused(&host, &led, can_free));
-        let is_unused = is_router_unused(&host, &led, |shard| due.contains(&shard));
+        let is_unused = is_router_unused(&host, &led, |shard| due.contains_key(&shard));
         // Refusals depend on the router, so at its limit it makes whatever room it can.
         let frees_router =
             if due.is_empty() { is_at_limit && is_unused } else { is_unused || memory.series.is_at_limit() };
         if frees_router {
             host.router.free_series();
         }
-        join_all(due.iter().map(|&shard| tokio::time::timeout(COMMIT_TIMEOUT, host.free_series(shard))))
-            .await;
+        let free = |(shard, next): (u32, Period)| {
+            let freeing = tokio::time::timeout(COMMIT_TIMEOUT, host.free_series(shard));
+            freeing.map(move |is_freed| (is_freed != Ok(false)).then_some((shard, next)))
+        };
+        periods.extend(join_all(due.into_iter().map(free)).await.into_iter().flatten());
     }
 }
 
@@ -146,17 +149,19 @@ impl Host {
         self.replicas().into_iter().filter_map(since).max().unwrap_or(model::Time::MIN)
     }
 
-    /// Frees the series of a shard, if this member leads it, and waits until the shard has done so.
-    pub async fn free_series(&self, shard: u32) {
+    /// Frees the series of a shard, and waits until the shard has done so. Returns false if its log has not accepted that.
+    pub async fn free_series(&self, shard: u32) -> bool {
         let Some(Ok(pending)) = self.replica(shard).map(|replica| replica.intake.free_series()) else {
-            return;
+            return false;
         };
-        if pending.await.is_ok() {
-            let (done, passed) = tokio::sync::oneshot::channel();
-            self.worker(shard).push(Job::Passed { done });
-            let _ = passed.await;
-            tracing::debug!(shard, "freed the series");
+        if pending.await.is_err() {
+            return false;
         }
+        let (done, passed) = tokio::sync::oneshot::channel();
+        self.worker(shard).push(Job::Passed { done });
+        let _ = passed.await;
+        tracing::debug!(shard, "freed the series");
+        true
     }
 }
 

@@ -50,6 +50,8 @@ pub struct Window {
     /// How often `max` is halved for the current length. `None` while writes do not wait.
     halvings: Option<u32>,
     misses_left: u32,
+    /// Consecutive batches that have waited for less than half a window.
+    short_batches: u32,
     last_write: Instant,
     next_trial: Instant,
     backoff: Backoff,
@@ -62,6 +64,7 @@ impl Window {
             max,
             halvings: None,
             misses_left: 0,
+            short_batches: 0,
             last_write: now,
             next_trial: now + backoff.fail(),
             backoff,
@@ -86,9 +89,15 @@ impl Window {
 
     /// Adapts to a batch that was submitted at `end`.
     pub fn on_batch(&mut self, arrivals: Arrivals, end: Instant) {
-        // A batch that began late or was cut short tells nothing.
-        let is_telling = |halvings: &u32| end - arrivals.first >= self.length(*halvings) / 2;
-        let Some(halvings) = self.halvings.filter(is_telling) else { return };
+        let Some(halvings) = self.halvings else { return };
+        // A batch that began late or was cut short tells nothing. If all do, the clients may be in step with the windows.
+        let is_short = end - arrivals.first < self.length(halvings) / 2;
+        self.short_batches = if is_short { self.short_batches + 1 } else { 0 };
+        if self.short_batches > MISSES_TOLERATED {
+            return self.stop(end);
+        } else if is_short {
+            return;
+        }
         let (shorter, longer) = ((halvings + 1).min(PROVEN_HALVINGS), halvings.saturating_sub(1));
         self.halvings = Some(match arrivals.continue_until(end) {
             true if halvings > PROVEN_HALVINGS => longer,
@@ -106,11 +115,12 @@ impl Window {
                 // After many writes, all connections of the clients may be waiting.
                 if arrivals.writes > WRITES_ENOUGH / 2 { shorter } else { halvings }
             }
-            false => {
-                (self.halvings, self.next_trial) = (None, end + self.backoff.fail());
-                return;
-            }
+            false => return self.stop(end),
         });
+    }
+
+    fn stop(&mut self, now: Instant) {
+        (self.halvings, self.short_batches, self.next_trial) = (None, 0, now + self.backoff.fail());
     }
 }
 
