@@ -229,8 +229,11 @@ impl Intake {
         let mut slot = self.open.lock();
         let open = slot.as_mut().filter(|open| open.sessions == session).ok_or(NotAccepted)?;
         let mut columns = translate(&mut open.sequencer.directory.lock(), &entry.runs).ok_or(NotAccepted)?;
-        if open.sequencer.has_taken(identity) && !(open.journal.repeats_writes() && open.defines(&columns)) {
-            return Ok(open.duplicate(identity));
+        if open.sequencer.has_taken(identity) {
+            if !open.journal.repeats_writes() {
+                return Ok(open.duplicate(identity));
+            }
+            self.define_unlogged(open)?;
         }
         swap_series(&mut entry.runs, &mut columns);
         let (clock, first_series) = (entry.clock, entry.first_series);
@@ -239,6 +242,16 @@ impl Intake {
         (entry.clock, entry.first_series, entry.new_series) = (clock, first_series, Vec::new());
         swap_series(&mut entry.runs, &mut columns);
         pending
+    }
+
+    /// Logs the series that the log lacks. The entry of a duplicate is ignored, so it cannot define those that were freed since
+    /// its original.
+    fn define_unlogged(&self, open: &mut Open) -> Result<(), NotAccepted> {
+        if open.sequencer.directory.lock().unlogged().is_empty() {
+            return Ok(());
+        }
+        let identity = (open.epoch, open.sequencer.last_of(open.epoch) + 1);
+        self.propose(open, identity, self.clock.now(), &mut Entry::default()).map(drop)
     }
 
     /// Proposes to free all series of the shard, and ends all sessions. The senders then define those that they still use.
@@ -303,12 +316,6 @@ impl Open {
         let mut columns =
             self.translation.columns(source, runs, |one| directory.number(&one.origin, &one.tags));
         swap_series(runs, &mut columns);
-    }
-
-    /// Whether the log already defines all these series.
-    fn defines(&self, columns: &[Vec<u32>]) -> bool {
-        let logged = self.sequencer.directory.lock().logged();
-        columns.iter().flatten().all(|series| *series < logged)
     }
 
     /// The result of a duplicate write, whose original is committed or in flight.
@@ -434,5 +441,22 @@ mod tests {
             let mut runs = |entry: &Proposal| chain.take(Header::read(&entry.bytes).unwrap().chain);
             assert_eq!(log.entries.lock().iter().map(&mut runs).collect::<Vec<_>>(), expected);
         }
+    }
+
+    #[test]
+    fn a_duplicate_is_logged_for_backfill_after_its_series_were_freed() {
+        let log = Arc::new(TestLog { repeats_writes: true, ..TestLog::default() });
+        let intake = open(&log);
+        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
+        let series = [Series { origin: origin.clone(), tags: TagSet::empty() }];
+        let run =
+            SourceRun { origin, times: vec![1], series: vec![0], ordinals: vec![0], fields: Vec::new() };
+        let mut entry = Entry { runs: vec![run], ..Entry::default() };
+        let mut offer = || intake.offer(&mut intake.session().unwrap(), (7, 1), &series, &mut entry).is_ok();
+        assert!(offer() && intake.free_series().is_ok() && offer());
+        let entries = log.entries.lock();
+        let [.., definition, duplicate] = &entries[..] else { panic!("too few entries") };
+        assert_eq!(model::codec::decode(&definition.bytes[HEADER..], 0).unwrap().new_series.len(), 1);
+        assert_eq!(model::codec::decode(&duplicate.bytes[HEADER..], 1).unwrap().points(), 1);
     }
 }
