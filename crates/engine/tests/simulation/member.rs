@@ -157,6 +157,10 @@ impl Member {
         let opened = opened.map_err(|why| format!("{} does not start: {why}", name(self.id)));
         match opened {
             Ok(engine) => {
+                // Gossip begins with the stored cluster, of which a member may have learned just before it was killed.
+                if let Some(cluster) = engine.catalog().cluster() {
+                    self.cluster.cards.set_cluster(self.id, &cluster.id);
+                }
                 engine.disk().0.slow_down(self.cluster.flush_time);
                 engine.disk().1.simulated().expect_power_failure();
                 runtime

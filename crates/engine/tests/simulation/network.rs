@@ -29,6 +29,14 @@ const FRAMES_MAX: usize = 16;
 #[derive(Clone, Debug, Default)]
 pub struct Cards(Arc<Mutex<BTreeMap<MemberId, (About, String)>>>);
 
+impl Cards {
+    pub fn set_cluster(&self, member: MemberId, id: &str) {
+        if let Some((_, cluster)) = self.0.lock().get_mut(&member) {
+            id.clone_into(cluster);
+        }
+    }
+}
+
 pub struct SimNetwork {
     weak: Weak<SimNetwork>,
     net: Net,
@@ -146,9 +154,7 @@ impl Network for SimNetwork {
     }
 
     fn set_cluster(&self, id: &str) -> Result<(), gossip::Error> {
-        if let Some((_, cluster)) = self.cards.0.lock().get_mut(&self.me) {
-            id.clone_into(cluster);
-        }
+        self.cards.set_cluster(self.me, id);
         Ok(())
     }
 
