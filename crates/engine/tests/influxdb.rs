@@ -132,7 +132,7 @@ async fn a_write_that_is_refused_as_a_whole_loses_one_point() {
     let done = || member.engine.influx_views()[0].points_written == 100;
     until("all others to be written", done).await;
     assert_eq!(numbers(&influxd), (1..=101).filter(|at| *at != 50).collect::<Vec<_>>());
-    assert_eq!(member.engine.influx_views()[0].points_dropped, 1);
+    until("the long one to be dropped", || member.engine.influx_views()[0].points_dropped == 1).await;
     let told = async || {
         let reasons = member.engine.task("t").await.expect("the task").reasons();
         reasons.first().map(|(_, reasons)| (reasons[0].points, reasons[0].last.clone()))

@@ -42,6 +42,8 @@ async fn open(dir: &std::path::Path, wait: Duration) -> Member {
         options.queue_bytes_max = ROOM;
         options.memory.set(limits::Share::Events, 0);
         options.write_timeout = wait;
+        // A batch counts only once it is submitted, and may be larger than this queue.
+        options.commit_window = Duration::ZERO;
     })
     .await;
     member.define("t", SCRIPT).await;
