@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-/// Removes the file when dropped.
+/// Removes the file when dropped, unless a successor has written it while this server was stopping.
 pub struct Pidfile(PathBuf);
 
 impl Pidfile {
@@ -19,7 +19,26 @@ impl Pidfile {
 
 impl Drop for Pidfile {
     fn drop(&mut self) {
-        // The file may be gone already.
-        let _ = std::fs::remove_file(&self.0);
+        if std::fs::read_to_string(&self.0).is_ok_and(|id| id == std::process::id().to_string()) {
+            // The file may be gone already.
+            let _ = std::fs::remove_file(&self.0);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_file_of_a_successor_stays() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("server.pid");
+        drop(Pidfile::write(&path).unwrap());
+        assert!(!path.exists());
+        let stopping = Pidfile::write(&path).unwrap();
+        std::fs::write(&path, (std::process::id() + 1).to_string()).unwrap();
+        drop(stopping);
+        assert!(path.exists());
     }
 }
