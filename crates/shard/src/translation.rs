@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 const UNKNOWN: u32 = u32::MAX;
 
-/// Caches the target's number for each series of a source directory. It starts anew when the source changes.
+/// Caches the target's number for each series of a source directory. It is reset when the source changes.
 #[derive(Default)]
 pub struct Translation {
     source: Weak<Mutex<Directory>>,

@@ -1,7 +1,7 @@
 //! Adapts the length of the group commit window to the clients.
 //!
 //! Waiting pays only while independent clients keep writing. Clients that wait for their responses all arrive at the start of
-//! a window, and would only be slowed down. The two cannot be told apart without trying, so a short window is tried now and
+//! a window, and would only be slowed down. The two cannot be distinguished without trying, so a short window is tried now and
 //! then, and grows for as long as writes arrive until its end.
 
 use limits::Backoff;
