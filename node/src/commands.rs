@@ -185,7 +185,8 @@ fn config(flags: &Parsed) -> Result<(), String> {
 fn restore(flags: &Parsed) -> Result<(), String> {
     let loaded = load(flags, false).map_err(|error| format!("restore: parse config: {error}"))?;
     let (file, dir) = (&flags.rest[0], &loaded.config.data_dir);
-    run::restore(Path::new(file), Path::new(dir)).map_err(|error| format!("restore: {error}"))?;
+    let shards = crate::options::shards(&loaded.config).map_err(|error| format!("restore: {error}"))?;
+    run::restore(Path::new(file), Path::new(dir), shards).map_err(|error| format!("restore: {error}"))?;
     println(&format!("Restored the backup into {dir}. Start the server now.\n"));
     Ok(())
 }

@@ -74,7 +74,7 @@ pub fn check(config: &Config) -> Result<(), String> {
     configured(config, &pipeline::Server::default(), &BTreeSet::new(), &[]).map(drop)
 }
 
-fn shards(config: &Config) -> Result<u32, String> {
+pub fn shards(config: &Config) -> Result<u32, String> {
     let shards = u32::try_from(config.cluster.shards).ok().filter(|shards| (0..=1024).contains(shards));
     shards.ok_or_else(|| "cluster.shards must be 0 to 1024".to_owned())
 }

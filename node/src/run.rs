@@ -258,8 +258,8 @@ fn reload(jobs: Arc<Jobs>, load_dir: Option<Arc<LoadDir>>, has_certificates: boo
     });
 }
 
-/// Brings a backup into a data directory.
-pub fn restore(file: &Path, data_dir: &Path) -> Result<(), String> {
+/// Restores a backup into a data directory. With 0 `shards`, it has as many as the backup.
+pub fn restore(file: &Path, data_dir: &Path, shards: u32) -> Result<(), String> {
     let unreadable = |error: std::io::Error| format!("cannot read {}: {error}", file.display());
     let backup = File::open(file).map_err(unreadable)?;
     // A pipe cannot be read twice. If its backup is bad, the directory stays marked as unfinished.
@@ -268,7 +268,7 @@ pub fn restore(file: &Path, data_dir: &Path) -> Result<(), String> {
         std::io::Seek::rewind(&mut &backup).map_err(unreadable)?;
     }
     let data_dir = DataDir::open_to_restore(data_dir).map_err(|error| error.to_string())?;
-    Ok(engine::backup::restore(&data_dir, &id(&data_dir, "server.id")?, BufReader::new(backup))?)
+    Ok(engine::backup::restore(&data_dir, &id(&data_dir, "server.id")?, shards, BufReader::new(backup))?)
 }
 
 /// An id of the server or its cluster, which is made at the first start.

@@ -103,7 +103,7 @@ async fn restore(member: &Member, dir: &Path) {
     }
     let restored = tokio::task::block_in_place(|| {
         let data_dir = DataDir::open(dir).expect("an empty directory");
-        engine::backup::restore(&data_dir, SERVER_ID, &*bytes)
+        engine::backup::restore(&data_dir, SERVER_ID, 0, &*bytes)
     });
     restored.expect("a good backup");
 }

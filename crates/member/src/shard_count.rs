@@ -2,18 +2,24 @@
 
 use crate::error::Error;
 use crate::options;
+use cluster::MemberId;
+use cluster::raft::local_position;
+use shard::reshard::reshard;
+use shard::tasks::Tasks;
 use store::{Batch, Family, State};
 
 /// It is in the checkpoint family, where it matches no shard's prefix.
 pub const KEY: &[u8] = b"shards";
+
+/// Present while the checkpoints are those of another number of shards: that number, and the index at which the new logs begin.
+const RESHARD: &[u8] = b"shards-before";
 
 /// Joining members read the number after these words, which every release sends.
 const REFUSAL: &str = "the cluster has ";
 
 /// The stored number, or else that of a new data directory. `wanted` is 0 unless it is configured.
 pub(crate) fn open(state: &State, wanted: u32, is_clustered: bool) -> Result<u32, Error> {
-    if let Some(found) = state.get(Family::Checkpoints, KEY)? {
-        let found = found.try_into().map_or(0, u32::from_be_bytes);
+    if let Some(found) = stored(state)? {
         let is_valid = found > 0 && (wanted == 0 || found == wanted);
         return if is_valid { Ok(found) } else { Err(Error::Shards { found, wanted }) };
     }
@@ -25,6 +31,32 @@ pub(crate) fn open(state: &State, wanted: u32, is_clustered: bool) -> Result<u32
     };
     save(state, shards)?;
     Ok(shards)
+}
+
+pub fn stored(state: &State) -> store::Result<Option<u32>> {
+    Ok(state.get(Family::Checkpoints, KEY)?.map(|bytes| bytes.try_into().map_or(0, u32::from_be_bytes)))
+}
+
+/// Changes the number of a restored backup, whose logs must continue after `index`. The state is moved at the next start,
+/// because building the tasks needs the server's configuration.
+pub fn change(state: &State, (from, to): (u32, u32), index: u64) -> store::Result<()> {
+    let mut batch = Batch::new();
+    batch.put(Family::Checkpoints, KEY, to.to_be_bytes());
+    batch.put(Family::Checkpoints, RESHARD, [&from.to_be_bytes()[..], &index.to_be_bytes()].concat());
+    state.write(&batch, true)
+}
+
+/// Completes a [`change`] to `to` shards, if there is one, in one atomic write.
+pub(crate) fn finish_change(state: &State, me: MemberId, to: u32, tasks: &Tasks) -> Result<(), Error> {
+    let Some(bytes) = state.get(Family::Checkpoints, RESHARD)? else { return Ok(()) };
+    let from = bytes.first_chunk().map_or(0, |from| u32::from_be_bytes(*from));
+    let index = bytes.last_chunk().map_or(0, |index| u64::from_be_bytes(*index));
+    let failed = |why| Error::Shard(format!("cannot change from {from} to {to} shards: {why}"));
+    let mut batch = reshard(state, tasks, (from, to), &local_position(me, index)).map_err(failed)?;
+    batch.delete(Family::Checkpoints, RESHARD);
+    state.write(&batch, true)?;
+    tracing::info!(from, to, "moved the restored state to another number of shards");
+    Ok(())
 }
 
 pub(crate) fn save(state: &State, shards: u32) -> store::Result<()> {

@@ -119,6 +119,11 @@ impl GroupTable {
         self.len() == 0
     }
 
+    /// Whether the number belongs to a group that has not ended.
+    pub(crate) fn contains(&self, group: u32) -> bool {
+        group < self.end() && !self.free.contains(&group)
+    }
+
     pub fn get(&self, group: u32) -> Group {
         let at = group as usize;
         Group { tags: self.tags[at].clone(), name: self.names.get(at).cloned().flatten() }

@@ -35,6 +35,7 @@ pub mod reasons;
 pub mod recent;
 pub mod reload;
 mod repeated;
+pub mod reshard;
 mod restored;
 pub mod rowshape;
 pub mod rowwise;

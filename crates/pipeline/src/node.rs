@@ -10,6 +10,7 @@ use crate::args::{Args, Refused};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
 use crate::partition::Placement;
+use crate::reshard::{AnyTargets, Targets};
 use crate::state::{AnyStates, GroupState, States};
 use crate::stats::NodeStats;
 use handlers::InlineKind;
@@ -248,6 +249,14 @@ pub trait Node: Send + Sync + 'static {
     /// Called before the shard frees its series. A state that keeps rows must replace their series numbers with tags.
     fn release_series(&self, _states: &mut States<Self::State>, _series: &SeriesTable) {}
 
+    /// Moves the states of a shard when the number of shards changes. A node with state that no single group owns must
+    /// divide it, unless it [spans groups](Definition::spans_groups). Responses to earlier calls do not arrive.
+    fn reshard(&self, states: &mut States<Self::State>, to: &mut Targets<'_, Self::State>) {
+        if Self::BY_GROUP {
+            to.move_groups(states, |place, state| *place = state);
+        }
+    }
+
     /// Called when the clock has reached [`States::due`], with `cx.now` at or after that time.
     /// There is no further tick unless the node calls [`States::set_due`].
     fn tick(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>) -> Vec<Flow> {
@@ -291,6 +300,8 @@ pub trait AnyNode: Send + Sync {
     fn forget(&self, states: &mut dyn AnyStates, group: u32);
 
     fn release_series(&self, states: &mut dyn AnyStates, series: &SeriesTable);
+
+    fn reshard(&self, states: &mut dyn AnyStates, to: AnyTargets<'_>);
 
     fn by_group(&self) -> bool;
 
@@ -344,6 +355,20 @@ impl<N: Node> AnyNode for N {
         let states = own::<N>(states);
         states.clear_bindings();
         Node::release_series(self, states, series);
+    }
+
+    fn reshard(&self, states: &mut dyn AnyStates, to: AnyTargets<'_>) {
+        let (states, mut to) = (own::<N>(states), to.typed());
+        match to.only() {
+            Some(only) if !N::BY_GROUP => {
+                std::mem::swap(only, states);
+                return only.save_all();
+            }
+            Some(only) => only.set_due(states.due()),
+            // The first tick of each new shard finds what is due.
+            None => {}
+        }
+        Node::reshard(self, states, &mut to);
     }
 
     fn by_group(&self) -> bool {

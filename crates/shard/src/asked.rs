@@ -30,6 +30,11 @@ impl Asked {
         self.calls.insert((call.identity.index, call.identity.sequence), call);
     }
 
+    /// Whether there is a call with the same index and sequence.
+    pub fn has(&self, call: &Call) -> bool {
+        self.calls.contains_key(&(call.identity.index, call.identity.sequence))
+    }
+
     pub fn remove(&mut self, call: Id) {
         self.calls.remove(&call);
     }

@@ -19,6 +19,7 @@ mod golden;
 pub mod quarantine;
 pub mod queue;
 pub mod recovery;
+pub mod reshard;
 pub mod running;
 pub mod saved;
 pub mod sequencer;

@@ -18,10 +18,12 @@ pub struct Way {
     pub reloaded: bool,
     /// The shards free their series before every write.
     pub freed: bool,
+    /// The number of shards changes before every write.
+    pub resharded: bool,
 }
 
 /// The first is the plain way, whose results become the expectations.
-pub const WAYS: [Way; 9] = [
+pub const WAYS: [Way; 10] = [
     STRAIGHT,
     Way { name: "saved and loaded before every line", saved: true, ..STRAIGHT },
     Way { name: "all lines in one write", whole: true, ..STRAIGHT },
@@ -31,10 +33,11 @@ pub const WAYS: [Way; 9] = [
     Way { name: "reloaded, saved and loaded before every line", reloaded: true, saved: true, ..STRAIGHT },
     Way { name: "series freed before every line", freed: true, shards: 2, ..STRAIGHT },
     Way { name: "series freed, saved and loaded before every line", freed: true, saved: true, ..STRAIGHT },
+    Way { name: "resharded before every line", resharded: true, shards: 2, ..STRAIGHT },
 ];
 
 const STRAIGHT: Way =
-    Way { name: "straight", shards: 1, whole: false, saved: false, reloaded: false, freed: false };
+    Way { name: "straight", shards: 1, whole: false, saved: false, reloaded: false, freed: false, resharded: false };
 
 impl Way {
     /// Runs a script over an input (see [`crate::steps`]). A script that is refused is a result too.
@@ -64,6 +67,9 @@ impl Way {
         }
         if self.freed {
             server.free_series();
+        }
+        if self.resharded {
+            server.reshard(server.shards() % 5 + 1)?;
         }
         if self.saved {
             server.restart()?;

@@ -397,6 +397,27 @@ impl Server {
         Restored(task.alerts.iter().map(of_alert).collect())
     }
 
+    /// Moves the state to another number of shards, unless a call is unanswered.
+    pub fn reshard(&mut self, count: u32) -> Result<(), Error> {
+        if !self.seen.unanswered.is_empty() {
+            return Ok(());
+        }
+        self.run_due(self.clock)?;
+        let mut moved: Vec<Shard> = (0..count).map(|number| empty(number, count)).collect();
+        for one in self.shards.drain(..) {
+            assert!(one.shard.move_into(&mut moved, self.clock).is_empty(), "all shards have the same run");
+        }
+        let one = |shard| OneShard { shard, decoder: Decoder::new(), store: Store::default() };
+        self.shards.extend(moved.into_iter().map(one));
+        self.routes.directories.resize_with(count as usize, Default::default);
+        self.free_series();
+        self.restart()
+    }
+
+    pub fn shards(&self) -> u32 {
+        self.shards.len() as u32
+    }
+
     /// Saves every shard and replaces it by a new one that loads the checkpoint.
     pub fn restart(&mut self) -> Result<(), Error> {
         self.seen.before = figures(&self.task, &self.seen.before);

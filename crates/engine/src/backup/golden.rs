@@ -33,7 +33,7 @@ fn formats_are_unchanged() {
     });
 
     let data_dir = DataDir::open_to_restore(dir.path().join("restored")).unwrap();
-    restore(&data_dir, SERVER_ID, &file[..]).unwrap();
+    restore(&data_dir, SERVER_ID, 0, &file[..]).unwrap();
     let restored = State::open(data_dir.state_dir()).unwrap();
     for (family, key, value) in pairs {
         assert_eq!(restored.get(family, &key).unwrap(), Some(value), "{}", key.escape_ascii());

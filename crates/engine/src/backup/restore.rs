@@ -8,6 +8,7 @@ use limits::{Failure, permanent};
 use member::clustered::member_id;
 use member::clustered::replica::read_pairs;
 use member::replicated::load_catalog;
+use member::shard_count;
 use shard::entry::group;
 use shard::saved::POSITION;
 use std::fs;
@@ -27,6 +28,9 @@ const BATCH_BYTES: usize = 4 << 20;
 /// The subdirectory in which the data is built before it is moved into place.
 const UNFINISHED: &str = "restoring";
 
+/// Builds that only know earlier formats would not move the state to the new shards.
+const RESHARDING_FORMAT: u32 = 3;
+
 /// Checks a backup without writing anything. The error says what to do.
 pub fn verify(mut from: impl Read) -> Result<(), Failure> {
     read_header(&mut from)?;
@@ -41,15 +45,16 @@ pub fn verify(mut from: impl Read) -> Result<(), Failure> {
     Catalog::load(version).map(drop).map_err(Failure::permanent)
 }
 
-/// Until it has succeeded, no server starts with the data directory. The error says what to do.
-pub fn restore(data_dir: &DataDir, server_id: &str, mut from: impl Read) -> Result<(), Failure> {
+/// Until it has succeeded, no server starts with the data directory. With 0 `shards`, it has as many as the backup. The error
+/// says what to do.
+pub fn restore(data_dir: &DataDir, server_id: &str, shards: u32, mut from: impl Read) -> Result<(), Failure> {
     read_header(&mut from)?;
     if !data_dir.begin_restore().map_err(Failure::transient)? {
         let path = data_dir.path().display();
         return Err(permanent!("the data directory {path} is in use: restore into an empty one"));
     }
     let unfinished = data_dir.path().join(UNFINISHED);
-    let made = make(&unfinished, member_id(server_id).unwrap_or_default(), from).and_then(|version| {
+    let made = make(&unfinished, member_id(server_id).unwrap_or_default(), shards, from).and_then(|version| {
         data_dir.format().raise(version).map_err(Failure::transient)?;
         fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(Failure::transient)?;
         fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
@@ -114,8 +119,8 @@ fn read_body(
     }
 }
 
-/// Returns the cluster version of the backup.
-fn make(dir: &Path, me: u64, from: impl Read) -> Result<u32, Failure> {
+/// Returns the format that the data directory needs.
+fn make(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failure> {
     if dir.exists() {
         fs::remove_dir_all(dir).map_err(Failure::transient)?;
     }
@@ -124,10 +129,18 @@ fn make(dir: &Path, me: u64, from: impl Read) -> Result<u32, Failure> {
     let mut writer = Writer { state: &state, me, batch: Batch::new(), shards: Vec::new() };
     read_body(from, |key, value| writer.take(key, value))?;
     writer.write()?;
-    let shards = writer.shards;
-    state.flush().map_err(Failure::transient)?;
+    let mut shards = writer.shards;
     // A newer version may have written it.
-    let version = load_catalog(&state).map_err(Failure::permanent)?.version();
+    let mut version = load_catalog(&state).map_err(Failure::permanent)?.version();
+    let found = shard_count::stored(&state).map_err(Failure::transient)?;
+    if let Some(found) = found.filter(|found| wanted != 0 && wanted != *found) {
+        // No old call has this index.
+        let index = shards.iter().map(|(_, index)| *index).max().unwrap_or(0) + 1;
+        shard_count::change(&state, (found, wanted), index).map_err(Failure::transient)?;
+        shards = (0..wanted).map(|shard| (shard, index)).collect();
+        version = version.max(RESHARDING_FORMAT);
+    }
+    state.flush().map_err(Failure::transient)?;
     // The logs continue after the checkpoints.
     let (log, _) = Log::open(dir.join("log"), Options::default()).map_err(Failure::transient)?;
     for (shard, index) in shards {

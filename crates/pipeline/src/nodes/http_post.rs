@@ -10,6 +10,7 @@ use crate::group::Group;
 use crate::node::{Answer, AnyNode, Build, Call, Cx, Definition, Kind, Node, Request, Server};
 use crate::properties;
 use crate::rowshape::{batch_row, point_row};
+use crate::reshard::Targets;
 use crate::state::States;
 use model::{Column, Name, Row, Rows, Time};
 use pending::{Pending, What};
@@ -309,6 +310,14 @@ impl Node for WithCode {
             return Vec::new();
         }
         self.release(cx, states)
+    }
+
+    fn reshard(&self, states: &mut States<Pending>, to: &mut Targets<'_, Pending>) {
+        let pending = states.get(0);
+        pending.give_up(Time::MAX);
+        while let Some((code, what)) = pending.pop() {
+            to.of(&what.tags()).get(0).push_answered(code, what);
+        }
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Pending>) -> Vec<Flow> {

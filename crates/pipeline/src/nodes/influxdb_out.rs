@@ -8,6 +8,7 @@ use crate::edge::{Flow, Message};
 use crate::lines;
 use crate::node::{Answer, AnyNode, Build, Call, Cx, Definition, Influx, Kind, Node, Request};
 use crate::properties;
+use crate::reshard::Targets;
 use crate::state::States;
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -253,6 +254,15 @@ impl Node for Operator {
             (Err(Refused { why, .. }), None) => cx.error(1, || format!("failed to create database: {why}")),
         }
         Vec::new()
+    }
+
+    fn reshard(&self, states: &mut States<Output>, to: &mut Targets<'_, Output>) {
+        let output = to.any().get(0);
+        for (place, lines) in std::mem::take(&mut states.get(0).buffers) {
+            let buffer = output.buffers.entry(place).or_default();
+            buffer.text.extend(lines.text);
+            buffer.points += lines.points;
+        }
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Output>) -> Vec<Flow> {

@@ -19,6 +19,7 @@ use crate::edge::{Flow, Message, Run};
 use crate::node::needs::Need;
 use crate::node::{Answer, AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reshard::Targets;
 use crate::state::{AnyStates, CHUNK, States};
 use model::{Column, Name, Rows, TagColumn, Value};
 use resolve::{Memory, Resolved, Wanted};
@@ -145,6 +146,12 @@ impl Node for Operator {
     type State = Kept;
 
     const BY_GROUP: bool = false;
+
+    fn reshard(&self, states: &mut States<Kept>, to: &mut Targets<'_, Kept>) {
+        if let Some(content) = states.get(CONTENT).content.take() {
+            to.each(|states| replace(states, content.clone()));
+        }
+    }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Kept>, inputs: &mut [Message]) -> Message {
         let content = states.peek(CONTENT).and_then(|kept| kept.content.clone()).unwrap_or_default();

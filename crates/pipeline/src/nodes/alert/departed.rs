@@ -46,6 +46,14 @@ impl Departed {
         }
     }
 
+    pub fn copy_levels(&mut self, from: &Departed) {
+        self.groups.extend(from.groups.iter().map(|(group, known)| (group.clone(), *known)));
+    }
+
+    pub fn take_holding(&mut self, from: &mut Departed) {
+        self.holding.append(&mut from.holding);
+    }
+
     /// Removes and returns the state of a group that has come again.
     pub fn take(&mut self, group: &str) -> Option<Option<(Level, Time)>> {
         self.groups.remove(group)

@@ -5,6 +5,7 @@ use super::memory::Memory;
 use super::operator::Operator;
 use crate::edge::{Flow, Mark, Message};
 use crate::node::{Cx, Node};
+use crate::reshard::Targets;
 use crate::state::States;
 use model::Time;
 
@@ -28,6 +29,10 @@ impl Node for Inhibiting {
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
         self.0.mark(cx, states, input, marks)
+    }
+
+    fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
+        self.0.reshard(states, to);
     }
 
     fn forget(&self, states: &mut States<Memory>, group: u32) {

@@ -13,6 +13,7 @@ use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::node::{Build, Cx, Node};
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
+use crate::reshard::Targets;
 use crate::state::States;
 use model::{Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
@@ -150,6 +151,18 @@ impl Node for Operator {
         self.forget_marked(cx, states, &marks);
         self.let_go(cx, states);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
+    }
+
+    fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
+        if let Some(mut departed) = states.peek(0).is_some().then(|| states.get(0).departed.take()).flatten() {
+            // A group's id does not tell its shard.
+            to.each(|states| departed_of(states).copy_levels(&departed));
+            departed_of(to.any()).take_holding(&mut departed);
+        }
+        to.move_groups(states, |place, mut memory| {
+            memory.departed = place.departed.take();
+            *place = memory;
+        });
     }
 
     fn forget(&self, states: &mut States<Memory>, group: u32) {

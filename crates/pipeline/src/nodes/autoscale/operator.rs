@@ -7,9 +7,10 @@ use crate::group::Group;
 use crate::kept::Kept;
 use crate::node::{Answer, Call, Cx, Node, Request};
 use crate::nodes::influxql::go_kind;
+use crate::reshard::Targets;
 use crate::state::States;
 use lambda::{Lambda, RowScope};
-use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, Time, Value};
+use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -116,6 +117,18 @@ impl Node for Operator {
         }
         self.forget_marked(cx, states, &marks);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
+    }
+
+    fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
+        let Memory { resources, lambdas } = std::mem::take(states.get(0));
+        // A group's id does not tell its shard.
+        to.each(|states| states.get(0).lambdas.extend(lambdas.clone()));
+        for (name, known) in resources {
+            let memory = to.of(&TagSet::new([(&*self.node.name_tag, &*name)])).get(0);
+            // An unanswered call may have changed the number.
+            let count = known.count.filter(|_| known.call.is_none());
+            memory.resources.insert(name, Scaled { call: None, count, ..known });
+        }
     }
 
     fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, answer: &Answer) -> Vec<Flow> {

@@ -54,6 +54,15 @@ impl What {
         }
         What::Batch { kept, tags: batch.tags.clone(), time: batch.time }
     }
+
+    /// The tags that decide its shard.
+    pub fn tags(&self) -> TagSet {
+        match self {
+            What::Point(kept) => kept.rows().tags.get(0, &SeriesTable::default()).clone(),
+            What::Batch { tags, .. } => tags.clone(),
+            What::Mark { group, .. } => group.tags.clone(),
+        }
+    }
 }
 
 impl Pending {
@@ -68,6 +77,11 @@ impl Pending {
     /// Adds an item that waits for the response to a call, or only for the items before it.
     pub fn push(&mut self, call: Option<(u64, u32)>, deadline: Time, what: What) {
         self.0.push_back(Waiting { call, code: 0, deadline, what });
+    }
+
+    /// Adds an item that has its status code.
+    pub fn push_answered(&mut self, code: i64, what: What) {
+        self.0.push_back(Waiting { call: None, code, deadline: Time::MAX, what });
     }
 
     /// Records the status code of a response. Returns false if no item waits for it.

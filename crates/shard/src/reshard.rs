@@ -1,0 +1,109 @@
+//! Rewrites the checkpoints of all shards for another number of shards. No log may have entries after its checkpoint.
+
+use crate::asked::Asked;
+use crate::changes::Changes;
+use crate::saved::{CLOCK, LOOPBACK, POSITION, SavedShard, TAKEN, prefix};
+use crate::taken::{Taken, loopback_number, loopback_sender};
+use crate::tasks::Tasks;
+use cluster::raft::Position;
+use jiff::tz::TimeZone;
+use model::{Identity, Name, Time};
+use pipeline::checkpoint::SavedTask;
+use pipeline::node::{Call, Write};
+use pipeline::reshard::heir;
+use pipeline::{Shard, Task};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use store::{Batch, Family, State};
+
+type Error = Box<dyn std::error::Error>;
+
+/// What the old shards have not finished.
+#[derive(Default)]
+struct Unfinished {
+    calls: Vec<(Arc<Task>, Call)>,
+    writes: Vec<Write>,
+    taken: Vec<Taken>,
+}
+
+/// The changes that replace the checkpoints of `from` shards with those of `to` shards. These are at `position`, which must
+/// not precede any old one.
+pub fn reshard(state: &State, tasks: &Tasks, (from, to): (u32, u32), position: &Position) -> Result<Batch, Error> {
+    let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None);
+    let (mut batch, mut unfinished, mut clock) = (Batch::new(), Unfinished::default(), 0);
+    for number in 0..from {
+        let saved = SavedShard::new(state, number).value(CLOCK)?.and_then(|bytes| bytes.try_into().ok());
+        clock = saved.map_or(0, Time::from_be_bytes).max(clock);
+    }
+    let mut shards: Vec<Shard> = (0..to).map(|number| empty(number, to)).collect();
+    for number in 0..from {
+        let (saved, mut shard) = (SavedShard::new(state, number), empty(number, from));
+        shard.load(&saved, &mut |saved: &SavedTask| tasks.build_or_log(&saved.definition))?;
+        unfinished.load(&saved, &shard)?;
+        for task in shard.move_into(&mut shards, clock) {
+            tracing::warn!(%task, shard = number, "the task changed during the backup; its groups of this shard are reset");
+        }
+        batch.delete_prefix(Family::Checkpoints, prefix(number));
+    }
+    let index = position.id.index;
+    let (mut calls, mut writes) = (unfinished.calls(to, index)?, unfinished.writes(to, index));
+    for (number, mut shard) in (0..).zip(shards) {
+        let mut changes = Changes::default();
+        shard.save(&mut changes);
+        changes.set(POSITION, position.encode());
+        changes.set(CLOCK, clock.to_be_bytes().to_vec());
+        calls.remove(&number).unwrap_or_default().save(&mut changes);
+        changes.set(LOOPBACK, postcard::to_allocvec(&writes.remove(&number).unwrap_or_default())?);
+        batch.append(changes.into_batch(number));
+    }
+    Ok(batch)
+}
+
+impl Unfinished {
+    fn load(&mut self, saved: &SavedShard<'_>, shard: &Shard) -> Result<(), Error> {
+        let mut asked = Asked::default();
+        asked.load(saved)?;
+        let tasks: BTreeMap<&Name, &Arc<Task>> = shard.tasks().map(|task| (&task.id, task)).collect();
+        let with_task = |call: &Arc<Call>| Some((Arc::clone(tasks.get(&call.task)?), Call::clone(call)));
+        self.calls.extend(asked.calls().filter_map(with_task));
+        if let Some(bytes) = saved.value(LOOPBACK)? {
+            self.writes.extend(postcard::from_bytes::<Vec<Write>>(&bytes)?);
+        }
+        if let Some(bytes) = saved.value(TAKEN)? {
+            self.taken.push(postcard::take_from_bytes(&bytes)?.0);
+        }
+        Ok(())
+    }
+
+    /// The calls of each new shard. Those of a task in one shard keep their identities, by which its nodes know them. The
+    /// others are numbered again, because old shards may have used the same.
+    fn calls(&mut self, shards: u32, index: u64) -> Result<BTreeMap<u32, Asked>, Error> {
+        let mut moved: BTreeMap<u32, Asked> = BTreeMap::new();
+        for (sequence, (task, mut call)) in (0..).zip(self.calls.drain(..)) {
+            let shard = heir(&task, call.identity.shard, shards);
+            call.identity = match task.placement.fixed_shard(shards) {
+                Some(_) => Identity { shard, ..call.identity },
+                None => Identity { shard, index, sequence },
+            };
+            let asked = moved.entry(shard).or_default();
+            if asked.has(&call) {
+                return Err(format!("a request of task {} conflicts with another: take a new backup", task.id).into());
+            }
+            asked.add(Arc::new(call));
+        }
+        Ok(moved)
+    }
+
+    /// The loopback writes of each new shard: those that no old shard has logged.
+    fn writes(&mut self, shards: u32, index: u64) -> BTreeMap<u32, Vec<Write>> {
+        let mut moved: BTreeMap<u32, Vec<Write>> = BTreeMap::new();
+        for (sequence, write) in (0..).zip(self.writes.drain(..)) {
+            let (sender, number) = (loopback_sender(write.identity.shard), loopback_number(write.identity));
+            if self.taken.iter().all(|taken| taken.last(sender) < number) {
+                let shard = write.identity.shard % shards;
+                moved.entry(shard).or_default().push(Write { identity: Identity { shard, index, sequence }, ..write });
+            }
+        }
+        moved
+    }
+}
