@@ -135,4 +135,16 @@ fn a_backup_becomes_another_server() {
     let restarted = other.start();
     write(&restarted, 6);
     until("the counts", || counts(&restarted) == [5; 8]);
+
+    for shards in [1, 19] {
+        let resharded = Site::new();
+        resharded.configure(&format!("[cluster]\nshards = {shards}\n"));
+        restore(&resharded, &backup).expect("it is whole");
+        for count in [4, 5] {
+            let server = resharded.start();
+            write(&server, count + 1);
+            until("the counts", || counts(&server) == [i64::from(count); 8]);
+            server.kill();
+        }
+    }
 }

@@ -39,6 +39,10 @@ class Generators(unittest.TestCase):
         self.assertEqual((result["writes_rejected"], result["alerts_missing"]), (0, 0))
         self.assertGreater(result["alert_ms"]["p50"], 0)
 
+    def test_idle(self):
+        [result] = self.results("idle.py", "--seconds 1")
+        self.assertEqual(len(result["percent_of_core"]), 1)
+
     def test_growth(self):
         results = self.results("growth.py", "--sizes 5 --settle 1")
         completed = [result["workload"] for result in results if "restart_s" in result]

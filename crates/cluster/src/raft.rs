@@ -9,7 +9,6 @@
 //! promise to keep its encoding.
 
 mod apply;
-mod coalesce;
 mod codec;
 mod entries;
 mod error;
@@ -27,6 +26,8 @@ mod machine;
 mod marks;
 mod members;
 mod network;
+mod proposals;
+mod pulse;
 mod read;
 mod recent;
 mod record;

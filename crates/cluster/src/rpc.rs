@@ -13,6 +13,7 @@
 //!
 //! After the handshake the connection carries gRPC (`proto/peer.proto`).
 
+mod cork;
 mod error;
 #[cfg(test)]
 mod golden;

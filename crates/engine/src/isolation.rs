@@ -33,7 +33,7 @@ const SEGMENT_BYTES_MIN: u64 = 1 << 20;
 /// Isolates a member when it loses quorum, and rejoins the cluster when quorum returns.
 pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
     loop {
-        tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
+        limits::pulse(QUORUM_POLL_INTERVAL).await;
         let Some(running) = engine.upgrade() else { return };
         if running.host.is_stopping() {
             return;
@@ -111,7 +111,7 @@ impl Engine {
     /// Waits until quorum has been lost for `after`.
     async fn wait_for_quorum_loss(&self, after: Duration) {
         while self.membership.lost().is_none_or(|lost| lost < after) {
-            tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
+            limits::pulse(QUORUM_POLL_INTERVAL).await;
         }
     }
 
@@ -203,7 +203,7 @@ async fn close(isolated: Arc<Engine>) {
     let _ = tokio::task::spawn_blocking(move || drop(isolated)).await;
     while state.strong_count() > 0 {
         // A request still reads from it.
-        tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
+        limits::pulse(QUORUM_POLL_INTERVAL).await;
     }
 }
 

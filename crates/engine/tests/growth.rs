@@ -1,4 +1,4 @@
-//! The cost of an operation must not grow with the number of tasks. It is measured in allocated bytes.
+//! The cost of an operation must not grow with the number of tasks, series or alerts. It is measured in allocated bytes.
 
 use crate::support::Member;
 use test_support::allocator;
@@ -54,5 +54,35 @@ async fn ten_times_the_tasks_make_no_operation_and_no_task_more_expensive() {
     let (few, many) = (costs(FEW).await, costs(10 * FEW).await);
     for (at, what) in ["defining a task", "writing", "a task's memory"].into_iter().enumerate() {
         assert!(many[at] * 10 < few[at] * 12, "{what}: {} bytes instead of {}", many[at], few[at]);
+    }
+}
+
+/// The costs of writing to [`FEW`] known series and to as many new ones, and the memory of a series. All have this value.
+async fn costs_of_series(series: usize, value: u32) -> [isize; 3] {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = Member::open(dir.path()).await;
+    let script = "stream|from().groupBy('pod')|alert().crit(lambda: \"v\" > 90.0).stateChangesOnly().topic('pods')";
+    member.define("t", script).await;
+    let write = async |pods: std::ops::Range<usize>, value: u32| {
+        member.write(&pods.map(|pod| format!("m,pod=p{pod:06} v={value}\n")).collect::<String>()).await;
+        member.engine.settle().await;
+    };
+    let empty = allocator::live();
+    write(0..series, value).await;
+    let memory = (allocator::live() - empty) / series as isize;
+    let known = cost(async |round| write(0..FEW, value * (round as u32 % 2)).await).await;
+    let new = cost(async |round| write(series + round * FEW..series + (round + 1) * FEW, value).await).await;
+    member.stop().await;
+    [known, new, memory]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ten_times_the_series_or_firing_alerts_make_no_write_and_no_series_more_expensive() {
+    let _exclusive = allocator::exclusive().await;
+    for value in [1, 99] {
+        let (few, many) = (costs_of_series(500, value).await, costs_of_series(5000, value).await);
+        for (at, what) in ["known series", "new series", "a series' memory"].into_iter().enumerate() {
+            assert!(many[at] * 10 < few[at] * 15, "{what}, v={value}: {} bytes instead of {}", many[at], few[at]);
+        }
     }
 }

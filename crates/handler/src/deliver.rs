@@ -253,13 +253,15 @@ impl Deliverer {
     /// Forgets the lanes of a topic, with their statistics, once they are empty.
     pub fn retire(&self, topic: &Name) {
         let mut lanes = self.shared.lanes.lock();
-        lanes.retain(|(name, _), lane| name != topic || !lane.retire());
+        let of_topic = lanes.range((topic.clone(), Name::from(""))..).take_while(|((name, _), _)| name == topic);
+        let retired: Vec<LaneName> = of_topic.filter(|(_, lane)| lane.retire()).map(|(name, _)| name.clone()).collect();
+        retired.iter().for_each(|name| drop(lanes.remove(name)));
     }
 
     /// Like [`Deliverer::retire`], for the lane of one handler.
     pub fn retire_handler(&self, topic: &Name, handler: &Name) {
-        let mut lanes = self.shared.lanes.lock();
-        lanes.retain(|(name, id), lane| name != topic || id != handler || !lane.retire());
+        let name = (topic.clone(), handler.clone());
+        self.shared.lanes.lock().extract_if(&name..=&name, |_, lane| lane.retire()).for_each(drop);
     }
 
     /// True if no delivery is queued or in flight, and all results are in the channel of reports.

@@ -1,5 +1,5 @@
 //! Shared mechanisms that keep a server within its resources: the memory plan and its budgets, admission of requests and
-//! connections, retryable errors, retry delays and log throttling.
+//! connections, retryable errors, retry delays, periodic timers and log throttling.
 
 mod backoff;
 pub mod budget;
@@ -8,6 +8,7 @@ mod failure;
 pub mod fair_queue;
 mod plan;
 pub mod process;
+mod pulse;
 mod throttle;
 
 pub use backoff::Backoff;
@@ -15,4 +16,5 @@ pub use budget::MemoryBudget;
 pub use connections::ConnectionLimit;
 pub use failure::Failure;
 pub use plan::{MemoryPlan, Share};
+pub use pulse::pulse;
 pub use throttle::LogThrottle;

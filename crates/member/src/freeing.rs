@@ -95,7 +95,7 @@ pub async fn free_unused_series(host: Arc<Host>) {
     let mut periods: BTreeMap<u32, Period> = BTreeMap::new();
     let memory = &host.router.memory;
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        limits::pulse(POLL_INTERVAL).await;
         if host.catalog().version() < FREEING_VERSION || host.is_isolated() {
             memory.series.set_reclaimable(false);
             continue;

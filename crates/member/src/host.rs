@@ -158,7 +158,7 @@ impl Host {
                 self.replicated.wait_applied(index).await;
                 return self.replicated.released().await;
             }
-            let _ = self.runs.routed.subscribe().wait_for(|routed| *routed >= index).await;
+            let index = self.wait_routed(index).await;
             for replica in self.replicas() {
                 let mut reconciled = replica.reconciled.subscribe();
                 while replica.intake.is_open() && *reconciled.borrow_and_update() < index {

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::fork;
 use crate::host::{Host, queries, runs};
 use crate::membership::Membership;
-use crate::options::{ClusterOptions, Options};
+use crate::options::{self, ClusterOptions, Options};
 use crate::publisher;
 use crate::replicated::{ReplicatedState, load_catalog};
 use crate::router::Router;
@@ -43,6 +43,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 /// Capacity of the delivery report queue.
 const REPORTS_MAX: usize = 1024;
+
+const PEER_THREADS_MAX: usize = 8;
 
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -85,7 +87,12 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         Arc::new(ReplicatedState::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
     let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::cluster)).transpose()?;
     let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
-    shard_count::finish_change(&state, me, options.shards, &tasks(&options, &replicated, &configuration, Vec::new()))?;
+    shard_count::finish_change(
+        &state,
+        me,
+        options.shards,
+        &tasks(&options, &replicated, &configuration, Vec::new()),
+    )?;
     let recovery = Arc::new(Recovery {
         settings: settings(&options),
         log,
@@ -243,11 +250,15 @@ fn start(workers: &[Arc<Worker>]) -> Result<Vec<JoinHandle<()>>, Error> {
     Ok(workers.iter().enumerate().map(start).collect::<std::io::Result<_>>()?)
 }
 
-/// The runtime for Raft and peer traffic. A single thread avoids cross-core wakeups, and a separate runtime keeps client
+/// The runtime for Raft and peer traffic. Few threads avoid cross-core wakeups, and a separate runtime keeps client
 /// requests from delaying heartbeats.
 fn peer_runtime() -> Result<tokio::runtime::Runtime, Error> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    Ok(builder.worker_threads(1).thread_name("peers").enable_all().build()?)
+    Ok(builder
+        .worker_threads((options::cores() / 2).clamp(1, PEER_THREADS_MAX))
+        .thread_name("peers")
+        .enable_all()
+        .build()?)
 }
 
 fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<Report>) {
@@ -259,7 +270,7 @@ fn deliverer(options: &mut Options) -> (Deliverer, mpsc::Receiver<Report>) {
 /// Requests checkpoints of the shards that are due, or of all shards when the log exceeds its limit.
 async fn checkpoint_regularly(host: Arc<Host>) {
     loop {
-        tokio::time::sleep(CHECKPOINT_POLL_INTERVAL).await;
+        limits::pulse(CHECKPOINT_POLL_INTERVAL).await;
         let limit = host.options.log_bytes_max;
         let large = limit > 0 && host.recovery.log.stats().segment_bytes > limit;
         let interval = (!large).then_some(host.options.checkpoint_interval);

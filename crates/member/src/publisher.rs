@@ -126,7 +126,7 @@ pub async fn run_timers(host: Arc<Host>, membership: Arc<dyn Membership>) {
 pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     let max = host.options.memory.max(limits::Share::Alerts);
     loop {
-        tokio::time::sleep(ALERTS_CHECK_INTERVAL).await;
+        limits::pulse(ALERTS_CHECK_INTERVAL).await;
         let bytes = host.catalog().alert_bytes();
         if bytes > max {
             tracing::warn!(

@@ -34,6 +34,8 @@ pub struct ReplicatedState {
     pub deliverer: Deliverer,
     /// The last entry of the catalog's log that was applied.
     pub applied: watch::Sender<u64>,
+    /// Like `applied`, but it skips alert traffic, unless that changes the resets of alert nodes.
+    pub defined: watch::Sender<u64>,
     /// The ids of the tasks whose runs have changed, until the host takes them.
     pub changed_runs: Mutex<BTreeSet<Name>>,
     /// Set while deliveries are allowed, which requires an up-to-date catalog.
@@ -97,6 +99,7 @@ impl ReplicatedState {
         ReplicatedState {
             me,
             applied: watch::Sender::new(catalog.applied()),
+            defined: watch::Sender::new(catalog.applied()),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             catalog: RwLock::new(catalog),
             state,
@@ -127,9 +130,13 @@ impl ReplicatedState {
     ) -> Vec<Result<Applied, Failure>> {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
         let mut catalog = self.catalog.write();
+        let resets = catalog.resets().clone();
         for (index, command) in commands {
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
         }
+        let is_traffic =
+            !commands.is_empty() && commands.iter().all(|(_, command)| command.is_alert_traffic());
+        let defines = !is_traffic || !Arc::ptr_eq(&resets, catalog.resets());
         follow_ups.withdrawn = catalog.take_withdrawn();
         locked(&mut catalog);
         let mut batch = self.take_changes(&mut catalog);
@@ -142,6 +149,9 @@ impl ReplicatedState {
         batch.append(position);
         self.write(&batch, durable);
         self.execute(follow_ups);
+        if defines {
+            self.defined.send_replace(upto);
+        }
         self.applied.send_replace(upto);
         responses
     }
@@ -168,6 +178,7 @@ impl ReplicatedState {
         self.write(&batch, true);
         self.deliverer.cancel(gone.iter().map(|one| (&one.topic, &one.handler.id, one.id)));
         self.sync_ownership();
+        self.defined.send_replace(upto);
         self.applied.send_replace(upto);
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::replicated::ReplicatedState;
 use alert::DeliveryId;
 use catalog::Command;
 use futures::FutureExt;
-use futures::future::Fuse;
+use futures::future::{Fuse, join};
 use futures::stream::{self, StreamExt};
 use handler::Report;
 use model::Time;
@@ -17,10 +17,14 @@ use shard::clock::wall;
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
 /// Maximum concurrent proposals.
 const CONCURRENT_COMMANDS_MAX: usize = 64;
+
+/// Minimum time between proposals while deliveries keep succeeding. Each costs a flush on every member.
+const BUSY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The results that are not yet proposed: at most one for each delivery.
 #[derive(Default)]
@@ -83,7 +87,9 @@ pub async fn report(
             Some(done) = flush_requests.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
         }
         if !is_proposing && !results.is_empty() {
-            proposing.set(propose(replicated, &*membership, take(&mut results), read_at).fuse());
+            let pause = if results.delivered.len() > 1 { BUSY_INTERVAL } else { Duration::ZERO };
+            let proposed = propose(replicated, &*membership, take(&mut results), read_at);
+            proposing.set(join(proposed, tokio::time::sleep(pause)).map(drop).fuse());
             is_proposing = true;
         }
     }

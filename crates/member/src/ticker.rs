@@ -25,7 +25,7 @@ const EVICTION_FRACTION_MIN: f64 = 0.05;
 pub async fn tick(host: Arc<Host>) {
     let (mut checked_at, mut cooldown_until) = (Instant::now(), Instant::now());
     loop {
-        tokio::time::sleep(TICK_POLL_INTERVAL).await;
+        limits::pulse(TICK_POLL_INTERVAL).await;
         if host.is_stopping() {
             return;
         }

@@ -28,6 +28,6 @@ pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
                 Err(error) => tracing::debug!(version, %error, "cannot raise the cluster version; retrying"),
             }
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        limits::pulse(POLL_INTERVAL).await;
     }
 }

@@ -72,7 +72,8 @@ impl<S: GroupState> Targets<'_, S> {
 
     fn at(&mut self, shard: usize) -> &mut States<S> {
         let running = &mut self.0.shards[shard].tasks[self.0.slots[shard]];
-        let states: &mut dyn AnyStates = running.states[self.0.node].as_deref_mut().expect("it is an operator");
+        let states: &mut dyn AnyStates =
+            running.states[self.0.node].as_deref_mut().expect("it is an operator");
         (states as &mut dyn Any).downcast_mut().expect("all shards run the same task")
     }
 }
@@ -110,7 +111,8 @@ impl Shard {
             for (node, (operator, states)) in task.operators.iter().zip(&mut running.states).enumerate() {
                 let (Some(operator), Some(states)) = (operator, states) else { continue };
                 let groups = &self.spaces[running.spaces[node].0];
-                let targets = AnyTargets { shards, task, slots: &slots, node, groups, old_shard: self.number };
+                let targets =
+                    AnyTargets { shards, task, slots: &slots, node, groups, old_shard: self.number };
                 operator.node.reshard(&mut **states, targets);
             }
         }

@@ -28,7 +28,12 @@ struct Unfinished {
 
 /// The changes that replace the checkpoints of `from` shards with those of `to` shards. These are at `position`, which must
 /// not precede any old one.
-pub fn reshard(state: &State, tasks: &Tasks, (from, to): (u32, u32), position: &Position) -> Result<Batch, Error> {
+pub fn reshard(
+    state: &State,
+    tasks: &Tasks,
+    (from, to): (u32, u32),
+    position: &Position,
+) -> Result<Batch, Error> {
     let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None);
     let (mut batch, mut unfinished, mut clock) = (Batch::new(), Unfinished::default(), 0);
     for number in 0..from {
@@ -87,7 +92,11 @@ impl Unfinished {
             };
             let asked = moved.entry(shard).or_default();
             if asked.has(&call) {
-                return Err(format!("a request of task {} conflicts with another: take a new backup", task.id).into());
+                return Err(format!(
+                    "a request of task {} conflicts with another: take a new backup",
+                    task.id
+                )
+                .into());
             }
             asked.add(Arc::new(call));
         }
@@ -101,7 +110,10 @@ impl Unfinished {
             let (sender, number) = (loopback_sender(write.identity.shard), loopback_number(write.identity));
             if self.taken.iter().all(|taken| taken.last(sender) < number) {
                 let shard = write.identity.shard % shards;
-                moved.entry(shard).or_default().push(Write { identity: Identity { shard, index, sequence }, ..write });
+                moved
+                    .entry(shard)
+                    .or_default()
+                    .push(Write { identity: Identity { shard, index, sequence }, ..write });
             }
         }
         moved

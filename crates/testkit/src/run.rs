@@ -36,8 +36,15 @@ pub const WAYS: [Way; 10] = [
     Way { name: "resharded before every line", resharded: true, shards: 2, ..STRAIGHT },
 ];
 
-const STRAIGHT: Way =
-    Way { name: "straight", shards: 1, whole: false, saved: false, reloaded: false, freed: false, resharded: false };
+const STRAIGHT: Way = Way {
+    name: "straight",
+    shards: 1,
+    whole: false,
+    saved: false,
+    reloaded: false,
+    freed: false,
+    resharded: false,
+};
 
 impl Way {
     /// Runs a script over an input (see [`crate::steps`]). A script that is refused is a result too.

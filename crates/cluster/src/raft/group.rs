@@ -8,20 +8,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures::FutureExt;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{
     ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, LinearizableReadError,
     RaftError,
 };
-use openraft::impls::ProgressResponder;
 use openraft::{Config, ReadPolicy, SnapshotPolicy};
 use parking_lot::Mutex;
 use store::{Log, State};
 use tokio::sync::watch;
 
 use super::apply::Applier;
-use super::coalesce::Bursts;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
 use super::ids::{EntryId, Proposal};
@@ -29,6 +26,7 @@ use super::joining::Joining;
 use super::machine::Machine;
 use super::marks::Marks;
 use super::network::Network;
+use super::proposals::{Proposals, QUEUE_MAX};
 use super::settle::settle;
 use super::spool::Spool;
 use super::types::{Raft, Types, from_log_id};
@@ -39,12 +37,10 @@ pub const PROPOSAL_BYTES_MAX: usize = 32 << 20;
 /// Entries that stay in the log although they are in the saved state, for followers that lag a little.
 const KEEP_ENTRIES: u64 = 128;
 const MESSAGE_ENTRIES_MAX: u64 = 256;
-/// Proposals that wait for openraft to take them.
-const QUEUE_MAX: u64 = 4096;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Interval between the heartbeats of a leader.
+    /// Interval at which a leader sends heartbeats to the followers that have not just responded.
     pub heartbeat: Duration,
     /// Election time-out: a follower that hears nothing from the leader for a random time in this range
     /// stands for election.
@@ -94,7 +90,7 @@ struct Inner {
     applied: watch::Receiver<Option<u64>>,
     spool: Spool,
     fault: Fault,
-    bursts: Bursts,
+    proposals: Arc<Proposals>,
     /// When a leader was heard last; the start of the group if none was.
     heard: Arc<Mutex<Instant>>,
     joining: Joining,
@@ -133,9 +129,7 @@ impl Group {
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
         let committed_before = entries.committed().max(position);
-        let bursts = Bursts::default();
         let network = Network {
-            bursts: bursts.clone(),
             carrier: carrier.clone(),
             me: options.me,
             group,
@@ -152,13 +146,13 @@ impl Group {
         let joining = Joining::new(options.joins);
         let inner = Inner {
             options,
+            proposals: Proposals::new(raft.clone()),
             raft,
             carrier,
             entries,
             applied,
             spool,
             fault,
-            bursts,
             heard,
             joining,
             stopped,
@@ -166,6 +160,7 @@ impl Group {
             diverged,
         };
         let group = Group { inner: Arc::new(inner) };
+        tokio::spawn(group.clone().pulse());
         if group.inner.options.joins {
             let number = group.number();
             let (raft, done) = (group.raft().clone(), group.joining().done(group.inner.applied.clone()));
@@ -236,9 +231,9 @@ impl Group {
         self.propose_when(Some(term), proposal)
     }
 
-    /// Announces several proposals within a short interval. Their entries are sent to the followers together, at its end.
+    /// Announces several proposals within a short interval. They are logged and replicated together, at its end.
     pub fn expect_burst(&self, interval: Range<Instant>) {
-        self.inner.bursts.expect(interval.start.into()..interval.end.into());
+        self.inner.proposals.expect_burst(interval.start.into()..interval.end.into());
     }
 
     fn propose_when(
@@ -273,18 +268,7 @@ impl Group {
         if self.is_stopped() {
             return Err(ProposeError::Stopped);
         }
-        let (responder, answer) = ProgressResponder::complete_only();
-        let mut sending = self.raft().write(proposal.into()).responder(responder);
-        if let Some(term) = term {
-            sending = sending.with_leader(term);
-        }
-        // Polled once, and not subject to the task's budget: either the queue has room, or the proposal is
-        // dropped with the future.
-        match tokio::task::unconstrained(sending.into_future()).now_or_never() {
-            Some(Ok(())) => Ok(answer),
-            Some(Err(_)) => Err(ProposeError::Stopped),
-            None => Err(ProposeError::Retry(format!("{QUEUE_MAX} proposals are already queued"))),
-        }
+        self.inner.proposals.queue(term, proposal)
     }
 
     /// Returns the index that must be applied before a linearizable read. Only the leader knows it, and asks
@@ -314,6 +298,7 @@ impl Group {
     /// # Errors
     /// [`ProposeError::Stopped`].
     pub async fn last_entry(&self) -> Result<Option<EntryId>, ProposeError> {
+        self.inner.proposals.release();
         let last = self.raft().with_raft_state(|state| state.log_ids.last().copied()).await;
         last.map(|last| last.map(from_log_id)).map_err(|_| ProposeError::Stopped)
     }
@@ -435,8 +420,8 @@ fn config(options: &Options) -> Result<Config, Error> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let (heartbeat, election) = (millis(options.timing.heartbeat).max(1), &options.timing.election);
     let election = millis(election.start)..millis(election.end);
-    // A follower that has just answered needs no heartbeat, unless that could make it start an election.
-    let quiet = if heartbeat.saturating_mul(3) < election.start { heartbeat } else { 0 };
+    // A follower that has just responded skips a heartbeat, unless that could make it start an election.
+    let quiet = if heartbeat.saturating_mul(3) <= election.start { heartbeat + heartbeat / 4 } else { 0 };
     let config = Config {
         cluster_name: format!("group {}", options.group),
         heartbeat_interval: heartbeat,

@@ -19,7 +19,6 @@ use openraft::network::{
 use openraft::raft::SnapshotResponse;
 
 use super::apply::SnapshotData;
-use super::coalesce::Bursts;
 use super::codec::{Decode, Encode, Torn};
 use super::ids::Position;
 use super::link::Dialer;
@@ -47,7 +46,6 @@ pub(crate) struct Network {
     pub pause_max: Duration,
     /// See `Timing::patience`.
     pub patience: Duration,
-    pub bursts: Bursts,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -76,8 +74,7 @@ pub(crate) struct Peer {
 
 impl Peer {
     fn route(&self) -> Route {
-        let (patience, bursts) = (self.patience, self.network.bursts.clone());
-        Route { me: self.network.me, to: self.to, silence: self.network.silence, patience, bursts }
+        Route { me: self.network.me, to: self.to, silence: self.network.silence, patience: self.patience }
     }
 
     fn topic(&self, kind: u32) -> Topic {

@@ -10,7 +10,6 @@ use openraft::RPCTypes;
 use openraft::errors::{NetworkError, Timeout, Unreachable};
 use tokio::time::Instant;
 
-use super::coalesce::{Bursts, Held};
 use super::link::Dialer;
 use super::types::{AppendRequest, AppendResult, LogId, RpcError};
 use super::wire::{self, Appended};
@@ -19,6 +18,7 @@ use crate::carrier::MemberId;
 /// Requests in flight.
 const FLYING_MAX: usize = 16;
 
+#[derive(Clone, Copy)]
 pub(crate) struct Route {
     pub me: MemberId,
     pub to: MemberId,
@@ -27,7 +27,6 @@ pub(crate) struct Route {
     /// with entries can tell as well. openraft makes such a request after each commit, and at a low rate they
     /// are half of all messages.
     pub patience: Duration,
-    pub bursts: Bursts,
 }
 
 impl Route {
@@ -41,7 +40,8 @@ struct Session<'a, S> {
     route: Route,
     requests: Option<S>,
     flying: VecDeque<Flying>,
-    held: Option<Held>,
+    /// A request without entries that is held back, and until when.
+    held: Option<(AppendRequest, Instant)>,
     /// Answers that were not returned yet.
     ready: VecDeque<AppendResult>,
     /// Answers to requests before this one belong to an earlier session.
@@ -53,7 +53,8 @@ struct Session<'a, S> {
 /// A request in flight.
 struct Flying {
     number: u64,
-    /// See [`Held::earlier`].
+    /// Answers to requests that were held back and replaced by this one. If this one succeeds they have
+    /// succeeded, too, because it builds on the same entry.
     held: Vec<Option<LogId>>,
 }
 
@@ -160,38 +161,35 @@ where
         None
     }
 
-    /// Sends a request, or holds it back if it has no entries or further ones are expected.
+    /// Sends a request, or holds it back if it has no entries.
     async fn take(&mut self, request: AppendRequest) -> Result<(), RpcError> {
-        let now = Instant::now();
-        let mut held = match self.held.take_if(|held| held.is_continued_by(&request)) {
-            Some(mut held) => {
-                held.append(request);
-                held
-            }
-            None => {
-                self.send_held().await?;
-                Held { request, earlier: Vec::new(), until: now + self.route.patience }
-            }
-        };
-        if !held.request.entries.is_empty() {
-            held.until = self.route.bursts.end(now).filter(|_| held.is_small()).unwrap_or(now);
+        if request.entries.is_empty() && self.held.is_none() && !self.route.patience.is_zero() {
+            self.held = Some((request, Instant::now() + self.route.patience));
+            return Ok(());
         }
-        let is_due = held.until <= now;
-        self.held = Some(held);
-        if is_due { self.send_held().await } else { Ok(()) }
+        let same = self
+            .held
+            .as_ref()
+            .is_some_and(|(held, _)| (&held.vote, held.prev_log_id) == (&request.vote, request.prev_log_id));
+        if !same {
+            self.send_held().await?;
+        }
+        let held = self.held.take().map(|(held, _)| held.prev_log_id);
+        let number = self.dialer.number();
+        self.send(number, request, held.into_iter().collect()).await
     }
 
     async fn send_held(&mut self) -> Result<(), RpcError> {
-        let Some(Held { request, earlier, .. }) = self.held.take() else { return Ok(()) };
+        let Some((request, _)) = self.held.take() else { return Ok(()) };
         let number = self.dialer.number();
-        self.send(number, request, earlier).await
+        self.send(number, request, Vec::new()).await
     }
 
     async fn event(&mut self) -> Option<Event> {
         let silent = self.heard + self.route.silence;
         let waiting = !self.flying.is_empty();
         let room = self.flying.len() < FLYING_MAX;
-        let patience = self.held.as_ref().map(|held| held.until);
+        let patience = self.held.as_ref().map(|(_, until)| *until);
         let link = self.dialer.current()?;
         let more = async {
             match &mut self.requests {

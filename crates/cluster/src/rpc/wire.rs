@@ -1,5 +1,6 @@
 //! A connection with TLS or without, and a guard that lives as long as the connection.
 
+use super::cork::Corked;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -21,9 +22,15 @@ pub trait Guard: Send + Unpin + 'static {
 
 /// A connection, past its handshake.
 pub struct Wire<G> {
-    pub pipe: Pipe,
+    pub pipe: Corked<Pipe>,
     /// Dropped with the connection.
     pub guard: G,
+}
+
+impl<G> Wire<G> {
+    pub fn new(pipe: Pipe, guard: G) -> Wire<G> {
+        Wire { pipe: Corked::new(pipe), guard }
+    }
 }
 
 macro_rules! on_pipe {

@@ -98,8 +98,8 @@ tables! {
         /// Secret that authenticates members and encrypts gossip. Required: 32 or more random characters,
         /// such as the output of kapacitorctl secret.
         shared_secret "shared-secret": String = "", own, redacted;
-        /// Number of shards (1 to 1024), fixed when the data directory is created. 0 keeps the existing
-        /// number; a new directory then gets that of the cluster that it joins, 6 in a new cluster, or
+        /// Number of shards (1 to 1024), fixed when the data directory is created or restored. 0 keeps the
+        /// existing number; a new directory then gets that of the cluster that it joins, 16 in a new cluster, or
         /// twice the number of cores (4 to 16) on a single server.
         shards "shards": i64 = 0, own;
         /// Replicas of each shard (1 to 9), or all members if there are fewer. The value of the bootstrapping

@@ -54,12 +54,13 @@ pub fn restore(data_dir: &DataDir, server_id: &str, shards: u32, mut from: impl 
         return Err(permanent!("the data directory {path} is in use: restore into an empty one"));
     }
     let unfinished = data_dir.path().join(UNFINISHED);
-    let made = make(&unfinished, member_id(server_id).unwrap_or_default(), shards, from).and_then(|version| {
-        data_dir.format().raise(version).map_err(Failure::transient)?;
-        fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(Failure::transient)?;
-        fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
-        data_dir.end_restore().map_err(Failure::transient)
-    });
+    let made =
+        make(&unfinished, member_id(server_id).unwrap_or_default(), shards, from).and_then(|version| {
+            data_dir.format().raise(version).map_err(Failure::transient)?;
+            fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(Failure::transient)?;
+            fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
+            data_dir.end_restore().map_err(Failure::transient)
+        });
     // Nothing but this function reads it.
     let _ = fs::remove_dir_all(&unfinished);
     made

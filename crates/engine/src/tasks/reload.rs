@@ -80,9 +80,7 @@ impl Engine {
     /// Waits until this member knows all tasks that run.
     pub(super) async fn wait_for_runs(&self) -> Result<(), TaskError> {
         let known = self.catalog().applied();
-        let mut routed = self.host.runs.routed.subscribe();
-        let routed =
-            tokio::time::timeout(SETTLE_TIMEOUT, routed.wait_for(|routed| *routed >= known)).await.is_ok();
+        let routed = tokio::time::timeout(SETTLE_TIMEOUT, self.host.wait_routed(known)).await.is_ok();
         if !routed {
             let text = "this member is still starting its tasks: try again, or ask another member";
             return Err(TaskError::Unavailable(text.to_owned()));

@@ -26,6 +26,10 @@ impl Lane {
         Lane { topic: topic.clone(), id: spec.id.clone(), state: Mutex::new(state), changed: Notify::new() }
     }
 
+    pub(super) fn name(&self) -> super::LaneName {
+        (self.topic.clone(), self.id.clone())
+    }
+
     /// Adds a delivery; true when a runner must be started.
     pub(super) fn push(&self, delivery: Delivery, shared: &Shared) -> bool {
         let mut state = self.state.lock();

@@ -2,7 +2,7 @@
 
 use super::lane::Lane;
 use super::queue::{Job, Step};
-use super::{LaneName, Settings, Shared};
+use super::{Settings, Shared};
 use crate::destination::{Destination, Turn};
 use crate::{Cause, DeliveryError, Handler, Retry, fallback};
 use alert::{Delivery, DeliveryId};
@@ -164,5 +164,6 @@ fn forget(shared: &Shared, lane: &Arc<Lane>) {
     let mut lanes = shared.lanes.lock();
     // Under this lock no delivery can find the lane any more; one that came just before has
     // made it run again.
-    lanes.retain(|_: &LaneName, other| !Arc::ptr_eq(other, lane) || !lane.is_retired());
+    let name = lane.name();
+    lanes.extract_if(&name..=&name, |_, other| Arc::ptr_eq(other, lane) && lane.is_retired()).for_each(drop);
 }

@@ -69,7 +69,7 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
             }
         };
         drop(member);
-        tokio::time::sleep(pause).await;
+        limits::pulse(pause).await;
     }
 }
 
@@ -115,7 +115,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             member.compact_log().await;
         }
         let slept = Instant::now();
-        tokio::time::sleep(STATUS_POLL_INTERVAL / 2).await;
+        limits::pulse(STATUS_POLL_INTERVAL / 2).await;
         was_frozen = slept.elapsed() >= LEADERLESS_TIMEOUT;
     }
 }
@@ -214,8 +214,7 @@ impl Member {
         }
         self.caught_up.store(true, Relaxed);
         let applied = *self.replicated().applied.borrow();
-        let mut routed = self.host.runs.routed.subscribe();
-        tokio::time::timeout(RESPONSE_TIMEOUT, routed.wait_for(|routed| *routed >= applied)).await.is_ok()
+        tokio::time::timeout(RESPONSE_TIMEOUT, self.host.wait_routed(applied)).await.is_ok()
     }
 
     pub fn cluster_id(&self) -> Option<String> {

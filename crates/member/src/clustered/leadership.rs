@@ -66,7 +66,7 @@ pub async fn supervise(member: Arc<Member>, replica: Arc<GroupReplica>) {
             _ = current.changed() => {}
             _ = isolated.changed() => {}
             _ = saved.changed() => compact_log(&replica).await,
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = limits::pulse(POLL_INTERVAL) => {}
         }
     }
     replica.step_down();

@@ -72,7 +72,7 @@ pub async fn probe_all(member: Arc<Member>) {
             probes.entry(id).or_insert_with(|| tasks.spawn(probe(member.clone(), id)));
         }
         member.assess();
-        tokio::time::sleep(PROBE_INTERVAL).await;
+        limits::pulse(PROBE_INTERVAL).await;
     }
 }
 
@@ -101,7 +101,7 @@ async fn probe(member: Arc<Member>, id: MemberId) {
                 member.reroute(id, next);
             }
         }
-        tokio::time::sleep(PROBE_INTERVAL).await;
+        limits::pulse(PROBE_INTERVAL).await;
     }
 }
 

@@ -23,7 +23,7 @@ const GOSSIP_GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// Reconciles the cluster while this member leads the control group.
 pub async fn place(member: Arc<Member>) {
     let mut since: Option<(u64, Instant)> = None;
-    let mut applied = member.replicated().applied.subscribe();
+    let mut defined = member.replicated().defined.subscribe();
     let mut seen = member.network.changes();
     loop {
         let status = member.control.status();
@@ -42,8 +42,8 @@ pub async fn place(member: Arc<Member>) {
             }
         }
         tokio::select! {
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
-            _ = applied.changed() => {}
+            () = limits::pulse(POLL_INTERVAL) => {}
+            _ = defined.changed() => {}
             _ = seen.changed() => {}
         }
         // Debounce: one change often triggers more.

@@ -168,7 +168,7 @@ impl Sender {
     /// Waits until a member other than `leader` leads the shard.
     async fn replaced(&self, member: &Member, leader: MemberId) -> MemberId {
         loop {
-            tokio::time::sleep(LEADER_POLL_INTERVAL).await;
+            limits::pulse(LEADER_POLL_INTERVAL).await;
             if let Some(next) = member.replaced(self.shard, leader) {
                 return next;
             }

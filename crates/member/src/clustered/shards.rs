@@ -37,12 +37,12 @@ const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(80);
 /// Starts and removes replicas according to the catalog. The catalog may not show yet that this member is a voter, so a
 /// replica stays until its group confirms the removal.
 pub async fn reconcile_replicas(member: Arc<Member>) {
-    let mut applied = member.replicated().applied.subscribe();
+    let mut defined = member.replicated().defined.subscribe();
     loop {
         let places: Vec<(u32, ShardPlace)> =
             member.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
         join_all(places.iter().map(|(shard, place)| reconcile_shard(&member, *shard, place))).await;
-        let _ = tokio::time::timeout(CATALOG_POLL_INTERVAL, applied.changed()).await;
+        let _ = tokio::time::timeout(CATALOG_POLL_INTERVAL, defined.changed()).await;
         tokio::time::sleep(DEBOUNCE_DELAY).await;
     }
 }
@@ -158,13 +158,13 @@ async fn force_voter(member: &Member, ForceVoter { shard, term, empty_after }: F
 
 /// Keeps the network's peer addresses up to date.
 pub async fn track_addresses(member: Arc<Member>) {
-    let mut applied = member.replicated().applied.subscribe();
+    let mut defined = member.replicated().defined.subscribe();
     let mut seen = member.network.changes();
     let mut alive = BTreeSet::new();
     loop {
         alive = member.set_addresses(&alive);
         tokio::select! {
-            changed = applied.changed() => if changed.is_err() { return },
+            changed = defined.changed() => if changed.is_err() { return },
             changed = seen.changed() => if changed.is_err() { return },
         }
 

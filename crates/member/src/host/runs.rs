@@ -10,23 +10,32 @@ use tokio::task::block_in_place;
 
 /// Builds the changed tasks whenever the catalog changes.
 pub async fn follow(host: Arc<Host>) {
-    let mut applied = host.replicated.applied.subscribe();
+    let mut defined = host.replicated.defined.subscribe();
     loop {
-        applied.borrow_and_update();
+        defined.borrow_and_update();
         // Compiling scripts is CPU-bound and must not block the runtime.
         block_in_place(|| host.update_runs());
-        if applied.changed().await.is_err() {
+        if defined.changed().await.is_err() {
             return;
         }
     }
 }
 
 impl Host {
+    /// Waits until the router has the tasks as of the catalog's entry `index`. Returns the index that `routed` has reached.
+    pub async fn wait_routed(&self, index: u64) -> u64 {
+        self.replicated.wait_applied(index).await;
+        let index = index.min(*self.replicated.defined.borrow());
+        // The sender lives as long as `self`.
+        let _ = self.runs.routed.subscribe().wait_for(|routed| *routed >= index).await;
+        index
+    }
+
     /// Updates the router with the catalog's current tasks.
     pub fn update_runs(&self) {
         let mut unbuilt = self.runs.unbuilt.lock();
         // Read first: the catalog is at least as new.
-        let index = *self.replicated.applied.borrow();
+        let index = *self.replicated.defined.borrow();
         // Tasks that start after an override are built with it.
         self.update_configuration();
         // Only the outer engine of an isolated member forwards points to recordings.

@@ -6,9 +6,9 @@ use cluster::rpc::TlsFiles;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Default shard count of a new cluster: each of three members leads two. Every shard that a write touches costs a Raft
+/// Default shard count of a new cluster: it can grow to as many members. Every shard that a write touches costs a Raft
 /// entry.
-pub const SHARDS: u32 = 6;
+pub const SHARDS: u32 = 16;
 
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {

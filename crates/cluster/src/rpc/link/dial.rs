@@ -112,7 +112,7 @@ impl Dialer {
     /// Begins HTTP/2.
     async fn speak(&self, pipe: Pipe) -> Result<Dialed, Failure> {
         let open = Arc::new(AtomicBool::new(true));
-        let wire = Wire { pipe, guard: Open(open.clone()) };
+        let wire = Wire::new(pipe, Open(open.clone()));
         let channel = Endpoint::from_static("http://peer")
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)

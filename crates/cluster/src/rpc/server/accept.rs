@@ -104,7 +104,7 @@ impl Acceptor {
             if let Some((pipe, caller)) = wire {
                 let guard = Admission::new(caller, &acceptor.0, connection);
                 // Fails if the server has stopped meanwhile.
-                let _ = admitted.send(Ok(Wire { pipe, guard })).await;
+                let _ = admitted.send(Ok(Wire::new(pipe, guard))).await;
             }
         });
     }

@@ -11,9 +11,9 @@ use super::templates::{Subject, Templates};
 use super::{Alert, Inhibits};
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::node::{Build, Cx, Node};
+use crate::reshard::Targets;
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
-use crate::reshard::Targets;
 use crate::state::States;
 use model::{Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
@@ -154,7 +154,8 @@ impl Node for Operator {
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
-        if let Some(mut departed) = states.peek(0).is_some().then(|| states.get(0).departed.take()).flatten() {
+        if let Some(mut departed) = states.peek(0).is_some().then(|| states.get(0).departed.take()).flatten()
+        {
             // A group's id does not tell its shard.
             to.each(|states| departed_of(states).copy_levels(&departed));
             departed_of(to.any()).take_holding(&mut departed);

@@ -1,0 +1,30 @@
+//! Drives the timers of a group. openraft would wake each group five times per heartbeat, each at another moment. Here all
+//! groups wake together, so that their heartbeats share packets, and openraft's timer runs only while an election may be near.
+
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver as _;
+
+use super::group::Group;
+
+impl Group {
+    /// Runs until the group stops.
+    pub(crate) async fn pulse(self) {
+        let (timing, metrics) = (self.timing(), self.raft().server_metrics());
+        let mut ticks = true;
+        while !self.is_stopped() {
+            let (leads, has_leader) = {
+                let metrics = metrics.borrow_watched();
+                (metrics.state == ServerState::Leader, metrics.current_leader.is_some())
+            };
+            let follows = has_leader && self.heard().lock().elapsed() < timing.election.start;
+            if ticks == (leads || follows) {
+                ticks = !ticks;
+                self.raft().runtime_config().tick(ticks);
+            }
+            if leads && self.raft().trigger().heartbeat().await.is_err() {
+                return;
+            }
+            limits::pulse(timing.heartbeat).await;
+        }
+    }
+}
