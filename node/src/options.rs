@@ -24,6 +24,7 @@ pub fn engine(
     let farad = &config.farad;
     let mut options = engine::Options::new(data_dir.path());
     options.shards = shards(config)?;
+    options.locality_tag.clone_from(&config.cluster.locality_tag);
     options.sync = match farad.sync {
         SyncConfig::Always => store::Sync::Always,
         SyncConfig::Interval => store::Sync::Interval(farad.sync_interval),

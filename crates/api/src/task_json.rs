@@ -105,5 +105,10 @@ fn placement(placement: &Placement) -> Value {
         Placement::Whole(_) => json!("whole"),
         Placement::Tags(tags) => json!({"by": tags}),
         Placement::AllBut(tags) => json!({"all-but": tags}),
+        Placement::Preferring(tag, otherwise) => {
+            let mut shown = self::placement(otherwise);
+            shown["prefers"] = json!(tag);
+            shown
+        }
     }
 }

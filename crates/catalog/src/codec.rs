@@ -8,9 +8,11 @@ use serde::de::DeserializeOwned;
 const FORMAT: u8 = 1;
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(128);
+    bytes.push(FORMAT);
     // Writing into a growing buffer fails only for types that the format cannot hold, and no record
     // has one: an error is a bug, and must not become an empty record.
-    postcard::to_extend(value, vec![FORMAT]).expect("every record can be encoded")
+    postcard::to_io(value, bytes).expect("every record can be encoded")
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {

@@ -68,10 +68,13 @@ impl Catalog {
             silence: silence.unwrap_or_else(|| "".into()),
             id: state.id.as_str().into(),
         };
-        let touched = self.history.push(change);
+        let mut touched = self.history.push(change);
         let latest = self.history.iter().next().map(|(number, _)| number);
         if let Some(number) = latest {
             self.history.put_cause(number, Cause::of(event, notified));
+            // A new change has no losses to store.
+            touched.retain(|other| *other != number);
+            self.dirty.extend([Key::Change(number), Key::Cause(number)]);
         }
         self.mark_changes(touched);
     }

@@ -170,7 +170,7 @@ tables! {
 
         /// Durability, queues and memory limits.
         farad "farad": Farad = Farad::default(), own;
-        /// Clustering for high availability. Unless enabled is true, only shards has an effect. Use the same
+        /// Clustering for high availability. Unless enabled is true, only shards and locality-tag apply. Use the same
         /// values on all members, except for the addresses and roles.
         cluster "cluster": Cluster = Cluster::default(), own;
         /// RPC between cluster members.

@@ -37,6 +37,9 @@ const END_TIMEOUT: Duration = Duration::from_millis(300);
 /// Interval at which a wait for the catalog checks that the engine still exists.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The cluster version from which all members read [`Definition::locality`].
+const LOCALITY_VERSION: u32 = 3;
+
 impl Engine {
     /// Starts and stops tasks to match their status: the last process may have died between the two changes. Continues in the
     /// background if this member has not caught up yet.
@@ -201,9 +204,15 @@ impl Engine {
 
     async fn prepare_as(
         &self,
-        definition: Definition,
+        mut definition: Definition,
         before: Before<'_>,
     ) -> Result<(Arc<Task>, TaskStart), TaskError> {
+        // State stays in its shards.
+        definition.locality = match (&before, self.host.router.task(&definition.id)) {
+            (Before::Defined(before), _) => before.locality().cloned(),
+            (Before::Same, Some(running)) => running.locality().cloned(),
+            _ => self.locality(),
+        };
         let built = self.compile(|| self.host.recovery.tasks.prepare(&definition)).await;
         let built = built.map_err(not_started)?;
         self.check_handlers(&built)?;
@@ -219,6 +228,18 @@ impl Engine {
             }
         };
         Ok((built, TaskStart { continues, definition: definition.encode(), topics }))
+    }
+
+    /// The tag that the placement of a new run prefers.
+    fn locality(&self) -> Option<model::Name> {
+        let options = &self.host.options;
+        let tag = match options.locality_tag.as_str() {
+            // Clusters with fewer shards may have been sized for an even spread.
+            "auto" if self.is_clustered() && options.shards >= member::options::cluster::SHARDS => "host",
+            "auto" | "" => return None,
+            tag => tag,
+        };
+        (self.catalog().version() >= LOCALITY_VERSION).then(|| tag.into())
     }
 
     /// Stops a task in every shard. Points written earlier are still processed, and its topics close after the last event:

@@ -61,7 +61,8 @@ async fn ten_times_the_tasks_make_no_operation_and_no_task_more_expensive() {
 async fn costs_of_series(series: usize, value: u32) -> [isize; 3] {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open(dir.path()).await;
-    let script = "stream|from().groupBy('pod')|alert().crit(lambda: \"v\" > 90.0).stateChangesOnly().topic('pods')";
+    let script =
+        "stream|from().groupBy('pod')|alert().crit(lambda: \"v\" > 90.0).stateChangesOnly().topic('pods')";
     member.define("t", script).await;
     let write = async |pods: std::ops::Range<usize>, value: u32| {
         member.write(&pods.map(|pod| format!("m,pod=p{pod:06} v={value}\n")).collect::<String>()).await;
@@ -82,7 +83,12 @@ async fn ten_times_the_series_or_firing_alerts_make_no_write_and_no_series_more_
     for value in [1, 99] {
         let (few, many) = (costs_of_series(500, value).await, costs_of_series(5000, value).await);
         for (at, what) in ["known series", "new series", "a series' memory"].into_iter().enumerate() {
-            assert!(many[at] * 10 < few[at] * 15, "{what}, v={value}: {} bytes instead of {}", many[at], few[at]);
+            assert!(
+                many[at] * 10 < few[at] * 15,
+                "{what}, v={value}: {} bytes instead of {}",
+                many[at],
+                few[at]
+            );
         }
     }
 }

@@ -253,8 +253,10 @@ impl Deliverer {
     /// Forgets the lanes of a topic, with their statistics, once they are empty.
     pub fn retire(&self, topic: &Name) {
         let mut lanes = self.shared.lanes.lock();
-        let of_topic = lanes.range((topic.clone(), Name::from(""))..).take_while(|((name, _), _)| name == topic);
-        let retired: Vec<LaneName> = of_topic.filter(|(_, lane)| lane.retire()).map(|(name, _)| name.clone()).collect();
+        let of_topic =
+            lanes.range((topic.clone(), Name::from(""))..).take_while(|((name, _), _)| name == topic);
+        let retired: Vec<LaneName> =
+            of_topic.filter(|(_, lane)| lane.retire()).map(|(name, _)| name.clone()).collect();
         retired.iter().for_each(|name| drop(lanes.remove(name)));
     }
 

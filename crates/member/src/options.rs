@@ -58,6 +58,8 @@ pub struct Options {
     pub incoming_memory: Arc<MemoryBudget>,
     /// Longest time for which a small write waits to be committed with others; zero for no waiting.
     pub commit_window: Duration,
+    /// The setting `cluster.locality-tag`.
+    pub locality_tag: String,
     /// Events that the publisher commits before other tasks get a turn.
     pub events_per_turn: usize,
     /// Points further in the future reach no task; zero for no limit.
@@ -207,6 +209,7 @@ impl Options {
             memory_budget: memory_budget(|| ()),
             incoming_memory: MemoryBudget::of(&memory, Share::Input, 0),
             commit_window: Duration::from_millis(60),
+            locality_tag: "auto".to_owned(),
             events_per_turn: 250,
             future_limit: FUTURE_LIMIT,
             default_retention_policy: String::new(),

@@ -239,7 +239,13 @@ fn wrong_quotes() -> Refused {
 
 /// Kapacitor looks a name up with its first letter in upper case: `.Period` is `.period`.
 pub(crate) fn same_name(written: &str, name: &str) -> bool {
-    written == name || upper_first(written) == upper_first(name)
+    let is_plain = written.is_ascii() && name.is_ascii();
+    match (written.split_at_checked(1), name.split_at_checked(1)) {
+        (Some(written), Some(name)) if is_plain => {
+            written.1 == name.1 && written.0.eq_ignore_ascii_case(name.0)
+        }
+        _ => upper_first(written) == upper_first(name),
+    }
 }
 
 /// Go's exported spelling of a name.

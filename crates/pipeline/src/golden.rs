@@ -184,6 +184,7 @@ fn checkpoint(samples: &mut Samples) {
         ("some tags", Placement::Tags(vec!["host".into()])),
         ("all tags", Placement::AllBut(Vec::new())),
         ("other tags", Placement::AllBut(vec!["host".into()])),
+        ("a preferred tag", Placement::AllBut(Vec::new()).preferring(&"host".into())),
     ] {
         let shards = [2, 6, 16, 251].map(|shards| placement.shard(&tags, shards) as u8);
         samples.bytes(&format!("shard of 2, 6, 16 and 251 by {name}"), &shards);

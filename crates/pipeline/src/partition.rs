@@ -17,6 +17,8 @@ pub enum Placement {
     Tags(Vec<Name>),
     /// By the values of all tags but these.
     AllBut(Vec<Name>),
+    /// By this tag alone, or as the other placement does if a point lacks it.
+    Preferring(Name, Box<Placement>),
 }
 
 impl Placement {
@@ -28,6 +30,10 @@ impl Placement {
         let hash = match self {
             Placement::Whole(task) => xxh3_64(task.as_bytes()),
             Placement::Tags(keys) => tags.with_projection(keys, xxh3_64),
+            Placement::Preferring(key, otherwise) if tags.get(key).is_none_or(str::is_empty) => {
+                return otherwise.shard(tags, shards);
+            }
+            Placement::Preferring(key, _) => tags.with_projection(&[key], xxh3_64),
             Placement::AllBut(keys) if keys.is_empty() => xxh3_64(tags.as_bytes()),
             Placement::AllBut(keys) => {
                 let kept = tags.iter().filter(|(key, _)| !keys.iter().any(|k| **k == **key));
@@ -40,6 +46,17 @@ impl Placement {
     /// The shard, of `shards`, that takes all points, if there is one whatever their tags.
     pub fn fixed_shard(&self, shards: u32) -> Option<u32> {
         matches!(self, Placement::Whole(_)).then(|| self.shard(&TagSet::empty(), shards))
+    }
+
+    /// Keeps the points with the same value of `tag` together, if no group has several values. An agent's write then goes to
+    /// one shard instead of many.
+    pub fn preferring(self, tag: &Name) -> Placement {
+        match &self {
+            Placement::Tags(tags) if tags.len() > 1 && tags.contains(tag) => {}
+            Placement::AllBut(out) if !out.contains(tag) => {}
+            _ => return self,
+        }
+        Placement::Preferring(tag.clone(), Box::new(self))
     }
 
     /// Keeps only the tags that `by` groups by and that are not among `changed`.
@@ -63,7 +80,33 @@ impl Placement {
             Placement::Tags(tags) => {
                 Placement::Tags(tags.into_iter().filter(|t| usable(t) && by.tags.contains(t)).collect())
             }
+            Placement::Preferring(_, otherwise) => otherwise.narrow(by, changed),
             whole @ Placement::Whole(_) => whole,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_series_of_a_host_share_a_shard_unless_a_group_spans_hosts() {
+        let names = |names: &[&str]| names.iter().map(|name| Name::from(*name)).collect();
+        let shards = |placement: Placement, host: &str| -> BTreeSet<u32> {
+            let placement = placement.preferring(&"host".into());
+            (0..50)
+                .map(|cpu| placement.shard(&TagSet::new([("cpu", &*cpu.to_string()), ("host", host)]), 16))
+                .collect()
+        };
+        let of_host = shards(Placement::Tags(names(&["host"])), "a");
+        for placement in [Placement::Tags(names(&["cpu", "host"])), Placement::AllBut(Vec::new())] {
+            assert_eq!(shards(placement.clone(), "a"), of_host);
+            assert!(shards(placement, "").len() > 8);
+        }
+        for placement in [Placement::Tags(names(&["cpu", "dc"])), Placement::AllBut(names(&["host"]))] {
+            assert_eq!(placement.clone().preferring(&"host".into()), placement);
         }
     }
 }

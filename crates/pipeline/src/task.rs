@@ -69,6 +69,8 @@ pub struct Task {
     /// For each source, if the task need not see points with other values of these tags.
     pub(crate) required_tags: Option<Vec<RequiredTags>>,
     pub placement: Placement,
+    /// See [`Task::set_locality`].
+    locality: Option<Name>,
     /// Nanoseconds that its groups live after their last point, if its script sets this. 0 means forever.
     pub group_ttl: Option<i64>,
     /// Time zone of its lambdas. `None` means that of the shard.
@@ -144,6 +146,7 @@ impl Task {
             source_stats: Arc::new(NodeStats::new(0, shards)),
             sources: Vec::new(),
             required_tags: None,
+            locality: None,
             group_ttl: None,
             zone: None,
             memory_max: None,
@@ -167,6 +170,18 @@ impl Task {
         }
         task.required_tags = required_tags(&task);
         Ok(task)
+    }
+
+    /// Has the placement [prefer](Placement::preferring) a tag. Must be called before the task runs.
+    pub fn set_locality(&mut self, tag: Option<Name>) {
+        if let Some(tag) = &tag {
+            self.placement = self.placement.clone().preferring(tag);
+        }
+        self.locality = tag;
+    }
+
+    pub fn locality(&self) -> Option<&Name> {
+        self.locality.as_ref()
     }
 
     /// The memory limit of the task in a shard with the limit `of_shard`.

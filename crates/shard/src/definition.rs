@@ -50,6 +50,9 @@ pub struct Definition {
     /// The user-defined functions that the script may use, as their agents were where it was started. Other members may
     /// run the task while their own agents cannot be asked.
     pub functions: Functions,
+    /// The tag that its placement prefers. It follows the other fields as plain text, and needs cluster version 3.
+    #[serde(skip)]
+    pub locality: Option<Name>,
 }
 
 /// One run of a task. The same task started again is another run.
@@ -120,11 +123,15 @@ fn refused(script: &str, diagnostic: tick::Diagnostic) -> DefinitionError {
 
 impl Definition {
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("plain values always encode")
+        let mut bytes = postcard::to_allocvec(self).expect("plain values always encode");
+        bytes.extend(self.locality.as_deref().unwrap_or_default().as_bytes());
+        bytes
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Definition, String> {
-        postcard::from_bytes(bytes).map_err(|error| error.to_string())
+        let (definition, rest) = postcard::take_from_bytes(bytes).map_err(|error| error.to_string())?;
+        let tag = str::from_utf8(rest).map_err(|error| error.to_string())?;
+        Ok(Definition { locality: (!tag.is_empty()).then(|| tag.into()), ..definition })
     }
 
     /// Builds the task for so many shards.
@@ -138,6 +145,7 @@ impl Definition {
         let mut task = task?;
         task.zone = crate::zone::named(&self.time_zone);
         task.memory_max = self.memory_max;
+        task.set_locality(self.locality.clone());
         Ok(Arc::new(task))
     }
 }
@@ -157,7 +165,9 @@ mod tests {
             time_zone: "Asia/Kolkata".to_owned(),
             memory_max: Some(7),
             functions: Functions::new(),
+            locality: Some("host".into()),
         };
+        assert_eq!(Definition::decode(&definition.encode()).as_ref(), Ok(&definition));
         assert!(Definition::decode(&definition.encode()[..10]).is_err());
         let task = Definition::decode(&definition.encode())
             .and_then(|read| read.build(&Server::default(), 1).map_err(|error| error.to_string()));

@@ -20,15 +20,18 @@ pub struct Way {
     pub freed: bool,
     /// The number of shards changes before every write.
     pub resharded: bool,
+    /// The tag that the placement prefers.
+    pub locality: Option<&'static str>,
 }
 
 /// The first is the plain way, whose results become the expectations.
-pub const WAYS: [Way; 10] = [
+pub const WAYS: [Way; 11] = [
     STRAIGHT,
     Way { name: "saved and loaded before every line", saved: true, ..STRAIGHT },
     Way { name: "all lines in one write", whole: true, ..STRAIGHT },
     Way { name: "over 2 shards", shards: 2, ..STRAIGHT },
     Way { name: "over 7 shards", shards: 7, ..STRAIGHT },
+    Way { name: "over 7 shards, preferring the tag h", shards: 7, locality: Some("h"), ..STRAIGHT },
     Way { name: "reloaded before every line", reloaded: true, ..STRAIGHT },
     Way { name: "reloaded, saved and loaded before every line", reloaded: true, saved: true, ..STRAIGHT },
     Way { name: "series freed before every line", freed: true, shards: 2, ..STRAIGHT },
@@ -44,12 +47,13 @@ const STRAIGHT: Way = Way {
     reloaded: false,
     freed: false,
     resharded: false,
+    locality: None,
 };
 
 impl Way {
     /// Runs a script over an input (see [`crate::steps`]). A script that is refused is a result too.
     pub fn run(self, script: &str, input: &str) -> Result<Observed, Error> {
-        let mut server = match Server::start(script, self.shards) {
+        let mut server = match Server::start_local(script, self.shards, self.locality) {
             Ok(server) => server,
             Err(why) => return Ok(Observed::refused(why)),
         };

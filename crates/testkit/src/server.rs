@@ -82,6 +82,10 @@ pub fn compile(script: &str) -> Result<Compiled, String> {
 
 /// Builds the task of a script. The error is the text that a user would see.
 pub fn build(script: &str, shards: u32) -> Result<Arc<Task>, String> {
+    build_with(script, shards, None)
+}
+
+fn build_with(script: &str, shards: u32, locality: Option<&Name>) -> Result<Arc<Task>, String> {
     let compiled = compile(script)?;
     let facts = pipeline::Server {
         hostname: "host".into(),
@@ -92,7 +96,9 @@ pub fn build(script: &str, shards: u32) -> Result<Arc<Task>, String> {
         ..pipeline::Server::default()
     };
     let dbrps = vec![(DBRP.0.into(), DBRP.1.into())];
-    Task::build(TASK.into(), dbrps, compiled.graph, &facts, shards as usize).map(Arc::new)
+    let mut task = Task::build(TASK.into(), dbrps, compiled.graph, &facts, shards as usize)?;
+    task.set_locality(locality.cloned());
+    Ok(Arc::new(task))
 }
 
 /// The `[[httppost]]` endpoints of the configuration: `plain`, and `shaped` with all settings.
@@ -159,13 +165,22 @@ impl Server {
 
     /// Like [`Self::start`], with a memory limit for the task in each shard.
     pub fn start_bounded(script: &str, shards: u32, memory: Option<Limit>) -> Result<Server, String> {
-        let task = build(script, shards)?;
+        Ok(Server::start_task(script, build(script, shards)?, shards, memory))
+    }
+
+    /// Like [`Self::start`], with a tag that the placement prefers.
+    pub fn start_local(script: &str, shards: u32, locality: Option<&str>) -> Result<Server, String> {
+        let task = build_with(script, shards, locality.map(Name::from).as_ref())?;
+        Ok(Server::start_task(script, task, shards, None))
+    }
+
+    fn start_task(script: &str, task: Arc<Task>, shards: u32, memory: Option<Limit>) -> Server {
         let one = |number| {
             let mut shard = empty(number, shards).with_memory(memory);
             shard.start(task.clone(), script.as_bytes().into(), Restored::default());
             OneShard { shard, decoder: Decoder::new(), store: Store::default() }
         };
-        Ok(Server {
+        Server {
             script: script.to_owned(),
             shards: (0..shards).map(one).collect(),
             routes: Routes::new(task.clone(), shards),
@@ -179,7 +194,7 @@ impl Server {
             seen: Seen { before: vec![[0; 3]; task.names.len()], ..Seen::default() },
             task,
             memory,
-        })
+        }
     }
 
     pub fn task(&self) -> &Arc<Task> {
@@ -351,7 +366,7 @@ impl Server {
     /// Continues the task with another script.
     pub fn edit(&mut self, script: &str) -> Result<(), Error> {
         self.run_due(self.clock)?;
-        let task = build(script, self.shards.len() as u32).map_err(Error::Script)?;
+        let task = build_with(script, self.shards(), self.task.locality()).map_err(Error::Script)?;
         let kept = kept_nodes(&self.task, &task);
         let line = |(name, from): (&Name, &Option<usize>)| match from {
             Some(from) => format!("{name} was {}", self.task.names[*from]),
@@ -370,7 +385,8 @@ impl Server {
         if self.seen.last_shown.is_some() {
             return Ok(());
         }
-        let task = build(&self.script, self.shards.len() as u32).expect("it was built before");
+        let task =
+            build_with(&self.script, self.shards(), self.task.locality()).expect("it was built before");
         self.replace(task)
     }
 
@@ -422,7 +438,7 @@ impl Server {
     pub fn restart(&mut self) -> Result<(), Error> {
         self.seen.before = figures(&self.task, &self.seen.before);
         let count = self.shards.len() as u32;
-        let task = build(&self.script, count).expect("it was built before");
+        let task = build_with(&self.script, count, self.task.locality()).expect("it was built before");
         for (number, one) in self.shards.iter_mut().enumerate() {
             one.shard.save(&mut one.store);
             one.shard = empty(number as u32, count).with_memory(self.memory);

@@ -79,7 +79,7 @@ tables! {
         heartbeat_interval "heartbeat-interval": Duration = minutes(1), own, filled;
     }
 
-    /// Clustering for high availability. Unless enabled is true, only shards has an effect. Use the same
+    /// Clustering for high availability. Unless enabled is true, only shards and locality-tag apply. Use the same
     /// values on all members, except for the addresses and roles.
     Cluster {
         /// Runs this server as a member of a cluster, and opens the gossip and RPC ports.
@@ -102,6 +102,10 @@ tables! {
         /// existing number; a new directory then gets that of the cluster that it joins, 16 in a new cluster, or
         /// twice the number of cores (4 to 16) on a single server.
         shards "shards": i64 = 0, own;
+        /// The tag that identifies an agent. Tasks that group by it keep the series with one value in one shard,
+        /// which makes small writes cheaper. "auto" is "host" in a cluster with 16 or more shards, and otherwise
+        /// none (""). Applies to tasks that are enabled afterwards.
+        locality_tag "locality-tag": String = "auto", own;
         /// Replicas of each shard (1 to 9), or all members if there are fewer. The value of the bootstrapping
         /// member applies permanently. Below 5, a five-member cluster survives the loss of two only if no
         /// shard had most of its replicas on them.

@@ -63,6 +63,7 @@ pub(super) fn definition(task: &catalog::Task, functions: Functions) -> Definiti
         time_zone: String::new(),
         memory_max: None,
         functions,
+        locality: None,
     }
 }
 

@@ -7,9 +7,11 @@ use super::replica::GroupReplica;
 use crate::membership::WriteTarget;
 use catalog::{MemberStatus, ShardPlace};
 use cluster::MemberId;
+use cluster::raft::Status;
 use status::problems::format::{list, shard_list};
 use status::{ClusterError, Details, GroupView, Health, StopCheck};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A shard counts as available for this long after a report lists it, which covers a leader transfer and a lost probe.
@@ -42,29 +44,33 @@ pub(super) fn has_majority<'v>(
 
 impl Member {
     pub(super) fn report(&self) -> Report {
-        let replicas: Vec<_> = self.replicas.read().values().cloned().collect();
-        let shards = |test: &dyn Fn(&GroupReplica) -> bool| {
-            replicas.iter().filter(|replica| test(replica)).map(|replica| replica.shard).collect()
+        let with_status = |replica: &Arc<GroupReplica>| (replica.clone(), replica.group.status());
+        let replicas: Vec<_> = self.replicas.read().values().map(with_status).collect();
+        let shards = |test: &dyn Fn(&GroupReplica, &Status) -> bool| {
+            replicas
+                .iter()
+                .filter(|(replica, status)| test(replica, status))
+                .map(|(replica, _)| replica.shard)
+                .collect()
         };
         let relayed = |id| Some((id, self.carrier.via(id)?));
         let mut report = Report {
-            accepting: shards(&|replica| self.accepts_points(replica)),
-            catching_up: shards(&|replica| !replica.group.status().has_caught_up),
-            empty: shards(&|replica| replica.group.status().last_index.is_none()),
+            accepting: shards(&|replica, status| self.accepts_points(replica, status)),
+            catching_up: shards(&|_, status| !status.has_caught_up),
+            empty: shards(&|_, status| status.last_index.is_none()),
             disk_failure: self.disk_failure(),
             isolated: *self.isolated.borrow(),
             relays: self.probed_peers().into_iter().filter_map(relayed).collect(),
         };
         // A replica is closed for a while after a start or a reset, although its group counts on it.
         let is_closed = |(shard, place): &(u32, &ShardPlace)| {
-            place.voters.contains(&self.me()) && replicas.iter().all(|replica| replica.shard != *shard)
+            place.voters.contains(&self.me()) && replicas.iter().all(|(replica, _)| replica.shard != *shard)
         };
         report.catching_up.extend(self.catalog().places().filter(is_closed).map(|(shard, _)| shard));
         report
     }
 
-    fn accepts_points(&self, replica: &GroupReplica) -> bool {
-        let status = replica.group.status();
+    fn accepts_points(&self, replica: &GroupReplica, status: &Status) -> bool {
         let is_open =
             status.leads() && status.confirmed_leader().is_some() && replica.intake.accepts_points();
         let waiting = &mut self.observations.lock().waiting;

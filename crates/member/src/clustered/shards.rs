@@ -30,9 +30,9 @@ const DEBOUNCE_DELAY: Duration = Duration::from_millis(20);
 /// Timeout for a peer to confirm that this member has left a group.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum delay before followers learn of a commit. They can wait, because they only store the log. It exceeds the
-/// default commit window, so that the next batch carries the notice.
-const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(80);
+/// Maximum delay before followers learn of a commit. They can wait, because they only store the log. It spans
+/// several commit windows, so that the shard's next entry usually carries the notice.
+const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(250);
 
 /// Starts and removes replicas according to the catalog. The catalog may not show yet that this member is a voter, so a
 /// replica stays until its group confirms the removal.
