@@ -109,11 +109,11 @@ async def main(options: argparse.Namespace) -> None:
             responses.append((status, time.monotonic() - due))
 
     async with listening_webhook() as webhook, deployed(options) as deployment:
-        await deployment.define(scripts(webhook.url))
+        await deployment.define({name: script for name, script in scripts(webhook.url).items() if name not in options.without})
         await asyncio.sleep(WARM_UP_SECONDS)
         cpu_before = sum(deployment.cpu_seconds())
         await asyncio.gather(schedule(), *(send(deployment.connect(number)) for number in range(CONNECTIONS)))
-        expected = sum(map(len, level_changes.values()))
+        expected = 0 if "load" in options.without else sum(map(len, level_changes.values()))
         await deployment.wait_until(lambda: webhook.events >= expected, LATE_ALERT_SECONDS)
         cpu = sum(deployment.cpu_seconds()) - cpu_before
         peak_megabytes = deployment.memory_megabytes("VmHWM")
@@ -142,4 +142,5 @@ if __name__ == "__main__":
     parser = new_parser(__doc__)
     parser.add_argument("--writes-per-second", type=positive, default=200, help="default: %(default)s")
     parser.add_argument("--seconds", type=positive, default=30, help="default: %(default)s")
+    parser.add_argument("--without", nargs="+", choices=scripts(""), default=[], metavar="TASK", help="tasks to leave out")
     run(main(parser.parse_args()))

@@ -9,7 +9,6 @@ use model::{Entry, Series, SourceRun, Time};
 use parking_lot::{Mutex, MutexGuard};
 use pipeline::node::Answer;
 use shard::clock::Clock;
-use shard::definition::Run;
 use shard::directory::{Directory, SharedDirectory};
 use shard::entry::{Answered, Other, kind};
 use shard::recovery::Led;
@@ -51,8 +50,8 @@ pub struct Open {
     term: u64,
     /// Proposed writes by identity. A sender may retry one before it is committed.
     in_flight: BTreeMap<(u64, u64), Pending>,
-    /// The task runs recorded in the shard's log.
-    pub runs: BTreeMap<String, Run>,
+    /// The revisions of the runs in the shard's log, by task id.
+    pub runs: BTreeMap<String, u64>,
     /// The resets that were last logged for the tasks that run.
     pub resets: Arc<catalog::resets::Resets>,
     /// Set once the starts of all running tasks are logged. The tasks would miss earlier points.

@@ -142,7 +142,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
         for (id, wanted) in &changes.tasks {
             match (open.runs.get(&**id), wanted) {
                 (Some(_), None) => gone.push(id.to_string()),
-                (now, Some((run, task))) if now.is_none_or(|now| now.revision != run.revision) => {
+                (now, Some((run, task))) if now.is_none_or(|now| *now != run.revision) => {
                     missing.push((id, run, task));
                 }
                 _ => {}
@@ -151,7 +151,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
         (gone, missing)
     });
     let Some((gone, missing)) = differences else { return false };
-    let mut entries: Vec<(String, Option<Run>, TaskEntry)> =
+    let mut entries: Vec<(String, Option<u64>, TaskEntry)> =
         gone.into_iter().map(|id| (id.clone(), None, TaskEntry::Stop { task: id })).collect();
     let starts =
         join_all(missing.into_iter().map(|(id, run, task)| start(host, replica, id, run, task))).await;
@@ -162,7 +162,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     if logged.iter().all(|logged| matches!(logged, Ok(()) | Err(ProposeError::TooLarge { .. }))) {
         replica.intake.admit_points();
     }
-    for ((id, run, _), logged) in entries.into_iter().zip(logged) {
+    for ((id, revision, _), logged) in entries.into_iter().zip(logged) {
         if let Err(error) = logged {
             let shard = replica.shard;
             tracing::warn!(
@@ -174,8 +174,8 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
             all = false;
             continue;
         }
-        replica.intake.with(|open| match run {
-            Some(run) => open.runs.insert(id, run),
+        replica.intake.with(|open| match revision {
+            Some(revision) => open.runs.insert(id, revision),
             None => open.runs.remove(&id),
         });
     }
@@ -189,14 +189,14 @@ async fn start(
     id: &str,
     run: &Run,
     task: &Arc<Task>,
-) -> Option<(String, Option<Run>, TaskEntry)> {
+) -> Option<(String, Option<u64>, TaskEntry)> {
     let restored = restored(&host.catalog(), task);
     let sources = host.effects.read_sources(task).await.inspect_err(|why| {
         let shard = replica.shard;
         tracing::error!(shard, task = id, %why, "cannot start the task in this shard; retrying");
     });
     let entry = TaskEntry::Start { run: run.encode(), restored, sources: sources.ok()? };
-    Some((id.to_owned(), Some(run.clone()), entry))
+    Some((id.to_owned(), Some(run.revision), entry))
 }
 
 /// The firing alerts in the task's topics. The anonymous topic takes precedence over the named one.

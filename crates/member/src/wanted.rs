@@ -12,7 +12,7 @@ use tokio::sync::watch;
 const RECENT_MAX: usize = 1024;
 
 /// Tasks by id. `None` for one that should not run.
-pub type Wanted = BTreeMap<Name, Option<(Run, Arc<Task>)>>;
+pub type Wanted = BTreeMap<Name, Option<(Arc<Run>, Arc<Task>)>>;
 
 #[derive(Default)]
 pub struct Runs {
@@ -27,7 +27,7 @@ pub struct Runs {
 pub struct Known {
     /// The catalog's index.
     pub index: u64,
-    pub tasks: BTreeMap<Name, (Run, Arc<Task>)>,
+    pub tasks: BTreeMap<Name, (Arc<Run>, Arc<Task>)>,
     /// The number of changes so far.
     version: u64,
     /// The ids of the latest changes, the oldest first.
@@ -46,7 +46,7 @@ pub struct Changes {
 
 impl Known {
     /// Replaces or removes a task, and returns its previous run.
-    pub fn set(&mut self, id: Name, task: Option<(Run, Arc<Task>)>) -> Option<Run> {
+    pub fn set(&mut self, id: Name, task: Option<(Arc<Run>, Arc<Task>)>) -> Option<Arc<Run>> {
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }

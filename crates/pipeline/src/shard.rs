@@ -134,7 +134,7 @@ impl Shard {
         let due = |node: &usize| states[*node].as_ref().map_or(Time::MAX, |states| states.due());
         let timed: Vec<usize> = (0..states.len()).filter(|node| due(node) < Time::MAX).collect();
         self.due = timed.iter().map(due).fold(self.due, Time::min);
-        let mut seen = Vec::new();
+        let mut seen = Vec::with_capacity(task.operators.len());
         seen.resize_with(task.operators.len(), Seen::default);
         let (account, arrivals) = (Account::default(), Vec::new());
         self.saved.task_started(&task.id);

@@ -81,6 +81,7 @@ impl<S> States<S> {
 
     pub(crate) fn put_binding(&mut self, slot: usize, binding: Binding) {
         if self.bindings.len() <= slot {
+            self.bindings.reserve_exact(slot + 1 - self.bindings.len());
             self.bindings.resize_with(slot + 1, Binding::default);
         }
         self.bindings[slot] = binding;
@@ -195,6 +196,10 @@ impl<S: GroupState> States<S> {
     }
 
     fn grow(&mut self, at: usize) {
+        if self.values.is_empty() {
+            // Many tasks have a single group in a shard.
+            self.values.reserve_exact(at + 1);
+        }
         self.values.resize_with(at + 1, S::default);
         self.touched.resize(at / CHUNK + 1, 0);
         self.used.resize(at / CHUNK + 1, 0);

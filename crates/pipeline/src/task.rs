@@ -100,15 +100,16 @@ impl Task {
     pub fn build(
         id: Name,
         dbrps: Vec<(Name, Name)>,
-        graph: Graph,
+        mut graph: Graph,
         server: &Server,
         shards: usize,
     ) -> Result<Task, String> {
         let names: Vec<Name> = graph.names().into_iter().map(Name::from).collect();
         check_edges(&graph, &names)?;
+        graph.nodes.shrink_to_fit();
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
-        let (mut operators, mut needs) = (Vec::new(), Vec::new());
+        let (mut operators, mut needs) = (Vec::with_capacity(graph.nodes.len()), Vec::new());
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
                 operators.push(None);

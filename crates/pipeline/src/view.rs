@@ -19,11 +19,11 @@ pub const FILTER_FAILED: &str = "failed to evaluate WHERE expression";
 #[derive(Default)]
 pub struct Views {
     views: Slab<View>,
-    numbers: HashMap<Conditions, usize>,
+    numbers: HashMap<Arc<Conditions>, usize>,
 }
 
 /// Views with equal conditions select the same points.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(PartialEq, Eq, Hash)]
 struct Conditions {
     /// The placement of the tasks that use the view. Points that are in this shard only for the
     /// sake of other tasks are not in the view.
@@ -36,7 +36,7 @@ struct Conditions {
 
 /// The conditions of a view, and their cached results for each series.
 struct View {
-    conditions: Conditions,
+    conditions: Arc<Conditions>,
     /// The `where` of the `from`, when it has no state.
     filter: Option<Arc<Lambda>>,
     /// `filter` only requires values of tags.
@@ -127,8 +127,11 @@ impl Views {
         required: Option<&RequiredTags>,
     ) -> usize {
         let text = filter.map(|filter| format!("{filter} in {zone:?}"));
-        let conditions =
-            Conditions { placement: placement.clone(), filter: text, is_indexed: required.is_some() };
+        let conditions = Arc::new(Conditions {
+            placement: placement.clone(),
+            filter: text,
+            is_indexed: required.is_some(),
+        });
         let number = *self.numbers.entry(conditions.clone()).or_insert_with(|| {
             self.views.insert(View {
                 conditions,

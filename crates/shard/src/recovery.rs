@@ -59,8 +59,8 @@ pub struct Recovery {
 pub struct Led {
     pub directory: Directory,
     pub taken: Taken,
-    /// The runs of the tasks in the shard, by id.
-    pub runs: BTreeMap<String, Run>,
+    /// The revisions of the runs in the shard, by task id.
+    pub runs: BTreeMap<String, u64>,
     /// The clock of the last entry.
     pub clock: Time,
 }
@@ -241,7 +241,7 @@ impl Led {
                 TaskEntry::Start { run, .. } => {
                     let run = Run::decode(&run)?;
                     let id = Definition::decode(&run.definition)?.id;
-                    self.runs.insert(id.to_string(), run);
+                    self.runs.insert(id.to_string(), run.revision);
                 }
             },
             kind::TICK | kind::ANSWER => self.clock = Other::decode(proposal.kind, &proposal.bytes)?.clock(),

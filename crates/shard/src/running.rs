@@ -128,10 +128,10 @@ impl RunningShard {
         self.position.id.index
     }
 
-    /// The runs of the tasks in the shard, by id.
-    pub fn runs(&self) -> BTreeMap<String, Run> {
+    /// The revisions of the runs in the shard, by task id.
+    pub fn runs(&self) -> BTreeMap<String, u64> {
         let definitions = self.shard.definitions();
-        definitions.filter_map(|(id, run)| Some((id.to_string(), Run::decode(run).ok()?))).collect()
+        definitions.filter_map(|(id, run)| Some((id.to_string(), Run::decode_revision(run)?))).collect()
     }
 
     /// Sets a task aside, given by its key, that has ended the process so many times.

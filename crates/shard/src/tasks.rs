@@ -88,7 +88,7 @@ impl Tasks {
 
     /// Forgets the tasks of runs that have ended. If more than `count` remain, because a log was replayed, only the `wanted`
     /// ones stay.
-    pub fn forget(&self, ended: &[Run], count: usize, wanted: impl Fn(&Arc<Task>) -> bool) {
+    pub fn forget(&self, ended: &[Arc<Run>], count: usize, wanted: impl Fn(&Arc<Task>) -> bool) {
         let mut built = self.built.lock();
         for run in ended {
             built.remove(&run.encode());

@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::task::block_in_place;
 
+/// So many tasks are built on all cores, as at startup.
+const PARALLEL_MIN: usize = 100;
+
 /// Builds the changed tasks whenever the catalog changes.
 pub async fn follow(host: Arc<Host>) {
     let mut defined = host.replicated.defined.subscribe();
@@ -53,16 +56,30 @@ impl Host {
 
     /// Builds the current runs of these tasks. Adds those that fail to `unbuilt`.
     fn build(&self, ids: BTreeSet<Name>, unbuilt: &mut BTreeSet<Name>) -> Wanted {
-        let runs: Vec<_> = {
+        let runs: Vec<Option<Run>> = {
             let catalog = self.catalog();
-            ids.iter().map(|id| catalog.run(id).cloned()).collect()
+            let of = |run: &catalog::Run| Run {
+                revision: run.revision,
+                since: run.since,
+                definition: run.definition.to_vec(),
+            };
+            ids.iter().map(|id| catalog.run(id).map(of)).collect()
         };
-        let build = |(id, run): (Name, Option<catalog::Run>)| {
-            let task = run.and_then(|catalog::Run { revision, since, definition }| {
-                let run = Run { revision, since, definition: definition.to_vec() };
+        if runs.len() >= PARALLEL_MIN {
+            // Fills the cache of built tasks.
+            std::thread::scope(|scope| {
+                for part in runs.chunks(runs.len().div_ceil(self.workers.len())) {
+                    scope.spawn(|| {
+                        part.iter().flatten().for_each(|run| drop(self.recovery.tasks.build(&run.encode())))
+                    });
+                }
+            });
+        }
+        let build = |(id, run): (Name, Option<Run>)| {
+            let task = run.and_then(|run| {
                 let task = self.recovery.tasks.build_or_log(&run.encode());
                 unbuilt.extend(task.is_none().then(|| id.clone()));
-                Some((run, task?))
+                Some((Arc::new(run), task?))
             });
             (id, task)
         };
@@ -77,11 +94,11 @@ impl Host {
             }
         }
         let mut known = self.runs.known.lock();
-        let replace = |(id, task): (Name, Option<(Run, _)>)| {
+        let replace = |(id, task): (Name, Option<(Arc<Run>, _)>)| {
             let revision = task.as_ref().map(|(run, _)| run.revision);
             known.set(id, task).filter(|before| Some(before.revision) != revision)
         };
-        let ended: Vec<Run> = tasks.into_iter().filter_map(replace).collect();
+        let ended: Vec<Arc<Run>> = tasks.into_iter().filter_map(replace).collect();
         self.recovery.tasks.forget(&ended, known.tasks.len(), |task| {
             known.tasks.get(&task.id).is_some_and(|(_, wanted)| Arc::ptr_eq(wanted, task))
         });
