@@ -40,6 +40,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The cluster version from which all members read [`Definition::locality`].
 const LOCALITY_VERSION: u32 = 3;
 
+const RAISE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
 impl Engine {
     /// Starts and stops tasks to match their status: the last process may have died between the two changes. Continues in the
     /// background if this member has not caught up yet.
@@ -211,7 +213,7 @@ impl Engine {
         definition.locality = match (&before, self.host.router.task(&definition.id)) {
             (Before::Defined(before), _) => before.locality().cloned(),
             (Before::Same, Some(running)) => running.locality().cloned(),
-            _ => self.locality(),
+            _ => self.locality().await,
         };
         let built = self.compile(|| self.host.recovery.tasks.prepare(&definition)).await;
         let built = built.map_err(not_started)?;
@@ -231,7 +233,7 @@ impl Engine {
     }
 
     /// The tag that the placement of a new run prefers.
-    fn locality(&self) -> Option<model::Name> {
+    async fn locality(&self) -> Option<model::Name> {
         let options = &self.host.options;
         let tag = match options.locality_tag.as_str() {
             // Clusters with fewer shards may have been sized for an even spread.
@@ -239,6 +241,9 @@ impl Engine {
             "auto" | "" => return None,
             tag => tag,
         };
+        // A new cluster starts at an earlier version, and raises it at once.
+        let _ =
+            tokio::time::timeout(RAISE_TIMEOUT, member::version::raised(&self.host, &*self.membership)).await;
         (self.catalog().version() >= LOCALITY_VERSION).then(|| tag.into())
     }
 

@@ -168,7 +168,8 @@ impl Jobs {
         if replay.status == JobStatus::Running {
             return self.execute_on(replay.member, Order::DeleteReplay { replay: replay.id.clone() }).await;
         }
-        self.engine.propose(Command::DeleteReplay { id: replay.id.clone() }).await.map(drop)
+        // Its job may still be ending, and keep the id.
+        self.delete_own_replay(&replay.id).await.map(drop)
     }
 
     pub(crate) async fn delete_own_replay(&self, id: &Name) -> Result<u64, TaskError> {

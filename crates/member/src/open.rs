@@ -87,12 +87,9 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         Arc::new(ReplicatedState::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
     let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::cluster)).transpose()?;
     let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
-    shard_count::finish_change(
-        &state,
-        me,
-        options.shards,
-        &tasks(&options, &replicated, &configuration, Vec::new()),
-    )?;
+    let for_resharding = tasks(&options, &replicated, &configuration, Vec::new());
+    shard_count::finish_change(&state, me, options.shards, (&for_resharding, settings(&options).lifetimes))?;
+    drop(for_resharding);
     let recovery = Arc::new(Recovery {
         settings: settings(&options),
         log,

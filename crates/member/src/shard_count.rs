@@ -47,7 +47,12 @@ pub fn change(state: &State, (from, to): (u32, u32), index: u64) -> store::Resul
 }
 
 /// Completes a [`change`] to `to` shards, if there is one, in one atomic write.
-pub(crate) fn finish_change(state: &State, me: MemberId, to: u32, tasks: &Tasks) -> Result<(), Error> {
+pub(crate) fn finish_change(
+    state: &State,
+    me: MemberId,
+    to: u32,
+    tasks: (&Tasks, pipeline::Lifetimes),
+) -> Result<(), Error> {
     let Some(bytes) = state.get(Family::Checkpoints, RESHARD)? else { return Ok(()) };
     let from = bytes.first_chunk().map_or(0, |from| u32::from_be_bytes(*from));
     let index = bytes.last_chunk().map_or(0, |index| u64::from_be_bytes(*index));

@@ -18,6 +18,13 @@ pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
     ClusterVersion { current, supported: SUPPORTED, members: membership.member_versions() }
 }
 
+/// Waits until the cluster has the newest version that its members support.
+pub async fn raised(host: &Host, membership: &dyn Membership) {
+    while Some(current(host, membership)).is_some_and(|seen| seen.attainable() > seen.current) {
+        limits::pulse(POLL_INTERVAL).await;
+    }
+}
+
 /// Runs until the cluster has the newest version of this build. Every member proposes, since the command is idempotent.
 pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
     while let Some(seen) = Some(current(&host, &*membership)).filter(|seen| seen.current < SUPPORTED) {

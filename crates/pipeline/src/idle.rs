@@ -68,6 +68,13 @@ impl Idle {
         }
     }
 
+    /// Takes over when a group was last seen in another shard, unless `to` was seen later and is not new.
+    pub fn copy(&mut self, (other, group): (&Idle, u32), to: u32, is_new: bool) {
+        let seen = other.seen.get(group as usize).copied().unwrap_or(self.now);
+        let own = &mut self.seen[to as usize];
+        *own = if is_new { seen } else { seen.max(*own) };
+    }
+
     /// The groups below `end` that were not seen at `time` or after it.
     pub fn not_seen_since(&mut self, time: Time, end: u32) -> impl Iterator<Item = u32> {
         self.cover(end);

@@ -365,8 +365,7 @@ impl<N: Node> AnyNode for N {
                 return only.save_all();
             }
             Some(only) => only.set_due(states.due()),
-            // The first tick of each new shard finds what is due.
-            None => {}
+            None => to.each(|target| target.wake_by(states.due())),
         }
         Node::reshard(self, states, &mut to);
     }

@@ -1,24 +1,21 @@
-//! Moves the state of tasks to another number of shards. The placement of a task uses only tags that its stateful nodes group
-//! by, so the tags of a group decide its new shard.
+//! The new shards of a node's state, when their number changes. The placement of a task uses only tags that its stateful nodes
+//! group by, so the tags of a group decide its shard.
 
 use crate::group::GroupTable;
-use crate::shard::Shard;
+use crate::partition::Placement;
 use crate::state::{AnyStates, GroupState, States};
-use crate::task::Task;
-use model::{Name, TagSet, Time};
+use model::TagSet;
 use std::any::Any;
 use std::marker::PhantomData;
 
 /// One node in each of the new shards.
 pub struct AnyTargets<'a> {
-    shards: &'a mut [Shard],
-    task: &'a Task,
-    /// The task's slot in each shard.
-    slots: &'a [usize],
-    node: usize,
+    /// By shard: the node's states, and the groups of its input.
+    pub(crate) shards: Vec<(&'a mut dyn AnyStates, &'a mut GroupTable)>,
+    pub(crate) placement: &'a Placement,
     /// The groups of the node's input in the old shard.
-    groups: &'a GroupTable,
-    old_shard: u32,
+    pub(crate) groups: &'a GroupTable,
+    pub(crate) old_shard: u32,
 }
 
 /// The states of one node in each of the new shards.
@@ -33,17 +30,17 @@ impl<'a> AnyTargets<'a> {
 impl<S: GroupState> Targets<'_, S> {
     /// Those of the shard that gets the points with these tags.
     pub fn of(&mut self, tags: &TagSet) -> &mut States<S> {
-        self.at(self.shard_of(tags))
+        self.at(self.0.placement.shard(tags, self.count()))
     }
 
     /// Those of one shard, for state that may be in any.
     pub fn any(&mut self) -> &mut States<S> {
-        self.at(heir(self.0.task, self.0.old_shard, self.0.shards.len() as u32) as usize)
+        self.at(heir(self.0.placement, self.0.old_shard, self.count()))
     }
 
     /// Visits the states of all shards.
     pub fn each(&mut self, mut visit: impl FnMut(&mut States<S>)) {
-        (0..self.0.shards.len()).for_each(|shard| visit(self.at(shard)));
+        (0..self.count()).for_each(|shard| visit(self.at(shard)));
     }
 
     /// Moves the state of each group to its shard. `put` gets the new place and the state.
@@ -52,70 +49,33 @@ impl<S: GroupState> Targets<'_, S> {
         // Some nodes use the state of group 0 even if there is no such group.
         for number in from.used().into_iter().filter(|number| groups.contains(*number)) {
             let group = groups.get(number);
-            let at = self.shard_of(&group.tags);
-            let shard = &mut self.0.shards[at];
-            let space = shard.tasks[self.0.slots[at]].spaces[self.0.node].0;
-            let moved = shard.spaces[space].intern(group);
-            put(self.at(at).get(moved), std::mem::take(from.get(number)));
+            let shard = self.0.placement.shard(&group.tags, self.count());
+            let table = &mut *self.0.shards[shard as usize].1;
+            let is_new = table.find(&group).is_none();
+            let moved = table.intern(group);
+            if let (Some(idle), Some(before)) = (&mut table.idle, &groups.idle) {
+                idle.copy((before, number), moved, is_new);
+            }
+            put(self.at(shard).get(moved), std::mem::take(from.get(number)));
         }
     }
 
     /// Those of the shard that gets all points of the task, if there is one.
     pub(crate) fn only(&mut self) -> Option<&mut States<S>> {
-        let shard = self.0.task.placement.fixed_shard(self.0.shards.len() as u32)?;
-        Some(self.at(shard as usize))
+        Some(self.at(self.0.placement.fixed_shard(self.count())?))
     }
 
-    fn shard_of(&self, tags: &TagSet) -> usize {
-        self.0.task.placement.shard(tags, self.0.shards.len() as u32) as usize
+    fn count(&self) -> u32 {
+        self.0.shards.len() as u32
     }
 
-    fn at(&mut self, shard: usize) -> &mut States<S> {
-        let running = &mut self.0.shards[shard].tasks[self.0.slots[shard]];
-        let states: &mut dyn AnyStates =
-            running.states[self.0.node].as_deref_mut().expect("it is an operator");
-        (states as &mut dyn Any).downcast_mut().expect("all shards run the same task")
+    fn at(&mut self, shard: u32) -> &mut States<S> {
+        let states: &mut dyn Any = self.0.shards[shard as usize].0;
+        states.downcast_mut().expect("all shards run the same task")
     }
 }
 
 /// The new shard, of `shards`, that continues the calls that a task has made in an old one.
-pub fn heir(task: &Task, old_shard: u32, shards: u32) -> u32 {
-    task.placement.fixed_shard(shards).unwrap_or(old_shard % shards)
-}
-
-impl Shard {
-    /// Moves all tasks into `shards`, which must be saved and loaded before they run. Groups count as seen at `clock`.
-    ///
-    /// Returns the tasks whose state was dropped, because an earlier call has moved another run of them.
-    pub fn move_into(mut self, shards: &mut [Shard], clock: Time) -> Vec<Name> {
-        self.free_series();
-        let mut dropped = Vec::new();
-        for running in self.tasks.iter_mut() {
-            let task = &running.task;
-            match shards[0].definition(&task.id) {
-                Some(definition) if *definition != *running.definition => {
-                    dropped.push(task.id.clone());
-                    continue;
-                }
-                Some(_) => {}
-                None => shards.iter_mut().for_each(|shard| {
-                    shard.start(task.clone(), running.definition.clone(), running.restored.clone());
-                    let idle = shard.spaces.iter_mut().filter_map(|space| space.idle.as_mut());
-                    idle.for_each(|idle| idle.set_now(clock));
-                }),
-            }
-            if task.placement.fixed_shard(self.shards).is_some_and(|home| home != self.number) {
-                continue;
-            }
-            let slots: Vec<usize> = shards.iter().filter_map(|shard| shard.position(&task.id)).collect();
-            for (node, (operator, states)) in task.operators.iter().zip(&mut running.states).enumerate() {
-                let (Some(operator), Some(states)) = (operator, states) else { continue };
-                let groups = &self.spaces[running.spaces[node].0];
-                let targets =
-                    AnyTargets { shards, task, slots: &slots, node, groups, old_shard: self.number };
-                operator.node.reshard(&mut **states, targets);
-            }
-        }
-        dropped
-    }
+pub fn heir(placement: &Placement, old_shard: u32, shards: u32) -> u32 {
+    placement.fixed_shard(shards).unwrap_or(old_shard % shards)
 }

@@ -4,6 +4,7 @@
 pub mod checkpoint;
 mod feed;
 mod lifetime;
+mod moving;
 mod series;
 mod tasks;
 mod walk;

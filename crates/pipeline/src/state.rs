@@ -225,6 +225,9 @@ pub trait AnyStates: Any + Send {
     fn is_used(&self, group: u32) -> bool;
 
     fn due(&self) -> Time;
+
+    /// Cancels the next tick, also in the next save.
+    fn cancel_tick(&mut self);
 }
 
 impl<S: GroupState> AnyStates for States<S> {
@@ -309,6 +312,10 @@ impl<S: GroupState> AnyStates for States<S> {
 
     fn due(&self) -> Time {
         self.due
+    }
+
+    fn cancel_tick(&mut self) {
+        (self.due, self.due_saved) = (Time::MAX, None);
     }
 }
 

@@ -11,7 +11,7 @@ use model::{Identity, Name, Time};
 use pipeline::checkpoint::SavedTask;
 use pipeline::node::{Call, Write};
 use pipeline::reshard::heir;
-use pipeline::{Shard, Task};
+use pipeline::{Lifetimes, Shard, Task};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use store::{Batch, Family, State};
@@ -30,11 +30,11 @@ struct Unfinished {
 /// not precede any old one.
 pub fn reshard(
     state: &State,
-    tasks: &Tasks,
+    (tasks, lifetimes): (&Tasks, Lifetimes),
     (from, to): (u32, u32),
     position: &Position,
 ) -> Result<Batch, Error> {
-    let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None);
+    let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None).with_lifetimes(lifetimes);
     let (mut batch, mut unfinished, mut clock) = (Batch::new(), Unfinished::default(), 0);
     for number in 0..from {
         let saved = SavedShard::new(state, number).value(CLOCK)?.and_then(|bytes| bytes.try_into().ok());
@@ -85,7 +85,7 @@ impl Unfinished {
     fn calls(&mut self, shards: u32, index: u64) -> Result<BTreeMap<u32, Asked>, Error> {
         let mut moved: BTreeMap<u32, Asked> = BTreeMap::new();
         for (sequence, (task, mut call)) in (0..).zip(self.calls.drain(..)) {
-            let shard = heir(&task, call.identity.shard, shards);
+            let shard = heir(&task.placement, call.identity.shard, shards);
             call.identity = match task.placement.fixed_shard(shards) {
                 Some(_) => Identity { shard, ..call.identity },
                 None => Identity { shard, index, sequence },
@@ -93,7 +93,7 @@ impl Unfinished {
             let asked = moved.entry(shard).or_default();
             if asked.has(&call) {
                 return Err(format!(
-                    "a request of task {} conflicts with another: take a new backup",
+                    "a request of task {} conflicts with another: restore again into an empty directory, with another number of shards",
                     task.id
                 )
                 .into());

@@ -413,12 +413,12 @@ impl Server {
         Restored(task.alerts.iter().map(of_alert).collect())
     }
 
-    /// Moves the state to another number of shards, unless a call is unanswered.
+    /// Moves the state to another number of shards, unless a call is unanswered or the case counts on one shard's buffer.
     pub fn reshard(&mut self, count: u32) -> Result<(), Error> {
-        if !self.seen.unanswered.is_empty() {
+        self.run_due(self.clock)?;
+        if !self.seen.unanswered.is_empty() || self.script.contains(".buffer(") {
             return Ok(());
         }
-        self.run_due(self.clock)?;
         let mut moved: Vec<Shard> = (0..count).map(|number| empty(number, count)).collect();
         for one in self.shards.drain(..) {
             assert!(one.shard.move_into(&mut moved, self.clock).is_empty(), "all shards have the same run");

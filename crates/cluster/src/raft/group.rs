@@ -248,9 +248,12 @@ impl Group {
                 Ok(Ok(written)) => Ok((from_log_id(written.log_id), written.data.0)),
                 Ok(Err(error)) => Err(write_failed(error)),
                 Err(_) => {
-                    // openraft has stopped. The entries that it had queued may have reached others.
+                    // openraft has stopped, and the entries that it had queued may have reached others. Or it had no
+                    // room for a proposal that was held.
                     let fault = group.upgrade().and_then(|inner| inner.fault.text());
-                    Err(ProposeError::Unknown(fault.unwrap_or_else(|| "the group has stopped".to_owned())))
+                    Err(ProposeError::Unknown(
+                        fault.unwrap_or_else(|| "the group has stopped or is overloaded".to_owned()),
+                    ))
                 }
             }
         }

@@ -40,7 +40,7 @@ impl Story {
         });
     }
 
-    /// Has a member's shards merge their append requests for a while, as at the end of a commit window.
+    /// Has a member's shards hold their proposals for a while, as at the end of a commit window.
     pub fn expect_burst(&mut self) {
         let Some(client) = self.client() else { return };
         let (now, length) = (Instant::now(), Duration::from_millis(self.chance.below(200)));

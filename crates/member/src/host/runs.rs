@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::task::block_in_place;
 
-/// So many tasks are built on all cores, as at startup.
+/// Minimum number of changed tasks for a parallel build.
 const PARALLEL_MIN: usize = 100;
 
 /// Builds the changed tasks whenever the catalog changes.
@@ -25,7 +25,8 @@ pub async fn follow(host: Arc<Host>) {
 }
 
 impl Host {
-    /// Waits until the router has the tasks as of the catalog's entry `index`. Returns the index that `routed` has reached.
+    /// Waits until the router has the tasks as of the catalog's entry `index`. Returns an index with the same tasks,
+    /// which `routed` has reached.
     pub async fn wait_routed(&self, index: u64) -> u64 {
         self.replicated.wait_applied(index).await;
         let index = index.min(*self.replicated.defined.borrow());

@@ -7,6 +7,7 @@ use crate::group::GroupBy;
 use crate::node::needs::{Need, Source};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
+use crate::reshard::Targets;
 use crate::rowwise::{Predicate, compile_lambda};
 use crate::state::States;
 use crate::view::{FILTER_FAILED, groups_of};
@@ -176,6 +177,13 @@ impl Node for Operator {
             (run.groups, run.groups_end) = (groups, end);
         }
         if run.rows.is_empty() { Message::None } else { Message::Stream(run) }
+    }
+
+    /// The filter has one state for all points.
+    fn reshard(&self, states: &mut States<lambda::State>, to: &mut Targets<'_, lambda::State>) {
+        if let Some(state) = states.peek(0) {
+            to.any().get(0).clone_from(state);
+        }
     }
 }
 

@@ -316,7 +316,9 @@ impl Node for WithCode {
         let pending = states.get(0);
         pending.give_up(Time::MAX);
         while let Some((code, what)) = pending.pop() {
-            to.of(&what.tags()).get(0).push_answered(code, what);
+            let states = to.of(&what.tags());
+            states.get(0).push_answered(code, what);
+            states.wake_by(Time::MIN);
         }
     }
 

@@ -46,8 +46,11 @@ impl Departed {
         }
     }
 
+    /// Of two levels, one may be an outdated copy. The lower one may repeat an alert, but suppresses none.
     pub fn copy_levels(&mut self, from: &Departed) {
-        self.groups.extend(from.groups.iter().map(|(group, known)| (group.clone(), *known)));
+        for (group, known) in &from.groups {
+            self.groups.entry(group.clone()).and_modify(|own| *own = (*own).min(*known)).or_insert(*known);
+        }
     }
 
     pub fn take_holding(&mut self, from: &mut Departed) {

@@ -154,7 +154,8 @@ impl Node for Operator {
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
-        if let Some(mut departed) = states.peek(0).is_some().then(|| states.get(0).departed.take()).flatten()
+        if states.peek(0).is_some()
+            && let Some(mut departed) = states.get(0).departed.take()
         {
             // A group's id does not tell its shard.
             to.each(|states| departed_of(states).copy_levels(&departed));
