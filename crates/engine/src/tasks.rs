@@ -40,7 +40,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The cluster version from which all members read [`Definition::locality`].
 const LOCALITY_VERSION: u32 = 3;
 
-const RAISE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+const RAISE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Engine {
     /// Starts and stops tasks to match their status: the last process may have died between the two changes. Continues in the

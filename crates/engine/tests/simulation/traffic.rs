@@ -23,7 +23,7 @@ const SCRIPT: &str = "stream|from().measurement('cpu').groupBy('host', 'cpu')|al
 fn tune(options: &mut Options) {
     let cluster = options.cluster.as_mut().expect("a cluster");
     cluster.raft = cluster::raft::Timing::default();
-    options.shards = (cluster.bootstrap_expect as u32).max(6);
+    options.shards = (cluster.bootstrap_expect as u32).max(16);
 }
 
 async fn write_for_a_while(story: &Story) {
