@@ -335,7 +335,7 @@ fn checks_of_values() {
                 "cluster.shared-secret: must be set: use 32 random characters or more, the same on all members; kapacitorctl secret prints some",
             ],
         ),
-        ("[cluster]\nshards=-1", &["cluster.shards: must be from 0 to 4096"]),
+        ("[cluster]\nshards=-1", &["cluster.shards: must be from 0 to 1024"]),
         (
             "[tls]\nmin-version='ssl3'",
             &[

@@ -15,7 +15,7 @@ const LEVELS: [&str; 5] = ["DEBUG", "INFO", "WARN", "ERROR", "OFF"];
 const TLS_VERSIONS: [&str; 9] = ["", "TLS1.0", "1.0", "TLS1.1", "1.1", "TLS1.2", "1.2", "TLS1.3", "1.3"];
 
 /// Most shards a cluster may have: each is a Raft group.
-const SHARDS_MAX: i64 = 4096;
+const SHARDS_MAX: i64 = 1024;
 
 pub(super) fn check(config: &Config, checks: &mut Checks) {
     checks.filled("hostname", &config.hostname);

@@ -53,10 +53,12 @@ impl Member {
                 .map(|(replica, _)| replica.shard)
                 .collect()
         };
+        // A leader accepts no points until its catalog is up to date.
+        let is_current = *self.current.borrow();
         let relayed = |id| Some((id, self.carrier.via(id)?));
         let mut report = Report {
             accepting: shards(&|replica, status| self.accepts_points(replica, status)),
-            catching_up: shards(&|_, status| !status.has_caught_up),
+            catching_up: shards(&|_, status| !status.has_caught_up || !is_current),
             empty: shards(&|_, status| status.last_index.is_none()),
             disk_failure: self.disk_failure(),
             isolated: *self.isolated.borrow(),
@@ -104,6 +106,13 @@ impl Member {
     /// False if the member has reported that it should not lead.
     pub(super) fn is_fit_to_lead(&self, id: MemberId) -> bool {
         self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
+    }
+
+    /// Whether the member has reported that it could serve the shard at once. Older builds send no reports.
+    pub(super) fn is_ready_to_lead(&self, id: MemberId, shard: u32) -> bool {
+        let is_ready = |report: &Report| report.is_fit_to_lead() && !report.catching_up.contains(&shard);
+        let reported = self.observations.lock().reports.get(&id).map(is_ready);
+        reported.unwrap_or_else(|| !self.probed_peers().contains(&id))
     }
 
     /// The members that have reported that they cannot write.

@@ -277,7 +277,7 @@ async fn transfer_to_preferred(
     let place: Option<ShardPlace> = member.catalog().place(replica.shard).cloned();
     let Some(next) = place.map(|place| place.leader).filter(|next| *next != member.me()) else { return };
     let ready = status.voters.contains(&next) && member.status_of(next) == Some(MemberStatus::Alive);
-    if !ready || !member.is_seen(next) || !member.is_fit_to_lead(next) {
+    if !ready || !member.is_seen(next) || !member.is_ready_to_lead(next, replica.shard) {
         return;
     }
     state.transferred_at = Some(Instant::now());

@@ -34,7 +34,7 @@ pub struct GetReport;
 pub struct Report {
     /// The shards that it leads and commits points for.
     pub accepting: Vec<u32>,
-    /// Its replicas of these shards have not caught up since it started.
+    /// Its replicas of these shards have not caught up since it started, or its catalog is not up to date.
     pub catching_up: Vec<u32>,
     /// Its replicas of these shards have no log, and do not vote until a leader has filled them.
     pub empty: Vec<u32>,
