@@ -34,6 +34,18 @@ fn entries(samples: &mut Samples) {
     samples.generated("task entry", TaskEntry::encode, TaskEntry::decode);
     samples.generated("task run", Run::encode, Run::decode);
     samples.generated("task definition", Definition::encode, Definition::decode);
+    let local = Definition {
+        id: "T".into(),
+        dbrps: Vec::new(),
+        script: "stream".to_owned(),
+        vars: Default::default(),
+        deadman: Default::default(),
+        time_zone: String::new(),
+        memory_max: None,
+        functions: Default::default(),
+        locality: Some("host".into()),
+    };
+    samples.example("task definition with a locality tag", &local, Definition::encode, Definition::decode);
     samples.generated(
         "tick entry",
         |tick: &Tick| Other::Tick(tick.clone()).encode(),

@@ -103,8 +103,8 @@ tables! {
         /// twice the number of cores (4 to 16) on a single server.
         shards "shards": i64 = 0, own;
         /// The tag that identifies an agent. Tasks that group by it keep the series with one value in one shard,
-        /// which makes small writes cheaper. "auto" is "host" in a cluster with 16 or more shards, and otherwise
-        /// none (""). Applies to tasks that are enabled afterwards.
+        /// which makes small writes cheaper. "auto" is "host" in a cluster with 16 or more shards if shards is 0,
+        /// and otherwise none (""). Applies to tasks that are enabled afterwards.
         locality_tag "locality-tag": String = "auto", own;
         /// Replicas of each shard (1 to 9), or all members if there are fewer. The value of the bootstrapping
         /// member applies permanently. Below 5, a five-member cluster survives the loss of two only if no

@@ -18,6 +18,7 @@ use crate::args::{Args, Duration, Refused};
 use crate::node::needs::{AlertTopics, InlineHandler, Need};
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
+use crate::rowwise::compile_lambda;
 use crate::stats::NodeStats;
 use handlers::{Inline, InlineKind, Receiver};
 use inhibiting::Inhibiting;
@@ -283,8 +284,15 @@ impl Definition for Alert {
         self.marks.tags()
     }
 
+    /// An alert keeps its levels when a threshold changes. Those in its topics may lack its latest events.
     fn shapes_state(&self, property: &str) -> bool {
-        !matches!(property, "message" | "details")
+        match evaluation::NAMES.iter().position(|name| *name == property) {
+            Some(slot) => {
+                let mut rule = self.levels.iter().chain(&self.resets).nth(slot).into_iter().flatten();
+                rule.any(|rule| compile_lambda(rule, property).is_ok_and(|rule| rule.is_stateful()))
+            }
+            None => !matches!(property, "message" | "details" | "stateChangesOnly"),
+        }
     }
 
     /// The catalog knows by the node's name which alerts its groups inhibit.

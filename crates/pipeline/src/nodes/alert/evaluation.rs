@@ -26,7 +26,7 @@ struct Rule {
 }
 
 /// Names of the expressions in scripts.
-const NAMES: [&str; SLOTS] = ["info", "warn", "crit", "infoReset", "warnReset", "critReset"];
+pub(super) const NAMES: [&str; SLOTS] = ["info", "warn", "crit", "infoReset", "warnReset", "critReset"];
 
 impl Rules {
     /// Compiles the expressions. One that leaves a level counts only if another one enters it.
