@@ -13,7 +13,8 @@ use crate::printable::{self, Lines};
 use crate::shapes::Changed;
 
 pub use routes::{
-    FLUX_PAGE, FLUX_TASKS, task_path, template_path, topic_handler_path, topic_handlers_path, topic_path,
+    FLUX_PAGE, FLUX_TASKS, routes_path, table_path, task_path, template_path, topic_handler_path,
+    topic_handlers_path, topic_path,
 };
 
 pub const BASE: &str = "/kapacitor/v1";

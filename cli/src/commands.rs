@@ -14,12 +14,14 @@ mod flux;
 mod help;
 mod jobs;
 mod level;
+mod library;
 mod list;
 mod lsp;
 mod record;
 mod replay;
 mod replay_live;
 mod resolve;
+mod routes;
 mod run;
 mod service_tests;
 mod show;
@@ -29,6 +31,7 @@ mod show_topic_handler;
 mod silence;
 mod stats;
 mod switch;
+mod table;
 mod test;
 mod vars;
 pub(crate) mod version;
@@ -53,6 +56,9 @@ pub const COMMANDS: &[Command] = &[
     define::DEFINE,
     define_template::DEFINE_TEMPLATE,
     define_topic_handler::DEFINE_TOPIC_HANDLER,
+    library::LIBRARY,
+    routes::ROUTES,
+    table::TABLE,
     apply::APPLY,
     apply::DIFF,
     export::EXPORT,

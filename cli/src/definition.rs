@@ -1,4 +1,4 @@
-//! Templates, tasks, handlers and Flux tasks in one form, whether they come from a file or from a server. Two of them are the same
+//! Templates, tasks, handlers, Flux tasks and the routing tree in one form, whether they come from a file or from a server. Two of them are the same
 //! when their texts are.
 
 pub mod files;
@@ -11,10 +11,9 @@ use api_types::Dbrp;
 use config::load_dir::{self, File, Kind};
 use config::task_file::KEYS as TASK_KEYS;
 use handler::definition::KEYS as HANDLER_KEYS;
+use routing::secrets::{self, HIDDEN};
 use serde_json::{Map, Value, json};
-
-/// Stands in answers of the server for secret options.
-const HIDDEN: &str = "(hidden)";
+use std::path::Path;
 
 pub struct Definition {
     pub kind: Kind,
@@ -43,6 +42,10 @@ impl Definition {
                 }
                 (file.stem.clone(), Map::from_iter([("script".to_owned(), json!(file.text))]))
             }
+            (Kind::Routes, _) => {
+                let document = handler::receivers::read(&file.text, Path::new(&file.path), warnings)?;
+                (server::TREE.to_owned(), document.as_object().cloned().unwrap_or_default())
+            }
             (Kind::Handler, _) => read_handler(&file.text, warnings)?,
             (Kind::Flux, _) | (_, load_dir::Format::Flux) => {
                 let options = ::flux::Options::read(&file.text);
@@ -66,7 +69,9 @@ impl Definition {
 
     /// Empty members of the request count as missing.
     fn new(kind: Kind, id: String, path: String, mut request: Map<String, Value>) -> Definition {
-        request.retain(|_, value| ![json!(null), json!(""), json!([]), json!({})].contains(value));
+        request.retain(|_, value| {
+            kind == Kind::Routes || ![json!(null), json!(""), json!([]), json!({})].contains(value)
+        });
         Definition { kind, id, path, text: text(kind, &request), request, failure: String::new() }
     }
 
@@ -159,6 +164,7 @@ fn text(kind: Kind, request: &Map<String, Value>) -> String {
             yaml(&["template-id", "script", "dbrps", "vars"], &task)
         }
         Kind::Handler => yaml(&HANDLER_KEYS, request),
+        Kind::Routes => write_yaml(&secrets::hidden(&Value::Object(request.clone()))),
         Kind::Flux => {
             let script = request.get("flux").and_then(Value::as_str).unwrap_or_default();
             format!("{}\n", script.trim_end())

@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
 /// whose flags it shares.
-const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert timeline catalog files certificates http-client influx scaler config handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog console api-types api testkit kapacitor-db cli node";
+const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing timeline catalog files certificates http-client influx scaler config handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog console api-types api testkit kapacitor-db cli node";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 8] = [
@@ -22,7 +22,7 @@ const OWNED: [(&str, &str); 8] = [
 ];
 
 /// Crates whose answers depend on nothing but what they are given.
-const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert timeline catalog ide console";
+const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert routing timeline catalog ide console";
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
 /// time zone of the system.

@@ -126,6 +126,21 @@ impl Client {
         self.answer(self.http.request(Method::DELETE, self.url(path))).map(|_| ())
     }
 
+    /// Replaces the routing tree, or only has it checked. Returns whether it differs from the current one.
+    pub fn set_routes(&self, config: &Value, is_dry_run: bool) -> Result<bool, ClientError> {
+        let body = json!({ "config": config, "dry-run": is_dry_run });
+        Ok(self.ask(Method::PUT, &routes_path(), &body)?["changed"] == true)
+    }
+
+    /// Merges rows into a table, or replaces its content.
+    pub fn change_table(&self, name: &str, rows: &Value, replaces: bool) -> Result<(), ClientError> {
+        self.send(
+            if replaces { Method::PUT } else { Method::PATCH },
+            &table_path(name),
+            &json!({ "rows": rows }),
+        )
+    }
+
     /// The topics whose id matches the pattern.
     pub fn topics(&self, pattern: &str) -> Result<Vec<Topic>, ClientError> {
         let query = [("pattern", pattern), ("min-level", "OK")];
@@ -348,4 +363,12 @@ fn user_path(name: &str) -> String {
 
 fn silence_path(id: &str) -> String {
     format!("{BASE}/alerts/silences/{}", escape(id))
+}
+
+pub fn routes_path() -> String {
+    format!("{BASE}/alerts/routes")
+}
+
+pub fn table_path(name: &str) -> String {
+    format!("{BASE}/tables/{}", escape(name))
 }

@@ -1,6 +1,7 @@
 //! `kapacitor alerts`: the alerts of all topics, with who silenced or acknowledged them.
 
 mod explain;
+mod pending;
 
 use api_types::{Alert, Suppressed};
 
@@ -46,6 +47,11 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Text,
         doc: "Show the notifications of the alert with this ID instead.",
     },
+    Flag {
+        name: "pending",
+        kind: Kind::Switch,
+        doc: "List the alerts that are in their pending periods instead.",
+    },
     Flag { name: "history", kind: Kind::Switch, doc: "List level changes instead." },
     Flag {
         name: "last",
@@ -70,6 +76,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             return Err(Failure::Arguments(text.to_owned()));
         }
         return explain::run(session, id);
+    }
+    if given.on("pending") {
+        return pending::run(session, &given);
     }
     if given.on("history") {
         return history(session, &given);

@@ -4,7 +4,7 @@ mod change;
 
 use std::collections::BTreeSet;
 
-use config::load_dir::{Format, Kind as What};
+use config::load_dir::{File, Format, Kind as What};
 use serde_json::json;
 
 use self::change::Change;
@@ -27,9 +27,9 @@ const PRUNE: Flag = Flag {
     kind: Kind::Many,
     doc: "Delete what matches this pattern and is in no file, such as 'tasks/team-a.*' or 'handlers/cpu/*'. The flag can be specified multiple times.",
 };
-const DRY_RUN: Flag =
+pub(super) const DRY_RUN: Flag =
     Flag { name: "dry-run", kind: Kind::Switch, doc: "Only show the differences, as kapacitor diff does." };
-const YES: Flag = Flag { name: "yes", kind: Kind::Switch, doc: "Do not ask for confirmation." };
+pub(super) const YES: Flag = Flag { name: "yes", kind: Kind::Switch, doc: "Do not ask for confirmation." };
 
 pub(super) const APPLY: Command = Command {
     name: "apply",
@@ -69,7 +69,18 @@ fn run(session: &mut Session<'_>, given: &Parsed, is_diff: bool) -> Result<(), F
     if let Some(extra) = given.rest.first() {
         return Err(Failure::Arguments(format!("unexpected argument {extra}; specify files with -f")));
     }
-    let definitions = read(session, given)?;
+    let files = find(session, given)?;
+    apply(session, &files, given, is_diff)
+}
+
+/// Makes the server match the files. `given` may have the flags `prune`, `dry-run` and `yes`.
+pub(super) fn apply(
+    session: &mut Session<'_>,
+    files: &[File],
+    given: &Parsed,
+    is_diff: bool,
+) -> Result<(), Failure> {
+    let definitions = read(session, files)?;
     let changes = compare(session, definitions, given)?;
     if changes.is_empty() {
         if !is_diff {
@@ -96,8 +107,8 @@ fn run(session: &mut Session<'_>, given: &Parsed, is_diff: bool) -> Result<(), F
     make(session, changes)
 }
 
-/// Reads all files. One mistake is enough to change nothing.
-fn read(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<Definition>, Failure> {
+/// The files that `-f` names.
+fn find(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<File>, Failure> {
     let (mut files, mut ignored) = (Vec::new(), Vec::new());
     for path in given.all("f") {
         let found = files::read(path, session.surroundings, &mut ignored);
@@ -109,8 +120,13 @@ fn read(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<Definition>, Fa
     for (path, why) in ignored {
         tell_warnings(session, &path, &[why])?;
     }
+    Ok(files)
+}
+
+/// Reads all files. One mistake is enough to change nothing.
+fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Failure> {
     let (mut definitions, mut wrong): (Vec<Definition>, usize) = (Vec::new(), 0);
-    for file in &files {
+    for file in files {
         let mut warnings = Vec::new();
         let read = Definition::read(file, &mut warnings).and_then(|new| {
             match definitions.iter().find(|other| (other.kind, &other.id) == (new.kind, &new.id)) {
@@ -129,7 +145,7 @@ fn read(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<Definition>, Fa
         }
     }
     // A new task may alert at once, so its handlers come first.
-    definitions.sort_by_key(|new| (new.kind != What::Handler, new.kind));
+    definitions.sort_by_key(|new| (!matches!(new.kind, What::Handler | What::Routes), new.kind));
     match wrong {
         0 => Ok(definitions),
         wrong => Err(Failure::Failed(format!("files that cannot be used: {wrong}; nothing was changed"))),
@@ -156,7 +172,12 @@ fn compare(
     let mut changes = Vec::new();
     for mut new in definitions {
         let old = server::find(&session.client, new.kind, &new.id)?;
-        if let Some(old) = &old {
+        // Only the server can tell whether a secret differs.
+        if new.kind == What::Routes {
+            if !session.client.set_routes(&new.request.clone().into(), true)? {
+                continue;
+            }
+        } else if let Some(old) = &old {
             new.hide_secrets(old);
             if old.text == new.text {
                 if !old.failure.is_empty() {

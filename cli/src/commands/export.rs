@@ -18,7 +18,7 @@ pub(super) const EXPORT: Command = Command {
     summary: "Write tasks, templates and handlers to files for apply.",
     usage: "Usage: kapacitor export [directory]
 
-	Write all tasks, templates and handlers to files in a new directory, or print them as one document. apply reads both:
+	Write all tasks, templates, handlers and the routing tree to files in a new directory, or print them as one document. apply reads both:
 
 		$ kapacitor export kapacitor
 		$ kapacitor -url http://old:9092 export | kapacitor -url http://new:9092 apply -f -
@@ -36,7 +36,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         [folder] => Some(Path::new(folder)),
         [_, extra, ..] => return Err(Failure::Arguments(format!("unexpected argument {extra}"))),
     };
-    if let Some(folder) = folder.filter(|folder| FOLDERS.iter().any(|name| folder.join(name).exists())) {
+    if let Some(folder) =
+        folder.filter(|folder| FOLDERS.iter().chain(&["routes"]).any(|name| folder.join(name).exists()))
+    {
         let text = format!(
             "{} already contains tasks, templates or handlers: specify a new directory",
             folder.display()
@@ -59,7 +61,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 /// The texts of all files by path, and how many definitions have none.
 fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failure> {
     let (mut files, mut left_out) = (Map::new(), 0);
-    for pattern in ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux"] {
+    for pattern in ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux", "routes/*"] {
         for (kind, id) in server::list(&session.client, pattern)? {
             let found = match server::find(&session.client, kind, &id) {
                 // Several have this name.
@@ -97,5 +99,9 @@ fn write(folder: &Path, files: &Map<String, Value>) -> std::io::Result<()> {
     for name in FOLDERS {
         fs::create_dir_all(folder.join(name))?;
     }
-    files.iter().try_for_each(|(path, text)| fs::write(folder.join(path), text.as_str().unwrap_or_default()))
+    files.iter().try_for_each(|(path, text)| {
+        let path = folder.join(path);
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(path, text.as_str().unwrap_or_default())
+    })
 }

@@ -1,12 +1,15 @@
 //! The definitions that a server has.
 
 use super::{Definition, HANDLER_KEYS, flux};
-use crate::client::{Client, ClientError, task_path, template_path, topic_handler_path};
+use crate::client::{Client, ClientError, routes_path, task_path, template_path, topic_handler_path};
 use crate::session::Failure;
 use config::load_dir::Kind;
 use glob::Pattern;
 use reqwest::StatusCode;
 use serde_json::{Map, Value, json};
+
+/// The ID of the only definition of the kind [`Kind::Routes`].
+pub const TREE: &str = "tree";
 
 pub fn find(client: &Client, kind: Kind, id: &str) -> Result<Option<Definition>, ClientError> {
     let query = [("script-format", "raw"), ("consistency", "linearizable")];
@@ -37,6 +40,7 @@ fn path(kind: Kind, id: &str) -> Option<String> {
             let (topic, id) = id.split_once('/').unwrap_or((id, ""));
             topic_handler_path(topic, id)
         }
+        Kind::Routes => routes_path(),
         Kind::Flux => return None,
     })
 }
@@ -60,25 +64,32 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Task => &["template-id", "script", "dbrps", "vars", "status"],
         Kind::Handler => &HANDLER_KEYS,
         Kind::Flux => &["flux", "status"],
+        Kind::Routes => &["config"],
     };
     shown.retain(|name, _| names.contains(&name.as_str()));
+    if let Some(Value::Object(config)) = shown.remove("config") {
+        shown = config;
+    }
     let found = Definition::new(kind, id.to_owned(), String::new(), shown);
     let path = match kind {
         Kind::Template => format!("templates/{id}.tick"),
         Kind::Task if found.script().is_some() => format!("tasks/{id}.tick"),
         Kind::Task => format!("tasks/{id}.yaml"),
         Kind::Handler => format!("handlers/{}.yaml", id.replace('/', ".")),
+        Kind::Routes => "routes/alertmanager.yml".to_owned(),
         Kind::Flux => format!("tasks/{}.flux", id.replace('/', ".")),
     };
     Definition { path, failure: if is_stopped { error } else { String::new() }, ..found }
 }
 
-/// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN` or `handlers/TOPIC/PATTERN`.
+/// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN` or `handlers/TOPIC/PATTERN`. For
+/// `routes/*` it is the routing tree, whether there is one or not.
 pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failure> {
     let parts: Vec<&str> = pattern.split('/').collect();
     // The server takes an empty pattern for all.
     let parts = if parts.contains(&"") { Vec::new() } else { parts };
     Ok(match *parts {
+        ["routes", "*"] => vec![(Kind::Routes, TREE.to_owned())],
         ["templates", ids] => {
             let templates = client.templates(ids, &["link"])?;
             templates.into_iter().map(|template| (Kind::Template, template.id)).collect()

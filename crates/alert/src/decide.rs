@@ -51,6 +51,8 @@ pub enum Verdict {
     },
     /// The event was made by this aggregate, or of events that were. It is not aggregated again.
     Circle,
+    /// It gives the alert to the routing tree.
+    Routed,
 }
 
 /// The effect of an event on one topic.

@@ -97,6 +97,12 @@ impl Delivery {
         let who = [&*event.task, &*event.node, &*state.id].join("\0") + text;
         let hash = xxhash_rust::xxh3::xxh3_64(who.as_bytes());
         let _ = write!(key, "/{hash:016x}-{}-{}", state.level.name(), state.time);
+        // A reminder repeats an event, and must not be taken for a duplicate.
+        if self.previous_level == state.level
+            && matches!(crate::role::repeat_interval(&self.handler), Ok(Some(_)))
+        {
+            let _ = write!(key, "-{}", self.created);
+        }
         key
     }
 
@@ -129,6 +135,12 @@ pub fn event_bytes(event: &Event) -> u64 {
     let data: usize = event.data.iter().map(row_bytes).sum();
     let via: usize = event.via.iter().map(|name| name.len() + 16).sum();
     (FIXED + via + texts + names + topics + event.tags.as_bytes().len() + fields + data) as u64
+}
+
+/// An event that fits into a command. A routed group of many alerts may not.
+pub fn proposable(event: &Arc<Event>) -> Arc<Event> {
+    const BYTES_MAX: u64 = 8 << 20;
+    if event_bytes(event) <= BYTES_MAX { event.clone() } else { Arc::new(without_data(event)) }
 }
 
 /// A copy of an event without its large parts: data, fields and details.

@@ -164,7 +164,7 @@ impl Matcher {
         self.matches_value("")
     }
 
-    fn matches_value(&self, value: &str) -> bool {
+    pub fn matches_value(&self, value: &str) -> bool {
         let equal = match &self.test {
             Test::Equal(expected) => expected == value,
             Test::Pattern(pattern) => pattern.matches(value),
@@ -184,17 +184,25 @@ pub fn from_alertmanager(text: &str) -> String {
 
 /// Writes a matcher that [`Matcher::parse`] reads.
 pub fn write(name: &str, value: &str, is_pattern: bool, negated: bool) -> String {
-    let operator = match (is_pattern, negated) {
+    let operator = operator(is_pattern, negated);
+    if value.trim() == value && !value.starts_with('"') {
+        return format!("{name}{operator}{value}");
+    }
+    format!("{name}{operator}{}", quoted(value))
+}
+
+pub fn operator(is_pattern: bool, negated: bool) -> &'static str {
+    match (is_pattern, negated) {
         (false, false) => "=",
         (false, true) => "!=",
         (true, false) => "=~",
         (true, true) => "!~",
-    };
-    if value.trim() == value && !value.starts_with('"') {
-        return format!("{name}{operator}{value}");
     }
-    let escaped = value.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n");
-    format!("{name}{operator}\"{escaped}\"")
+}
+
+/// The value of a matcher in double quotes.
+pub fn quoted(value: &str) -> String {
+    format!("\"{}\"", value.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n"))
 }
 
 /// Undoes `\\`, `\"` and `\n`. A backslash before another character stands for itself, as in Alertmanager.

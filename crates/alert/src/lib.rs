@@ -30,7 +30,7 @@ pub use aggregate::{NO_SHARD, aggregate};
 pub use decide::{
     Corrected, Decision, INHIBITOR_GRACE, Order, Reason, TopicDecision, Verdict, decide, decide_in,
 };
-pub use delivery::{Delivery, DeliveryId, DropReason, clip, event_bytes, without_data};
+pub use delivery::{Delivery, DeliveryId, DropReason, clip, event_bytes, proposable, without_data};
 pub use error::Error;
 pub use history::{Cause, Change, History, Lost};
 pub use inhibitors::{Inhibitors, Source};
@@ -39,8 +39,11 @@ pub use log::{NotificationLog, Sent};
 pub use matching::Matcher;
 pub use names::{check_handler_id, check_new_name, check_task_id, check_topic_name};
 pub use payload::{event_json, row_json};
-pub use reconcile::{Hold, Offer, reconcile};
-pub use role::{AGGREGATE, Aggregate, ESCALATE, Escalate, PUBLISH, Role, waits};
+pub use reconcile::{Hold, Offer, is_silent, reconcile};
+pub use role::{
+    AGGREGATE, Aggregate, ESCALATE, Escalate, PUBLISH, RECEIVER, RECEIVER_PREFIX, REPEAT_INTERVAL, ROUTE,
+    Role, waits,
+};
 pub use silence::{Silence, SilenceSpec, SilenceState, Silences};
 pub use spec::HandlerSpec;
 pub use topic::{Handler, Matching, Remembered, Topic};

@@ -25,6 +25,11 @@ pub struct Sent {
 }
 
 impl Sent {
+    /// When the entry is old enough for a reminder.
+    pub fn reminder_at(&self, interval: i64) -> Time {
+        self.at.saturating_add(interval)
+    }
+
     /// The [`Sent::history`] after a notification with this state.
     pub fn history_after(last: Option<&Sent>, state: &EventState) -> u64 {
         let seed = last.map_or(0, |last| last.history).wrapping_add(state.level as u64);

@@ -24,7 +24,14 @@ pub fn event_json(event: &Event, previous_level: Level) -> Vec<u8> {
     result_json(&event.data, &mut out);
     level(&mut out, "previousLevel", previous_level);
     out.extend_from_slice(b",\"recoverable\":");
-    out.extend_from_slice(if event.recoverable { b"true}" } else { b"false}" });
+    out.extend_from_slice(if event.recoverable { b"true" } else { b"false" });
+    let mut annotations = event.annotations().peekable();
+    if annotations.peek().is_some() {
+        out.extend_from_slice(b",\"annotations\":");
+        let pairs = annotations.map(|(name, text)| (name.to_owned(), text.into()));
+        out.extend_from_slice(serde_json::Value::Object(pairs.collect()).to_string().as_bytes());
+    }
+    out.push(b'}');
     out
 }
 

@@ -101,6 +101,13 @@ impl Topics {
     }
 }
 
+/// True for a recovery of which receivers are not notified.
+pub fn is_silent(event: &Event) -> bool {
+    // Aggregates are not recoverable either, but their recoveries are sent.
+    event.purpose == Purpose::Recover
+        || event.state.level == Level::Ok && !event.recoverable && event.via.is_empty()
+}
+
 /// The decision for one receiver.
 fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
     let &Situation { topics, topic, event, occasion, known, hold, is_merging, now } = situation;
@@ -112,15 +119,17 @@ fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
         Occasion::Recheck(_) => previous,
     };
     let is_recheck = matches!(occasion, Occasion::Recheck(_));
-    // Aggregates are not recoverable either, but their recoveries are sent.
-    let is_silent =
-        event.purpose == Purpose::Recover || level == Level::Ok && !event.recoverable && event.via.is_empty();
+    let is_silent = is_silent(event);
     match &handler.role {
         // The other topics have the alert, and reconcile it themselves.
         Role::Publish(_) if is_recheck => return (Verdict::NoMatch, Effect::Settled),
         Role::Publish(_) if is_silent => return (forward(), Effect::Settled),
         Role::Publish(_) => {
             return (refusal(handler, event, before, now).unwrap_or_else(forward), Effect::Settled);
+        }
+        // The tree looks at holds when it notifies.
+        Role::Route => {
+            return (refusal(handler, event, before, now).unwrap_or(Verdict::Routed), Effect::Settled);
         }
         // An escalation ends with its alert, whatever the match expression says.
         Role::Escalate(to) if level == Level::Ok => {
@@ -147,7 +156,13 @@ fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
         return (refusal(handler, event, before, now).unwrap_or(held), Effect::Held);
     }
     let is_change = before != level || is_merging && (level == Level::Ok || event.previous_level != level);
+    let needs_reminder = || reminder_at(handler, sent(), level).is_some_and(|due| due <= now);
     let verdict = match (refusal(handler, event, previous, now), occasion) {
+        (_, Occasion::Recheck(has_room))
+            if previous == level && needs_reminder() && has_room(topic, receiver) =>
+        {
+            Verdict::Notify
+        }
         (Some(refusal), _) => refusal,
         // A repeated event is passed on, but not a change to the level that the receiver already has.
         _ if previous == level && (is_recheck || is_change) => Verdict::Suppressed,
@@ -158,6 +173,11 @@ fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
         (None, _) => Verdict::Notify,
     };
     (verdict, Effect::Settled)
+}
+
+/// When a receiver that has the level of a firing alert is to be reminded of it.
+fn reminder_at(handler: &Handler, sent: Option<&Sent>, level: Level) -> Option<Time> {
+    Some(sent.filter(|sent| sent.level == level && level != Level::Ok)?.reminder_at(handler.repeat?))
 }
 
 /// Offers an event to the handlers of a topic that has its state, and lists the alert as unsettled if any stays behind.
@@ -204,6 +224,11 @@ pub(crate) fn offer(
                 *silenced.entry(receiver.clone()).or_default() += 1;
             }
             Effect::Held | Effect::Settled => {}
+        }
+        if let Some(repeat) = handler.repeat.filter(|_| level != Level::Ok) {
+            let due =
+                reminder_at(handler, topics.get(topic).and_then(|topic| topic.log.get(id, receiver)), level);
+            wakes.insert(Wake::At(due.filter(|due| *due > now).unwrap_or(now.saturating_add(repeat))));
         }
         handlers.push((handler.spec.clone(), verdict));
     }

@@ -19,6 +19,32 @@ pub const AGGREGATE: &str = "aggregate";
 /// Kind of the handlers that give alerts to another topic when nobody acknowledges them in time.
 pub const ESCALATE: &str = "escalate";
 
+/// Kind of the handlers that give alerts to the routing tree.
+pub const ROUTE: &str = "route";
+
+/// Kind of the handlers that stand for the integrations of a routing tree's receivers. Users cannot define them.
+pub const RECEIVER: &str = "receiver";
+
+/// Precedes a receiver's name in the name of the topic that has its groups. Users cannot name a topic with a space.
+pub const RECEIVER_PREFIX: &str = "receiver ";
+
+/// The option of any delivering handler that sets the time between reminders.
+pub const REPEAT_INTERVAL: &str = "repeat-interval";
+
+/// The time between a handler's reminders, in nanoseconds.
+pub fn repeat_interval(spec: &HandlerSpec) -> Result<Option<i64>, Error> {
+    const MIN: i64 = 1_000_000_000;
+    let wrong = || {
+        Error::Options(format!(
+            "option {REPEAT_INTERVAL:?} must be a duration of at least 1s, such as \"4h\""
+        ))
+    };
+    match duration(&spec.options, "", REPEAT_INTERVAL) {
+        Ok(interval) if interval.is_none_or(|interval| interval >= MIN) => Ok(interval),
+        _ => Err(wrong()),
+    }
+}
+
 /// Returns true if events wait for handlers of this kind, and are not delivered.
 pub fn waits(kind: &str) -> bool {
     [AGGREGATE, ESCALATE].contains(&kind)
@@ -37,6 +63,8 @@ pub enum Role {
     Aggregate(Arc<Aggregate>),
     /// The event waits, and goes to another topic if nobody acknowledges the alert.
     Escalate(Arc<Escalate>),
+    /// The routing tree gets the alert, whatever holds it back.
+    Route,
 }
 
 #[derive(Clone, Debug)]
@@ -111,6 +139,7 @@ impl Role {
             PUBLISH => Ok(Role::Publish(names(&spec.options, PUBLISH, "topics", "a list of topics")?)),
             AGGREGATE => Ok(Role::Aggregate(Arc::new(Aggregate::new(&spec.options)?))),
             ESCALATE => Ok(Role::Escalate(Arc::new(Escalate::new(&spec.options)?))),
+            ROUTE => Ok(Role::Route),
             _ => Ok(Role::Deliver),
         }
     }
@@ -120,7 +149,7 @@ impl Role {
         match self {
             Role::Publish(topics) => topics,
             Role::Escalate(escalate) => std::slice::from_ref(&escalate.topic),
-            Role::Deliver | Role::Aggregate(_) => &[],
+            Role::Deliver | Role::Aggregate(_) | Role::Route => &[],
         }
     }
 }

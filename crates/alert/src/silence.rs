@@ -277,7 +277,8 @@ impl Silences {
     }
 
     fn matching(&self, labels: &Labels<'_>) -> Vec<&Silence> {
-        if self.is_empty() {
+        // A routed group leaves out its silenced alerts, and is not silenced itself.
+        if self.is_empty() || labels.topic.starts_with(crate::RECEIVER_PREFIX) {
             return Vec::new();
         }
         let matching = self.matched.get_or(labels, || {

@@ -1,6 +1,6 @@
 //! One topic: the last state of each event, and the handlers.
 
-use crate::role::Role;
+use crate::role::{Role, repeat_interval};
 use crate::{Ack, Error, HandlerSpec, Matcher, NotificationLog};
 use model::{EventState, Level, Name, TagSet, Time};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +26,8 @@ pub struct Handler {
     pub spec: Arc<HandlerSpec>,
     pub matching: Matching,
     pub role: Role,
+    /// The time between reminders, in nanoseconds.
+    pub repeat: Option<i64>,
     /// Defined by a user. Otherwise the handler belongs to the script whose topic this is.
     pub defined: bool,
 }
@@ -46,7 +48,8 @@ impl Handler {
             "" => Matching::All,
             text => Matching::Expression(Arc::new(Matcher::compile(text)?)),
         };
-        Ok(Handler { matching, role: Role::of(&spec)?, spec: Arc::new(spec), defined: false })
+        let (role, repeat) = (Role::of(&spec)?, repeat_interval(&spec)?);
+        Ok(Handler { matching, role, repeat, spec: Arc::new(spec), defined: false })
     }
 
     /// Marks the handler as defined by a user.
@@ -61,6 +64,7 @@ impl Handler {
             spec: Arc::new(spec),
             matching: Matching::Broken(error.to_string()),
             role: Role::Deliver,
+            repeat: None,
             defined: false,
         })
     }

@@ -1,4 +1,4 @@
-//! The reconciler's work list: alerts whose receivers may not have the current level, indexed by what they wait for.
+//! The reconciler's work list: alerts whose receivers may lack the current level or need a reminder, indexed by what they wait for.
 //! All receivers of an alert that is not listed are up to date, or will be once the outbox is delivered.
 
 use crate::event_bytes;

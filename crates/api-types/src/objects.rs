@@ -238,6 +238,26 @@ objects! {
         /// The number of alerts that it matches now.
         alerts: Option<u64> as "Option<u64>" omit "Option::is_none",
     }
+    /// The content of `alertmanager.yml`. Each of its `templates` is an object with `file` and `text`.
+    RoutingTree { link: Link, config: Map<String, Value>, }
+    PendingAlert {
+        id: String,
+        task: String,
+        level: String as "Level",
+        since: String as "Time",
+        /// When it fires if its condition still holds.
+        due: String as "Time",
+        tags: Entries<String> as "BTreeMap<String, String>",
+    }
+    PendingAlerts {
+        total: usize as "u64",
+        alerts: Vec<PendingAlert>,
+        /// The members that did not respond.
+        missing: Vec<String>,
+    }
+    Table { name: String, rows: Map<String, Value>, }
+    Tables { tables: Vec<String>, }
+    AppliedRoutes { changed: bool, }
     Silences { link: Link, silences: Vec<Silence>, }
 
     Topic { link: Link, id: String, level: String as "Level", collected: u64, events_link: Link, handlers_link: Link, }

@@ -167,6 +167,15 @@ objects! {
         author: Option<String>,
         comment: Option<String>,
     }
+    TableRows {
+        #[schemars(example = serde_json::json!({ "db1": { "limit": 90 } }))]
+        rows: Map<String, Value>,
+    }
+    NewRoutingTree {
+        #[schemars(example = serde_json::json!({ "route": { "receiver": "none" }, "receivers": [{ "name": "none" }] }))]
+        config: Map<String, Value>,
+        dry_run: Option<bool>,
+    }
     NewEvents { events: Vec<NewEvent>, }
     NewEvent { id: String, state: NewEventState, }
     NewEventState {

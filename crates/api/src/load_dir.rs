@@ -1,4 +1,4 @@
-//! The load directory (`[load]`): files that define templates, tasks and topic handlers. It is loaded at the start and on
+//! The load directory (`[load]`): files that define templates, tasks, topic handlers and the routing tree. It is loaded at the start and on
 //! SIGHUP. What a file has defined is deleted when the file is gone.
 //!
 //! Members of a cluster may have the same directory, or get new versions of it one after another. The catalog remembers
@@ -17,7 +17,7 @@ use engine::Engine;
 use jobs::Jobs;
 use model::Name;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
@@ -35,6 +35,7 @@ pub struct LoadDir {
 struct Load<'e> {
     engine: &'e Engine,
     jobs: &'e Jobs,
+    root: &'e Path,
     /// Restores also what was changed since its file was loaded.
     restores: bool,
     turn: Instant,
@@ -70,7 +71,7 @@ impl LoadDir {
         let (report, done) = match read.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(contents) => {
                 let restores = asked || engine.catalog().members().next().is_none();
-                Load::new(jobs, restores).run(contents).await
+                Load::new(jobs, &self.path, restores).run(contents).await
             }
             Err(error) => {
                 tracing::error!(dir = %self.path.display(), error, "cannot read the load directory; nothing is changed");
@@ -85,12 +86,13 @@ impl LoadDir {
 }
 
 impl Load<'_> {
-    fn new(jobs: &Jobs, restores: bool) -> Load<'_> {
+    fn new<'e>(jobs: &'e Jobs, root: &'e Path, restores: bool) -> Load<'e> {
         let (defined, left, done) = (BTreeMap::new(), Vec::new(), Vec::new());
         let (turn, failed, warnings) = (Instant::now(), Vec::new(), Vec::new());
         Load {
             engine: &jobs.engine,
             jobs,
+            root,
             restores,
             turn,
             defined,
@@ -141,7 +143,7 @@ impl Load<'_> {
                 version(file),
             );
             if (freshness == Freshness::New || freshness == Freshness::Current && self.restores)
-                && let Ok(Content::Task(task)) = define::parse(file, &mut Vec::new())
+                && let Ok(Content::Task(task)) = define::parse(self.root, file, &mut Vec::new())
                 && let Some(template) = task.template_id
             {
                 vars.entry(template).or_default().entry(task.id).or_insert(task.vars);
@@ -176,7 +178,7 @@ impl Load<'_> {
 
     async fn load(&mut self, file: &File) -> Result<(), String> {
         let mut warnings = Vec::new();
-        let content = define::parse(file, &mut warnings);
+        let content = define::parse(self.root, file, &mut warnings);
         warnings.into_iter().for_each(|warning| self.warn(&file.path, warning));
         let content = content?;
         let definition = content.definition();

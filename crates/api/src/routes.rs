@@ -19,15 +19,18 @@ mod load;
 mod logs;
 mod metrics;
 mod openapi;
+mod pending;
 mod pprof;
 mod recordings;
 mod replays;
 mod resolve;
+mod routing;
 mod service_tests;
 mod sideload;
 mod silences;
 mod storage;
 mod subscriptions;
+mod tables;
 mod tasks;
 mod templates;
 mod topics;
@@ -126,6 +129,10 @@ static ROUTES: &[Route] = &[
     route!(POST "/kapacitor/v1/alerts/resolve" resolve::resolve),
     route!(GET "/kapacitor/v1/alerts/explain" explain::show),
     route!(GET "/kapacitor/v1/alerts/history" history::list),
+    route!(GET "/kapacitor/v1/alerts/pending" pending::list),
+    route!(GET "/kapacitor/v1/alerts/routes" routing::show),
+    route!(PUT "/kapacitor/v1/alerts/routes" routing::replace),
+    route!(DELETE "/kapacitor/v1/alerts/routes" routing::delete),
     route!(GET "/kapacitor/v1/alerts/silences" silences::list),
     route!(POST "/kapacitor/v1/alerts/silences" silences::create),
     route!(GET "/kapacitor/v1/alerts/silences/" silences::show),
@@ -136,6 +143,11 @@ static ROUTES: &[Route] = &[
     route!(PATCH "/kapacitor/v1/alerts/topics/" topics::handlers::patch),
     route!(PUT "/kapacitor/v1/alerts/topics/" topics::handlers::replace),
     route!(DELETE "/kapacitor/v1/alerts/topics/" topics::delete),
+    route!(GET "/kapacitor/v1/tables" tables::list),
+    route!(GET "/kapacitor/v1/tables/" tables::show),
+    route!(PUT "/kapacitor/v1/tables/" tables::replace),
+    route!(PATCH "/kapacitor/v1/tables/" tables::update),
+    route!(DELETE "/kapacitor/v1/tables/" tables::delete),
     route!(GET "/kapacitor/v1/users" users::list),
     route!(POST "/kapacitor/v1/users" users::create),
     route!(GET "/kapacitor/v1/users/" users::show),

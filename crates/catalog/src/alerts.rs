@@ -52,7 +52,7 @@ impl Catalog {
             let decision = decide_in(order, &mut self.topics, event, now);
             if decision.reason != Reason::AlreadyTaken {
                 self.mark_decision(event, &decision);
-                self.follow_decision(event, &decision);
+                self.follow_decision(event, &decision, now);
                 self.note_change(event, &decision);
                 let new = decision.topics.iter().flat_map(|one| New::of(&one.topic, &one.offer, event));
                 self.queue(event, new.collect(), now, &mut lanes);
@@ -64,11 +64,12 @@ impl Catalog {
     }
 
     /// Updates what depends on the latest event of an alert.
-    fn follow_decision(&mut self, event: &Arc<Event>, decision: &Decision) {
+    fn follow_decision(&mut self, event: &Arc<Event>, decision: &Decision, now: Time) {
         let id: Name = event.state.id.as_str().into();
         for TopicDecision { topic, level_before, offer, .. } in &decision.topics {
             self.write_journal(topic, event);
             self.take_reset(topic, &id);
+            self.route_offered(topic, event, offer, now);
             for (handler, verdict) in offer.handlers.iter().filter(|_| *level_before != event.state.level) {
                 // An alert is escalated only if it matches for the whole time.
                 if *handler.kind == *alert::ESCALATE

@@ -38,6 +38,8 @@ pub struct Catalog {
     /// The latest renames of anonymous topics: index of the command, old name, new name.
     pub(crate) renamed: Vec<(u64, Name, Name)>,
     pub(crate) deadlines: Deadlines,
+    pub(crate) tables: crate::tables::Tables,
+    pub(crate) dispatcher: routing::Dispatcher,
     pub(crate) cluster: Option<Cluster>,
     pub(crate) members: BTreeMap<MemberId, Member>,
     /// Members that run, but cannot write to their disks.
@@ -114,6 +116,9 @@ impl Catalog {
         let outcome = self.execute(index, command);
         let unsettled = self.topics.unsettled.take_changed();
         self.dirty.extend(unsettled.into_iter().map(|(topic, id)| Key::Unsettled(topic, id)));
+        let routed = self.dispatcher.take_changed();
+        self.dirty.extend(routed.alerts.into_iter().map(|(topic, id)| Key::Routed(topic, id)));
+        self.dirty.extend(routed.groups.into_iter().map(Key::Group));
         outcome
     }
 
@@ -215,6 +220,12 @@ impl Catalog {
             Command::RestoreEvent { topic, state, now } => Ok(self.restore_event(topic, state, *now)),
             Command::EndSession { user, begun, oldest } => Ok(self.end_session(user, *begun, *oldest)),
             Command::ForgetAlerts { bytes_max } => Ok(self.forget_alerts(*bytes_max)),
+            Command::ChangeTable { name, rows, replaces } => self.change_table(name, rows, *replaces),
+            Command::DeleteTable { name } => Ok(self.delete_table(name)),
+            Command::SetRoutes { json, now } => Ok(self.set_routes(json.as_deref(), *now)),
+            Command::FlushGroups { intervals, now, limits } => {
+                Ok(self.flush_groups(intervals, (*now, limits)))
+            }
             Command::RaiseVersion { version } => self.raise_version(*version),
         }
     }
@@ -233,9 +244,11 @@ impl Catalog {
         self.tasks.get(id)
     }
 
-    /// The open topics, sorted by name.
+    /// The open topics, sorted by name, without those of the routing tree's receivers.
     pub fn topics(&self) -> impl Iterator<Item = (&Name, &Topic)> {
-        self.topics.iter().filter(|(_, topic)| topic.is_open())
+        self.topics
+            .iter()
+            .filter(|(name, topic)| topic.is_open() && !name.starts_with(alert::RECEIVER_PREFIX))
     }
 
     /// One topic, even when it is closed.

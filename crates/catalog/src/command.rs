@@ -415,6 +415,31 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
+    /// Replaces or deletes the routing tree.
+    SetRoutes {
+        /// A checked [`routing::Routes::document`].
+        json: Option<String>,
+        now: Time,
+    },
+    /// Notifies the receivers of the routed groups that are due.
+    FlushGroups {
+        /// The time intervals that contain `now`. The proposer decides, because members may have different zone data.
+        intervals: Vec<Name>,
+        now: Time,
+        limits: OutboxLimits,
+    },
+    /// Merges rows into a table, which is created if necessary. Null deletes a row or a value.
+    ChangeTable {
+        name: Name,
+        /// A JSON object.
+        rows: String,
+        /// The table loses its other rows and values.
+        replaces: bool,
+    },
+    /// Deletes a table; a missing one is no error.
+    DeleteTable {
+        name: Name,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -447,6 +472,7 @@ impl Command {
                     | EndReceived { .. }
                     | Reconcile { .. }
                     | CloseWindow { .. }
+                    | FlushGroups { .. }
                     | Delivered { .. }
                     | DeliveredAt { .. }
                     | DeliveredLate { .. }

@@ -72,6 +72,12 @@ pub enum Rejection {
     )]
     TooManyAlerts,
     #[error(
+        "there can be {} tables of {} bytes each: delete some tables or rows",
+        crate::tables::TABLES_MAX,
+        crate::tables::TABLE_BYTES_MAX
+    )]
+    TableLimit,
+    #[error(
         "this is cluster {0} already: wipe the data directory of a member that is to bootstrap another one"
     )]
     Founded(String),

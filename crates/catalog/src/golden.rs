@@ -30,6 +30,7 @@ fn formats_are_unchanged() {
         }
         samples.require_types("catalog", &[]);
         samples.require_types("alert", &[]);
+        samples.require_types("routing", &[]);
     });
 }
 
@@ -80,6 +81,9 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
         Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
+        Key::Routes | Key::Table(_) => value::<String>,
+        Key::Routed(..) => value::<Vec<routing::Tracked>>,
+        Key::Group(_) => value::<routing::Group>,
         Key::Journal(..) => value::<(u64, Event)>,
     }
 }

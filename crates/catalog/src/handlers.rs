@@ -3,7 +3,7 @@
 use crate::key::Key;
 use crate::outbox::OutboxLimits;
 use crate::{Catalog, Outcome, Rejection};
-use alert::{Handler, HandlerSpec, Topic, check_topic_name};
+use alert::{Handler, HandlerSpec, Role, Topic, check_topic_name};
 use model::{Name, Time};
 
 /// A command's clock, and how much the outbox may keep.
@@ -15,7 +15,7 @@ impl Catalog {
         if self.topics.get(topic).is_some_and(|topic| topic.handler(&spec.id).is_some()) {
             return Err(Rejection::HandlerExists(spec.id.to_string()));
         }
-        self.put_defined(topic, vec![handler]);
+        self.put_new(topic, handler);
         self.topics.entry(topic).open();
         Ok(Outcome::Done)
     }
@@ -41,8 +41,17 @@ impl Catalog {
         if spec.id != *id {
             self.drop_handler(topic, id);
         }
-        self.put_defined(topic, vec![handler]);
+        self.put_new(topic, handler);
         Ok(outcome)
+    }
+
+    /// Routing and reminders also apply to the alerts that are already firing.
+    fn put_new(&mut self, topic: &Name, handler: Handler) {
+        let needs_firing = matches!(handler.role, Role::Route) || handler.repeat.is_some();
+        self.put_defined(topic, vec![handler]);
+        if needs_firing && self.has_reconciler() {
+            self.recheck_firing(topic);
+        }
     }
 
     pub(crate) fn delete_handler(&mut self, topic: &Name, id: &Name, terms: Terms<'_>) -> Outcome {

@@ -4,7 +4,7 @@ use crate::Catalog;
 use crate::key::Key;
 use alert::history::MESSAGE_BYTES_MAX;
 use alert::{Cause, Change, Decision, History, Hold, Offer, Reason, Verdict, clip};
-use model::{Event, Level, Name};
+use model::{Event, EventState, Level, Name, TagSet, Time, Value};
 
 /// What the history records about a change beyond its event.
 pub(crate) struct Noted {
@@ -26,6 +26,30 @@ fn notified(offer: &Offer) -> impl Iterator<Item = Name> {
 impl Catalog {
     pub fn history(&self) -> &History {
         &self.history
+    }
+
+    /// The latest event of an alert, as far as its topic and the history have it. Of its fields only strings remain.
+    pub(crate) fn last_event(&self, topic: &Name, state: &EventState) -> Event {
+        let number = self.history.last(&state.id, topic, Time::MAX);
+        let fields = number.and_then(|number| serde_json::from_str(&self.history.cause(number)?.fields).ok());
+        let fields: serde_json::Map<String, serde_json::Value> = fields.unwrap_or_default();
+        let fields = fields
+            .iter()
+            .filter_map(|(name, value)| Some((name.as_str().into(), Value::str(value.as_str()?))));
+        let tags = self.topics.get(topic).and_then(|topic| topic.tags(&state.id)).cloned();
+        Event {
+            topics: vec![topic.clone()],
+            task: number
+                .and_then(|number| self.history.get(number))
+                .map(|one| one.task.clone())
+                .unwrap_or_default(),
+            ..crate::received::event(
+                state.clone(),
+                state.level,
+                tags.unwrap_or_else(TagSet::empty),
+                fields.collect(),
+            )
+        }
     }
 
     /// Notes that the level of an event has changed, in whatever topics.

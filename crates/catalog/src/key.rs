@@ -91,6 +91,13 @@ pub enum Key {
     Stalled,
     /// The last events of the tasks in a shard that have overtaken those of others.
     Ahead(u32),
+    /// The routing tree.
+    Routes,
+    /// An alert in the routing tree: topic, event id.
+    Routed(Name, Name),
+    /// A group of the routing tree.
+    Group(u64),
+    Table(Name),
 }
 
 impl Key {
@@ -145,6 +152,10 @@ impl Key {
             Key::Renamed => out.push(b'M'),
             Key::Stalled => out.push(b'D'),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
+            Key::Table(name) => put(&mut out, b'1', &[name]),
+            Key::Routes => out.push(b'Y'),
+            Key::Routed(topic, id) => put(&mut out, b'I', &[topic, id]),
+            Key::Group(id) => put_number(&mut out, b'0', *id),
             Key::Pruned(topic) => put(&mut out, b'Q', &[topic]),
         }
         out
@@ -252,6 +263,10 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'D' => Key::Stalled,
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
         b'Q' => Key::Pruned(text(&mut rest)?),
+        b'1' => Key::Table(text(&mut rest)?),
+        b'Y' => Key::Routes,
+        b'I' => Key::Routed(text(&mut rest)?, text(&mut rest)?),
+        b'0' => Key::Group(u64::from_be_bytes(take(&mut rest)?)),
         _ => return None,
     };
     rest.is_empty().then_some(key)
@@ -327,6 +342,10 @@ mod tests {
             Key::Renamed,
             Key::Stalled,
             Key::Ahead(7),
+            Key::Routes,
+            Key::Routed("t".into(), "e".into()),
+            Key::Group(7),
+            Key::Table("a".into()),
         ] {
             let bytes = key.encode();
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));

@@ -94,7 +94,13 @@ impl Catalog {
             Key::SubscriptionKey,
             Key::ConfigOverrides,
             Key::EndedSessions,
+            Key::Routes,
         ]);
+        keys.extend(
+            self.dispatcher.alerts().keys().map(|(topic, id)| Key::Routed(topic.clone(), id.clone())),
+        );
+        keys.extend(self.dispatcher.groups().keys().copied().map(Key::Group));
+        keys.extend(self.tables.keys().cloned().map(Key::Table));
         keys.extend(self.users.keys().cloned().map(Key::User));
         keys.extend(self.flux_tasks.keys().flat_map(|id| [Key::FluxTask(*id), Key::FluxRuns(*id)]));
         keys.extend(self.members.keys().map(|id| Key::Member(*id)));
@@ -215,6 +221,12 @@ impl Catalog {
             Key::EndedSessions => {
                 (!self.ended_sessions.is_empty()).then(|| codec::encode(&self.ended_sessions))
             }
+            Key::Table(name) => self.tables.get(name).map(|table| codec::encode(&crate::tables::json(table))),
+            Key::Routes => self.routes().map(|routes| codec::encode(&routes.document.to_string())),
+            Key::Routed(topic, id) => {
+                self.dispatcher.alerts().get(&(topic.clone(), id.clone())).map(codec::encode)
+            }
+            Key::Group(id) => self.dispatcher.groups().get(id).map(codec::encode),
             Key::Deadline(id) => self.deadlines.get(id).map(|deadline| codec::encode(&deadline)),
             Key::WindowClosed(topic, handler) => {
                 self.outbox.closed.get(&(topic.clone(), handler.clone())).map(codec::encode)
@@ -425,6 +437,19 @@ impl Catalog {
                 self.flux_runs.insert(id, Arc::new(runs));
             }
             Key::EndedSessions => self.ended_sessions = codec::decode("ended sessions", value)?,
+            Key::Table(name) => {
+                let json: String = codec::decode("a table", value)?;
+                Arc::make_mut(&mut self.tables)
+                    .insert(name, Arc::new(serde_json::from_str(&json).unwrap_or_default()));
+            }
+            Key::Routes => {
+                let json: String = codec::decode("the routing tree", value)?;
+                self.dispatcher.load_routes(Some(crate::routes::compile(&json)));
+            }
+            Key::Routed(topic, id) => {
+                self.dispatcher.load_alert(&(topic, id), codec::decode("a routed alert", value)?);
+            }
+            Key::Group(id) => self.dispatcher.load_group(id, codec::decode("a routed group", value)?),
             Key::Delivery(_) => {}
         }
         Ok(())

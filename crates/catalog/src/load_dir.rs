@@ -30,6 +30,8 @@ pub enum Definition {
     },
     /// A Flux task by the name in its script.
     Flux(Name),
+    /// The routing tree.
+    Routes,
 }
 
 /// A file as a member has found and loaded it.

@@ -61,6 +61,18 @@ impl Catalog {
         Outcome::Published(published)
     }
 
+    /// Has the reconciler offer the firing alerts of a topic to its handlers again.
+    pub(crate) fn recheck_firing(&mut self, name: &Name) {
+        let firing = self.topics.get(name).into_iter().flat_map(|topic| topic.events(Level::Info));
+        for event in firing.map(|state| self.last_event(name, state)).collect::<Vec<_>>() {
+            let id: Name = event.state.id.as_str().into();
+            if self.unsettled().get(name, &id).is_none() {
+                self.topics.unsettle(name, &Arc::new(event), |_| ());
+            }
+            self.topics.unsettled.add_wake(name, &id, Wake::NOW);
+        }
+    }
+
     /// Queues the current state of an unsettled alert for the receivers that lack it.
     pub(crate) fn reconcile(&mut self, alert: &AlertKey, terms: Terms<'_>, published: &mut Published) {
         let (topic, id) = alert;
@@ -68,7 +80,13 @@ impl Catalog {
         let outbox = &self.outbox;
         let has_room = |topic: &Name, handler: &Name| outbox.has_room(topic, handler, terms.1);
         if let Some((event, offer)) = alert::reconcile(&mut self.topics, alert, terms.0, &has_room) {
-            let new: Vec<New> = New::of(topic, &offer, &event).collect();
+            // A reminder does not queue up behind an earlier notification of its alert.
+            let is_needed = |new: &New| {
+                new.previous_level != event.state.level
+                    || self.outbox.pending(topic, &new.handler.id, id).next().is_none()
+            };
+            let new: Vec<New> = New::of(topic, &offer, &event).filter(is_needed).collect();
+            self.route_offered(topic, &event, &offer, terms.0);
             self.note_notified(topic, id, &offer);
             self.push_deliveries(vec![(event.clone(), new)], terms, published);
             self.end_escalation(&event, &offer, terms, published);

@@ -102,12 +102,12 @@ impl Catalog {
             self.set_deadline(&id, Some(*until).filter(|_| level != Level::Ok));
             new.insert(id, Event::clone(event));
         }
-        let topic = self.topics.get(RECEIVED);
-        new.retain(|id, event| {
-            let known = topic.and_then(|topic| topic.event(id)).map_or(Level::Ok, |state| state.level);
-            event.state.level != known
-        });
-        Ok(self.publish_received(new.into_values(), terms))
+        let is_renewal = |event: &Event| event.state.level == self.topics.level(RECEIVED, &event.state.id);
+        let (renewed, changed): (Vec<Event>, _) = new.into_values().partition(is_renewal);
+        // Routed notifications have the latest annotations.
+        let topic = RECEIVED.into();
+        renewed.iter().for_each(|event| self.route(&topic, event, true, terms.0));
+        Ok(self.publish_received(changed.into_iter(), terms))
     }
 
     /// Several Prometheus servers report one alert, each with its own start, and repeat its end for a while. Returns true

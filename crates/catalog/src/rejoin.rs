@@ -81,7 +81,7 @@ impl Catalog {
         }
         // The cluster makes the events of tasks again, from the points.
         let is_whole = event.identity.shard == NO_SHARD && event.via.is_empty();
-        let event = if is_whole { event.clone() } else { Arc::new(alert::without_data(event)) };
+        let event = if is_whole { alert::proposable(event) } else { Arc::new(alert::without_data(event)) };
         let id: Name = event.state.id.as_str().into();
         self.dirty.insert(Key::Journal(topic.clone(), id.clone()));
         self.journal.alerts.insert((topic.clone(), id), (self.applied, event));
@@ -193,6 +193,7 @@ impl Catalog {
         }
         self.topics.unsettle(name, event, |unsettled| unsettled.event = Some(event.clone()));
         self.set_event_state(name, &event.state);
+        self.route_adopted(name, event);
         if self.topics.entry(name).set_tags(&id, &event.tags) {
             self.dirty.insert(Key::EventTags(name.clone(), id.clone()));
         }

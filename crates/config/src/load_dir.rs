@@ -17,6 +17,8 @@ pub enum Kind {
     Handler,
     /// A Flux task, in the folder of the tasks.
     Flux,
+    /// The routing tree.
+    Routes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +30,8 @@ pub enum Format {
 }
 
 /// The folders in the order in which they are loaded, with the formats of their files.
-const FOLDERS: [(&str, Kind, &[Format]); 3] = [
+const FOLDERS: [(&str, Kind, &[Format]); 4] = [
+    ("routes", Kind::Routes, &[Format::Yaml]),
     ("templates", Kind::Template, &[Format::Tick]),
     ("tasks", Kind::Task, &[Format::Tick, Format::Yaml, Format::Flux]),
     ("handlers", Kind::Handler, &[Format::Yaml]),
@@ -92,7 +95,7 @@ impl Contents {
     }
 }
 
-/// Reads all files but hidden ones, rule tests and those with other extensions. A directory without any of the three folders is an
+/// Reads all files but hidden ones, rule tests and those with other extensions. A directory without any of these folders is an
 /// error: a volume that is not mounted must not delete all tasks.
 pub fn read(root: &Path) -> Result<Contents, String> {
     let mut contents = Contents::default();

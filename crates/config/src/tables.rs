@@ -22,8 +22,11 @@ pub use events::{
 pub use farad::{Cluster, Farad, Rpc, Sync, WithoutMajority};
 pub use influxdb::{Influxdb, SubscriptionMode};
 pub use inputs::{Collectd, Graphite, Opentelemetry, Opentsdb, Udp};
-pub use messengers::{Discord, Hipchat, Slack, Smtp, Talk, Teams, Telegram};
-pub use pagers::{Alerta, Bigpanda, Opsgenie, Opsgenie2, Pagerduty, Pagerduty2, Pushover, Victorops};
+pub use messengers::{Discord, Googlechat, Hipchat, Ntfy, Slack, Smtp, Sns, Talk, Teams, Telegram, Webex};
+pub use pagers::{
+    Alerta, Alertmanager, Bigpanda, Incidentio, Jira, Opsgenie, Opsgenie2, Pagerduty, Pagerduty2, Pushover,
+    Victorops,
+};
 pub use scraping::Scraper;
 pub use server::{
     Alert, Auth, ConfigOverride, Deadman, Fluxtask, Http, Load, Logging, Replay, Reporting, Stats, Storage,
@@ -128,6 +131,20 @@ tables! {
         victorops "victorops": Victorops = Victorops::default(), overridable;
         /// The Zenoss handler.
         zenoss "zenoss": Zenoss = Zenoss::default(), overridable;
+        /// The handler that sends alerts to an Alertmanager.
+        alertmanager "alertmanager": Alertmanager = Alertmanager::default(), own;
+        /// The Google Chat handler.
+        googlechat "googlechat": Googlechat = Googlechat::default(), own;
+        /// The incident.io handler.
+        incidentio "incidentio": Incidentio = Incidentio::default(), own;
+        /// The Jira handler.
+        jira "jira": Jira = Jira::default(), own;
+        /// The ntfy handler.
+        ntfy "ntfy": Ntfy = Ntfy::default(), own;
+        /// The Amazon SNS handler.
+        sns "sns": Sns = Sns::default(), own;
+        /// The Webex handler.
+        webex "webex": Webex = Webex::default(), own;
 
         /// Scrapers of Prometheus metrics.
         scraper "scraper": Vec<Scraper> = Vec::new(), elements("name");

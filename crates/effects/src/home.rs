@@ -17,7 +17,11 @@ pub enum ServerRequest {
 
 type FindTask = dyn Fn(&str) -> Option<Arc<Task>> + Send + Sync;
 
+type FindTable = dyn Fn(&str) -> Option<Arc<serde_json::Map<String, serde_json::Value>>> + Send + Sync;
+
 pub struct Home {
+    /// Finds a table of the catalog by its name.
+    pub find_table: Box<FindTable>,
     /// Finds a running task by its id.
     pub find_task: Box<FindTask>,
     pub stopping: watch::Receiver<bool>,

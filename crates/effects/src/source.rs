@@ -1,4 +1,4 @@
-//! Reads the source of a sideload node: a directory of YAML and JSON files, or one JSON object from an HTTP server. Errors
+//! Reads the source of a sideload node: a directory of YAML and JSON files, one JSON object from an HTTP server, or a table. Errors
 //! are worded for the user who enables the task or requests a reload.
 
 use crate::Effects;
@@ -23,8 +23,9 @@ impl Effects {
     /// Returns all sources of a task. They are read once, so that its shards on this member start with the same content.
     /// Fails with the first read error; the next call retries.
     pub async fn read_sources(&self, task: &Arc<Task>) -> Result<Sources, Failure> {
-        if task.sideloads.is_empty() {
-            return Ok(Sources::new());
+        // Tables change without a reload.
+        if task.sideloads.is_empty() || task.sideloads.iter().any(|node| node.table().is_some()) {
+            return self.read_all(task).await;
         }
         let sources = {
             let mut known = self.sources.lock();
@@ -57,6 +58,9 @@ impl Effects {
             return Err(permanent!("'sideload' is disabled: this server was started with -disable-handlers"));
         }
         let content = match &sideload.source {
+            Source::Table(name) => {
+                sideload::table(&(self.home.find_table)(name).unwrap_or_default(), sideload)
+            }
             Source::Folder(path) => {
                 let (path, node) = (path.clone(), sideload.clone());
                 let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &node));

@@ -91,7 +91,7 @@ impl Engine {
         self.check_topic(topic)?;
         alert::check_new_name(&spec.id).map_err(TaskError::invalid)?;
         spec.options.values().try_for_each(alert::spec::check_bounds).map_err(TaskError::invalid)?;
-        let inside = [alert::PUBLISH, alert::AGGREGATE, alert::ESCALATE].contains(&&*spec.kind);
+        let inside = [alert::PUBLISH, alert::AGGREGATE, alert::ESCALATE, alert::ROUTE].contains(&&*spec.kind);
         match self.deliverer.check(spec) {
             Ok(()) => {}
             // As in Kapacitor, such a handler is kept, and does nothing until its kind is enabled.
@@ -100,8 +100,11 @@ impl Engine {
             }
             Err(error) => return Err(TaskError::Invalid(error.to_string())),
         }
-        match alert::Handler::new(spec.clone()).map_err(TaskError::invalid)?.role {
+        let handler = alert::Handler::new(spec.clone()).map_err(TaskError::invalid)?;
+        match handler.role {
+            Role::Deliver if handler.repeat.is_some() => self.require_reconciler(alert::REPEAT_INTERVAL),
             Role::Deliver => Ok(()),
+            Role::Route => self.require_reconciler("a route handler"),
             Role::Publish(topics) => topics.iter().try_for_each(|topic| self.check_topic(topic)),
             Role::Aggregate(aggregate) => self.check_topic(&aggregate.topic),
             Role::Escalate(escalate) => self.check_topic(&escalate.topic),

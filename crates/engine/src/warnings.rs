@@ -18,7 +18,11 @@ impl Engine {
         let posts = posts.map(|(node, why)| format!("{node} posts nothing: {why}"));
         let specs = task.alerts.iter().flat_map(specs);
         let alerts: BTreeSet<String> = specs.flat_map(|spec| self.handler_warnings(&spec)).collect();
-        posts.chain(alerts).collect()
+        let tables = task.sideloads.iter().filter_map(|node| Some((&node.node, node.table()?)));
+        let tables = tables.filter(|(_, name)| !self.catalog().tables().contains_key(*name));
+        let tables =
+            tables.map(|(node, name)| format!("{node} uses its defaults: there is no table {name:?}"));
+        posts.chain(alerts).chain(tables).collect()
     }
 
     /// The running tasks that post to endpoints which the configuration lacks.

@@ -32,6 +32,14 @@ impl Document {
         Ok(Document { values: mapping(values)?, spelling, warnings: Vec::new() })
     }
 
+    /// For targets of unknown type: numbers and booleans that JSON would write differently, such as `NO` and `007`, become
+    /// strings.
+    pub fn into_written(self) -> Value {
+        let mut values = Value::Object(self.values);
+        respell_if(&mut values, &self.spelling, |value, written| format!("{value}") != written);
+        values
+    }
+
     /// Reads the keys for which `is_string` is true as strings.
     pub fn respell(&mut self, is_string: impl Fn(&str) -> bool) {
         for (key, value) in self.values.iter_mut().filter(|(key, _)| is_string(key)) {
@@ -51,14 +59,18 @@ fn mapping(values: Value) -> Result<Map<String, Value>, SyntaxError> {
 /// Replaces the numbers and booleans in `value` by the strings that were written. `spelling` is the corresponding part of
 /// [`Document::spelling`].
 pub fn respell(value: &mut Value, spelling: &Value) {
+    respell_if(value, spelling, |_, _| true);
+}
+
+fn respell_if(value: &mut Value, spelling: &Value, is_wanted: fn(&Value, &str) -> bool) {
     match value {
         Value::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(at, item)| respell(item, &spelling[at]))
+            items.iter_mut().enumerate().for_each(|(at, item)| respell_if(item, &spelling[at], is_wanted))
         }
         Value::Object(members) => {
-            members.iter_mut().for_each(|(key, member)| respell(member, &spelling[key]))
+            members.iter_mut().for_each(|(key, member)| respell_if(member, &spelling[key], is_wanted))
         }
-        _ if spelling.is_string() => value.clone_from(spelling),
+        _ if spelling.as_str().is_some_and(|written| is_wanted(value, written)) => value.clone_from(spelling),
         _ => {}
     }
 }

@@ -4,12 +4,14 @@
 mod directory;
 mod document;
 pub mod json;
+mod lines;
 mod syntax;
 mod text;
 pub mod yaml;
 
 pub use directory::{extension, find};
 pub use document::{Document, bare_duration_warning, respell};
+pub use lines::Lines;
 pub use syntax::SyntaxError;
 pub use text::{Decoder, EncodingError, Utf8Reader, decode, encode_like, to_utf8};
 

@@ -135,7 +135,7 @@ impl Deliverer {
         &self,
         lookup: impl Fn(&str, &str) -> Option<String> + Send + Sync + 'static,
     ) {
-        self.shared.handlers.load().messages().set(Box::new(lookup));
+        self.shared.handlers.load().services().messages.set(Box::new(lookup));
     }
 
     pub fn is_disabled(&self, kind: &str) -> bool {
@@ -228,6 +228,17 @@ impl Deliverer {
         let handlers = Arc::new(self.shared.handlers.load().with(services));
         self.shared.handlers.store(handlers.clone());
         self.shared.lanes.lock().values().for_each(|lane| lane.rebuild(&handlers));
+    }
+
+    /// Uses another routing tree from now on, also for the deliveries that wait.
+    pub fn set_routes(&self, routes: Option<&Arc<routing::Routes>>) {
+        let handlers = self.shared.handlers.load();
+        let before = handlers.services().routes.swap(routes.cloned());
+        if before.as_ref().map(Arc::as_ptr) != routes.map(Arc::as_ptr) {
+            let lanes = self.shared.lanes.lock();
+            let routed = lanes.iter().filter(|((topic, _), _)| topic.starts_with(alert::RECEIVER_PREFIX));
+            routed.for_each(|(_, lane)| lane.rebuild(&handlers));
+        }
     }
 
     /// Removes deliveries that others make, or that the outbox has dropped. An attempt under way is not stopped.

@@ -1,14 +1,19 @@
 //! The list of handler kinds, and how a definition becomes a handler.
 
 mod alerta;
+mod alertmanager;
 mod bigpanda;
 mod discord;
 mod exec;
+mod googlechat;
 mod hipchat;
+mod incidentio;
 mod inside;
+mod jira;
 mod kafka;
 mod log;
 mod mqtt;
+mod ntfy;
 mod opsgenie;
 mod opsgenie2;
 mod pagerduty;
@@ -20,11 +25,13 @@ mod servicenow;
 mod slack;
 mod smtp;
 mod snmptrap;
+mod sns;
 mod talk;
 mod tcp;
 mod teams;
 mod telegram;
 mod victorops;
+mod webex;
 mod zenoss;
 
 use crate::destination::{Destination, Destinations};
@@ -32,12 +39,15 @@ use crate::http::{Clients, Endpoints};
 use crate::mail::Mailer;
 use crate::message::MessageTemplates;
 use crate::options::Options;
+use crate::overlay::Overlay;
 use crate::service_test::{self, TestOption};
 use crate::settings;
 use crate::{DeliveryError, Error, OptionDef, Unusable};
 use alert::{Delivery, HandlerSpec};
+use arc_swap::ArcSwapOption;
 use config::Config;
 use pipeline::nodes::alert::handlers::{GlobalHandlers, InlineKind, Method, Property};
+use routing::Routes;
 use serde_json::Map;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -49,14 +59,19 @@ use std::time::Duration;
 pub static KINDS: &[&Kind] = &[
     &inside::AGGREGATE,
     &alerta::KIND,
+    &alertmanager::KIND,
     &bigpanda::KIND,
     &discord::KIND,
     &inside::ESCALATE,
     &exec::KIND,
+    &googlechat::KIND,
     &hipchat::KIND,
+    &incidentio::KIND,
+    &jira::KIND,
     &kafka::KIND,
     &log::KIND,
     &mqtt::KIND,
+    &ntfy::KIND,
     &opsgenie::KIND,
     &opsgenie2::KIND,
     &pagerduty::KIND,
@@ -64,16 +79,19 @@ pub static KINDS: &[&Kind] = &[
     &post::KIND,
     &inside::PUBLISH,
     &pushover::KIND,
+    &inside::ROUTE,
     &sensu::KIND,
     &servicenow::KIND,
     &slack::KIND,
     &smtp::KIND,
     &snmptrap::KIND,
+    &sns::KIND,
     &talk::KIND,
     &tcp::KIND,
     &teams::KIND,
     &telegram::KIND,
     &victorops::KIND,
+    &webex::KIND,
     &zenoss::KIND,
 ];
 
@@ -161,6 +179,9 @@ pub struct Services {
     pub mqtt: mqtt::Brokers,
     /// The server's own files and folders, which no handler may write to.
     pub own_paths: Vec<PathBuf>,
+    /// The routing tree, which has the settings of its receivers.
+    pub routes: Arc<ArcSwapOption<Routes>>,
+    pub overlay: Overlay,
 }
 
 impl Services {
@@ -210,8 +231,8 @@ impl Handlers {
         &self.services.config
     }
 
-    pub(crate) fn messages(&self) -> &MessageTemplates {
-        &self.services.messages
+    pub(crate) fn services(&self) -> &Services {
+        &self.services
     }
 
     /// Handlers with other services. Connections whose settings are the same stay.
@@ -219,6 +240,7 @@ impl Handlers {
         let (before, now) = (&self.services, services.config.clone());
         services.destinations = before.destinations.clone();
         services.messages = before.messages.clone();
+        services.routes = before.routes.clone();
         if before.config.smtp == now.smtp {
             services.mailer = before.mailer.clone();
         }
@@ -257,8 +279,15 @@ impl Handlers {
     /// kind is checked too, because it is stored all the same.
     pub fn build(&self, spec: &HandlerSpec) -> Built {
         let kind = find(&spec.kind)?;
-        let options = Options::check(kind.name, kind.config, kind.options, &spec.options)?;
-        alert::Role::of(spec).map_err(|error| Error::Invalid(error.to_string()))?;
+        let invalid = |error: alert::Error| Error::Invalid(error.to_string());
+        let mut own = spec.options.clone();
+        // The reconciler sends the reminders.
+        if kind.method.is_some() {
+            own.retain(|name, _| !name.eq_ignore_ascii_case(alert::REPEAT_INTERVAL));
+        }
+        let options = Options::check(kind.name, kind.config, kind.options, &own)?;
+        alert::Role::of(spec).map_err(invalid)?;
+        alert::role::repeat_interval(spec).map_err(invalid)?;
         let handler = (kind.build)(&options, &self.services)?;
         if self.is_disabled(kind.name) {
             return Err(Error::Disabled(kind.name.to_owned()));

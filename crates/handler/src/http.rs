@@ -5,6 +5,7 @@ use http_client::{Tls, beginning, retry_after};
 use parking_lot::Mutex;
 use reqwest::{Client, Response, StatusCode, header};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Bytes of a response that are kept.
@@ -27,8 +28,8 @@ pub type Endpoints = BTreeMap<String, Endpoint>;
 
 /// The HTTP clients, one for each set of certificates, made when they are first needed. All handlers share them and
 /// with them the connections.
-#[derive(Debug, Default)]
-pub struct Clients(Mutex<Vec<(Tls, Client)>>);
+#[derive(Clone, Debug, Default)]
+pub struct Clients(Arc<Mutex<Vec<(Tls, Client)>>>);
 
 impl Clients {
     /// The client that checks certificates, or the one that takes any.

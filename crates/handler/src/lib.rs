@@ -15,6 +15,8 @@ mod markup;
 mod message;
 mod oauth;
 pub mod options;
+mod overlay;
+pub mod receivers;
 mod secrets;
 pub mod service_test;
 mod settings;

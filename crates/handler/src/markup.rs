@@ -15,6 +15,8 @@ pub(crate) enum Markup {
     AdaptiveCard,
     /// Teams: Markdown with HTML.
     MessageCard,
+    /// Jira's wiki markup.
+    Jira,
 }
 
 /// Stands in for a backtick inside code, where Markdown has no escapes.
@@ -36,6 +38,11 @@ impl Markup {
         out
     }
 
+    /// [`Self::escape`] for a text that is one value.
+    pub fn escape_value(self, text: &str, chars_max: usize) -> String {
+        self.escape(&Marked::new(Origin::Value, text), chars_max)
+    }
+
     /// The delimiters of the spans in which values need other escapes than outside.
     fn spans(self) -> &'static [(&'static str, &'static str)] {
         match self {
@@ -46,7 +53,7 @@ impl Markup {
             Markup::MessageCard => {
                 &[("```", "```"), ("`", "`"), ("](", ")"), ("<a ", ">"), ("<img ", ">"), ("<pre>", "</pre>")]
             }
-            Markup::Plain | Markup::Html | Markup::TelegramMarkdownV2 => &[],
+            Markup::Plain | Markup::Html | Markup::TelegramMarkdownV2 | Markup::Jira => &[],
         }
     }
 
@@ -84,11 +91,16 @@ impl Markup {
             (Markup::TelegramMarkdown, "") => backslashes(text, "_*`["),
             // Escapes do not work inside an entity, so it is closed and opened again.
             (Markup::TelegramMarkdown, _) => text.replace(closer, &format!("{closer}\\{closer}{closer}")),
+            (Markup::Jira, _) => markdown(text, before, "*_^~+?!{}[]|"),
             (Markup::Discord, _) => markdown(text, before, "\\*_~`|[]<"),
             (Markup::AdaptiveCard, _) => markdown(text, before, "\\*_~`[]<"),
             (Markup::MessageCard, _) => markdown(&entities(text), before, "\\*_~`[]"),
         }
     }
+}
+
+pub(crate) fn text_to_html(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('\n', "<br>\n")
 }
 
 /// Cuts the longest value if that suffices, so that the author's markup stays balanced. Otherwise cuts the end.

@@ -15,17 +15,25 @@ type Lookup = dyn Fn(&str, &str) -> Option<String> + Send + Sync;
 
 /// The message templates of the running tasks. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct MessageTemplates(Arc<OnceLock<Box<Lookup>>>);
+pub struct MessageTemplates {
+    lookup: Arc<OnceLock<Box<Lookup>>>,
+    known: Option<Marked>,
+}
 
 impl MessageTemplates {
+    /// For a handler that sends only this message.
+    pub(crate) fn known(message: Marked) -> MessageTemplates {
+        MessageTemplates { known: Some(message), ..MessageTemplates::default() }
+    }
+
     /// Only the first call has an effect.
     pub(crate) fn set(&self, lookup: Box<Lookup>) {
-        let _ = self.0.set(lookup);
+        let _ = self.lookup.set(lookup);
     }
 
     /// The event's message with its values marked.
     pub(crate) fn marked(&self, event: &Event) -> Marked {
-        self.rendered(event).unwrap_or_else(|| searched(event))
+        self.known.clone().or_else(|| self.rendered(event)).unwrap_or_else(|| searched(event))
     }
 
     /// The message for one attempt. In the fallback it has no markup, so all of it counts as a value.
@@ -33,8 +41,18 @@ impl MessageTemplates {
         if retry.is_plain() { Marked::new(Origin::Value, &event.state.message) } else { self.marked(event) }
     }
 
+    /// [`Self::for_attempt`] with the link to the runbook on a line of its own.
+    pub(crate) fn with_runbook(&self, event: &Event, retry: &Retry) -> Marked {
+        let mut message = self.for_attempt(event, retry);
+        if let Some(url) = event.runbook() {
+            message.push(Origin::Author, "\nRunbook: ");
+            message.push(Origin::Value, url);
+        }
+        message
+    }
+
     fn rendered(&self, event: &Event) -> Option<Marked> {
-        let source = self.0.get()?(&event.task, &event.node)?;
+        let source = self.lookup.get()?(&event.task, &event.node)?;
         let template = Template::text(&source, "message").ok()?;
         template.render_marked(&TemplateData::for_message(event)).ok()?.transfer(&event.state.message)
     }

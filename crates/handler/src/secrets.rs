@@ -6,8 +6,7 @@ use alert::HandlerSpec;
 use alert::spec::Options;
 use serde_json::Value;
 
-/// Stands for a secret in answers, errors and logs.
-pub(crate) const HIDDEN: &str = "(hidden)";
+pub(crate) use routing::secrets::HIDDEN;
 
 /// The options of a handler as answers may show them.
 pub fn shown_options(spec: &HandlerSpec) -> Options {

@@ -22,7 +22,8 @@ pub type Service = &'static str;
 impl Handlers {
     /// The handler of a definition that was accepted before. If it cannot work now, its attempts fail and are repeated.
     pub(crate) fn accepted(&self, spec: &HandlerSpec) -> Built {
-        match self.build(spec) {
+        let is_routed = *spec.kind == *alert::RECEIVER;
+        match if is_routed { crate::receivers::build(spec, self.services()) } else { self.build(spec) } {
             Err(error @ Error::Disabled(_)) => Err(error),
             Err(error) => unusable(error.to_string()),
             built => built,

@@ -1,8 +1,9 @@
-//! Handlers that tell a web service of an event in one HTTP request. Each kind only describes its request.
+//! Handlers that tell a web service of an event over HTTP. Each kind only describes its requests.
 
 use crate::destination::Destination;
 use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
 use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
+use crate::overlay::Overlay;
 use crate::secrets::HIDDEN;
 use crate::{DeliveryError, Error, Unusable, service_test};
 use alert::Delivery;
@@ -22,47 +23,74 @@ const COMPLAINT_CHARS_MAX: usize = 500;
 /// The longest wait that an answer may ask for.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
+/// Bytes of a response that are read if it decides the next request.
+const RESULT_BYTES_MAX: usize = 1 << 20;
+
+/// Makes the next request from the JSON of a response. `None` ends the attempt.
+type Next = Box<dyn FnOnce(&Value) -> Result<Option<Request>, DeliveryError> + Send>;
+
 pub(crate) struct Request {
     method: Method,
     url: String,
-    headers: Vec<(&'static str, String)>,
-    body: Vec<u8>,
-    follow_up: Option<Box<Request>>,
+    headers: Vec<(String, String)>,
+    /// A form is an object of strings, and null is no body.
+    body: Value,
+    is_form: bool,
+    next: Option<Next>,
+    /// If the service rejects it for good, the notification still counts.
+    is_optional: bool,
 }
 
 impl Request {
     pub fn json(url: impl Into<String>, body: &Value) -> Request {
-        Request::new(url, "application/json", body.to_string())
+        let (url, headers, body) = (url.into(), Vec::new(), body.clone());
+        Request { method: Method::POST, url, headers, body, is_form: false, next: None, is_optional: false }
     }
 
     pub fn form(url: impl Into<String>, pairs: &[(&str, &str)]) -> Request {
-        Request::new(url, FORM, form(pairs))
+        Request { is_form: true, ..Request::json(url, &pairs.iter().copied().collect()) }
     }
 
-    fn new(url: impl Into<String>, content: &str, body: String) -> Request {
-        let headers = vec![("Content-Type", content.to_owned())];
-        Request { method: Method::POST, url: url.into(), headers, body: body.into_bytes(), follow_up: None }
+    pub fn get(url: impl Into<String>) -> Request {
+        Request { method: Method::GET, ..Request::json(url, &Value::Null) }
+    }
+
+    /// Continues after a success. The next request has the headers of this one, unless it has its own.
+    pub fn then(
+        self,
+        next: impl FnOnce(&Value) -> Result<Option<Request>, DeliveryError> + Send + 'static,
+    ) -> Request {
+        Request { next: Some(Box::new(next)), ..self }
     }
 
     /// Adds a PUT that follows a success. If the service rejects it for good, the notification still counts.
     pub fn then_put(self, next: Request) -> Request {
-        Request { follow_up: Some(Box::new(Request { method: Method::PUT, ..next })), ..self }
+        self.then(move |_| Ok(Some(Request { method: Method::PUT, is_optional: true, ..next })))
     }
 
-    pub fn header(mut self, name: &'static str, value: String) -> Request {
-        self.headers.push((name, value));
+    pub fn header(mut self, name: &str, value: String) -> Request {
+        self.headers.push((name.to_owned(), value));
         self
+    }
+
+    /// Without a token the request has no such header.
+    pub fn bearer(self, token: &str) -> Request {
+        if token.is_empty() { self } else { self.header("Authorization", format!("Bearer {token}")) }
     }
 
     /// Without a user or a password the request says nothing of either.
     pub fn basic(self, user: &str, password: &str) -> Request {
-        use base64::Engine;
         if user.is_empty() || password.is_empty() {
             return self;
         }
-        let credentials = base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}"));
-        self.header("Authorization", format!("Basic {credentials}"))
+        self.header("Authorization", basic(user, password))
     }
+}
+
+/// The value of the header for basic authentication.
+pub(crate) fn basic(user: &str, password: &str) -> String {
+    use base64::Engine;
+    format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
 }
 
 /// The body of a form.
@@ -102,7 +130,7 @@ impl Web {
         self.build_with(services, Rules { serial: false, revise: Box::new(|_, _, _| {}) })
     }
 
-    pub fn build_with(self, services: &Services, rules: Rules) -> Built {
+    pub fn build_with(mut self, services: &Services, rules: Rules) -> Built {
         if !self.enabled {
             return disabled(self.table);
         }
@@ -112,13 +140,16 @@ impl Web {
         if let Some(Err(error)) = url.as_deref().map(Url::parse) {
             return unusable(format!("its URL cannot be used: {error}; write it as https://host/path"));
         }
-        let client = services.clients.with(&self.tls)?;
+        let overlay = services.overlay.clone();
+        let client = services.clients.with(overlay.tls.as_ref().unwrap_or(&self.tls))?;
+        let credentials = overlay.headers.iter().filter(|(name, _)| name == "Authorization");
+        self.secrets.extend(credentials.filter_map(|(_, value)| Some(value.rsplit(' ').next()?.to_owned())));
         let mut key = vec![self.table, url.as_deref().unwrap_or_default()];
         if !rules.serial {
             key.extend(self.secrets.iter().map(String::as_str));
         }
         let destination = services.destinations.get(&key, rules.serial);
-        Ok(Arc::new(Ready { web: self, client, destination, revise: rules.revise }))
+        Ok(Arc::new(Ready { web: self, client, destination, revise: rules.revise, overlay }))
     }
 }
 
@@ -149,7 +180,8 @@ pub(crate) fn no_workspace(table: &str, name: &str, enabled: bool) -> Built {
     Err(Error::Invalid(why))
 }
 
-const LIMITS: Limits = Limits { timeout: Duration::from_secs(30), concurrency_max: 4, attempts_max: None };
+pub(crate) const LIMITS: Limits =
+    Limits { timeout: Duration::from_secs(30), concurrency_max: 4, attempts_max: None };
 
 impl Handler for Unusable {
     fn limits(&self) -> Limits {
@@ -171,26 +203,35 @@ struct Ready {
     client: Client,
     destination: Arc<Destination>,
     revise: Revise,
+    overlay: Overlay,
 }
 
 impl Handler for Ready {
     fn limits(&self) -> Limits {
-        LIMITS
+        Limits { timeout: self.overlay.timeout.unwrap_or(LIMITS.timeout), ..LIMITS }
     }
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let hide = |error: DeliveryError| DeliveryError { error: self.hide(error.error), ..error };
             let Some(mut request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
-            let follow_up = request.follow_up.take();
-            self.send(request).await.map_err(hide)?;
-            let Some(follow_up) = follow_up else { return Ok(()) };
-            match self.send(*follow_up).await.map_err(hide) {
-                Err(error) if !error.retryable => {
-                    tracing::warn!(service = self.web.table, err = %error, "a notification was sent, but an update was rejected");
-                    Ok(())
-                }
-                result => result,
+            self.overlay.apply(&mut request.body, retry.is_plain());
+            request.headers.extend(self.overlay.headers.iter().cloned());
+            loop {
+                let (next, headers, is_optional) =
+                    (request.next.take(), request.headers.clone(), request.is_optional);
+                let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { ANSWER_BYTES_MAX };
+                let response = match self.send(request, bytes_max).await.map_err(hide) {
+                    Err(error) if is_optional && !error.retryable => {
+                        tracing::warn!(service = self.web.table, err = %error, "a notification was sent, but an update was rejected");
+                        return Ok(());
+                    }
+                    response => response?,
+                };
+                let Some(next) = next.map(|next| next(&response)).transpose()?.flatten() else {
+                    return Ok(());
+                };
+                request = if next.headers.is_empty() { Request { headers, ..next } } else { next };
             }
         })
     }
@@ -201,11 +242,20 @@ impl Handler for Ready {
 }
 
 impl Ready {
-    async fn send(&self, request: Request) -> Result<(), DeliveryError> {
+    async fn send(&self, request: Request, bytes_max: usize) -> Result<Value, DeliveryError> {
         let url = Url::parse(&request.url)
             .map_err(|error| DeliveryError::lasting(FAILED, format!("the URL of the service: {error}")))?;
         let address = url.host_str().unwrap_or_default().to_owned();
-        let mut post = self.client.request(request.method, url).body(request.body);
+        let post = self.client.request(request.method, url);
+        let mut post = match &request.body {
+            Value::Null => post,
+            Value::Object(pairs) if request.is_form => {
+                let pairs =
+                    pairs.iter().map(|(name, value)| (name.as_str(), value.as_str().unwrap_or_default()));
+                post.header("Content-Type", FORM).body(form(&pairs.collect::<Vec<_>>()))
+            }
+            json => post.header("Content-Type", "application/json").body(json.to_string()),
+        };
         for (name, value) in request.headers {
             post = post.header(name, value);
         }
@@ -215,19 +265,19 @@ impl Ready {
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));
             DeliveryError { retryable, ..failed.with("address", address) }
         })?;
-        self.check(answer).await
+        self.check(answer, bytes_max).await
     }
 
-    async fn check(&self, answer: Response) -> Result<(), DeliveryError> {
+    async fn check(&self, answer: Response, bytes_max: usize) -> Result<Value, DeliveryError> {
         let (status, wait) = (answer.status(), retry_after(&answer));
-        let body = beginning(answer, ANSWER_BYTES_MAX).await;
+        let body = beginning(answer, bytes_max).await;
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
         let error = if status.is_success() {
             (self.web.refusal)(&json)
         } else {
             Some(rejected(status, FAILED, complaint(&json, &body)))
         };
-        let Some(mut error) = error else { return Ok(()) };
+        let Some(mut error) = error else { return Ok(json) };
         error.retry_after = wait.or_else(|| asked_wait(&json)).filter(|_| error.retryable);
         (self.revise)(status.as_u16(), &json, &mut error);
         Err(error)
@@ -250,7 +300,7 @@ fn asked_wait(json: &Value) -> Option<Duration> {
 
 /// The reason in the service's answer.
 pub(crate) fn complaint(json: &Value, body: &[u8]) -> String {
-    let members = ["error", "message", "description", "detail", "errors"];
+    let members = ["error", "message", "description", "detail", "errorMessages", "errors"];
     let texts = members.into_iter().filter_map(|name| match json.get(name)? {
         Value::String(text) => Some(text.clone()),
         Value::Null => None,

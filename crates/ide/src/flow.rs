@@ -164,6 +164,18 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
             shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
             shape.set(&name(stem), ty);
         }
+        "linearRegression" => {
+            shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
+            let optional = [
+                ("forecast", "forecast"),
+                ("risesTo", "time_to_threshold"),
+                ("fallsTo", "time_to_threshold"),
+            ];
+            let asked = optional.into_iter().filter(|(property, _)| step.property(property).is_some());
+            for field in asked.map(|(_, field)| field).chain(["value", "slope"]) {
+                shape.set(field, Some(Type::new(Ty::Float)));
+            }
+        }
         "top" | "bottom" => {
             shape.fields = Names::default();
             shape.types.clear();

@@ -54,6 +54,8 @@ pub struct Open {
     pub runs: BTreeMap<String, u64>,
     /// The resets that were last logged for the tasks that run.
     pub resets: Arc<catalog::resets::Resets>,
+    /// The tables that were last logged for the tasks that run. `None` if an earlier leader has logged them.
+    pub tables: Option<catalog::tables::Tables>,
     /// Set once the starts of all running tasks are logged. The tasks would miss earlier points.
     pub accepts_points: bool,
 }
@@ -101,6 +103,7 @@ impl Intake {
             in_flight: BTreeMap::new(),
             runs: led.runs,
             resets: Arc::default(),
+            tables: None,
             accepts_points: false,
         });
     }

@@ -111,7 +111,11 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     deliverer.set_message_templates(move |task, node| for_templates.message_template(task, node));
     let (stopping, (to_server, requests)) = (watch::Sender::new(false), mpsc::unbounded_channel());
     let find_task = Box::new(move |id: &str| for_effects.task(id));
-    let home = Home { find_task, stopping: stopping.subscribe(), requests: to_server };
+    let for_tables = Arc::downgrade(&replicated);
+    let find_table = Box::new(move |name: &str| {
+        for_tables.upgrade()?.catalog.read_recursive().tables().get(name).cloned()
+    });
+    let home = Home { find_table, find_task, stopping: stopping.subscribe(), requests: to_server };
     let effects = Effects::new(shards, bytes_max, (home, outlet), reads_sources, influx, agents, scalers);
     let world: Arc<dyn World> = effects.clone();
     let worker =

@@ -234,6 +234,7 @@ impl ReplicatedState {
     fn sync_ownership(&self) {
         let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
+        self.deliverer.set_routes(catalog.routes());
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
@@ -251,6 +252,7 @@ impl ReplicatedState {
         let mine = |window: &catalog::Window| self.owns(&catalog, Duty::Topic(&window.topic));
         let mut due = timers::check_windows(now, catalog.windows(), mine);
         due.add_reconciler(&catalog, now, self.owns(&catalog, Duty::Reconciler));
+        due.add_groups(&catalog, now, self.owns(&catalog, Duty::Reconciler));
         // While this member is isolated, clients may be renewing their alerts on the others.
         let expires = !is_isolated && self.owns(&catalog, Duty::Topic(catalog::received::RECEIVED));
         due.add_received(&catalog, now, expires, self.resumed.lock().elapsed());
@@ -318,7 +320,8 @@ impl ReplicatedState {
             self.deliverer.retire(&topic);
         }
         let catalog = self.catalog.read_recursive();
-        let has_timer = catalog.next_reconciliation().or(catalog.first_deadline()).is_some();
+        let has_timer = catalog.next_reconciliation().or(catalog.first_deadline()).is_some()
+            || catalog.dispatcher().next().is_some();
         if has_timer || catalog.windows().next().is_some() || catalog.unsettled().keys().next().is_some() {
             self.timers_changed.notify_one();
         }
@@ -373,6 +376,7 @@ impl FollowUps {
                 | Command::SetMemberStatus { .. }
                 | Command::SetStalled { .. }
                 | Command::RemoveMember { .. }
+                | Command::SetRoutes { .. }
         );
         self.flux |= matches!(
             command,

@@ -110,7 +110,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, resu
     replicated.wait_applied(last).await;
     made.sort_unstable();
     let late = replicated.deliverer.unreported_of(&made).into_iter().filter(|_| has_log);
-    let late = late.map(|one| (one.topic, one.handler, one.event)).collect();
+    let late = late.map(|one| (one.topic, one.handler, alert::proposable(&one.event))).collect();
     for deliveries in command_parts(late, |(.., event)| event) {
         commit(Command::DeliveredLate { deliveries }).await;
     }

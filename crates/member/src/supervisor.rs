@@ -5,6 +5,7 @@ use crate::replica::Replica;
 use crate::wanted::Changes;
 use catalog::Catalog;
 use catalog::resets::Resets;
+use catalog::tables::Tables;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
 use limits::{Failure, transient};
@@ -71,7 +72,8 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -
     if *runs != Some(version) {
         *runs = run_tasks(host, replica, &changes).await.then_some(version);
     }
-    let is_logged = runs.is_some() && log_resets(host, replica, &changes).await;
+    let is_logged =
+        runs.is_some() && log_resets(host, replica, &changes).await && log_tables(host, replica).await;
     if is_logged {
         replica.reconciled.send_if_modified(|reconciled| std::mem::replace(reconciled, index) != index);
     }
@@ -113,6 +115,30 @@ async fn log_resets(host: &Host, replica: &Replica, changes: &Changes) -> bool {
         .intake
         .with(|open| open.resets = if logged.is_ok() { resets } else { Arc::new((*open.resets).clone()) });
     logged.is_ok()
+}
+
+/// Gives the tables that have changed to the `sideload` nodes. Returns false if that failed.
+async fn log_tables(host: &Host, replica: &Replica) -> bool {
+    let tables = host.catalog().tables().clone();
+    let Some(logged) = replica.intake.with(|open| open.tables.clone()) else { return false };
+    if logged.as_ref().is_some_and(|logged| Arc::ptr_eq(logged, &tables)) {
+        return true;
+    }
+    let pointer = |tables: &Tables, name: &str| tables.get(name).map(Arc::as_ptr);
+    let has_changed =
+        |name: &str| logged.as_ref().is_none_or(|logged| pointer(logged, name) != pointer(&tables, name));
+    for task in host.router.tasks().iter() {
+        for node in task.sideloads.iter().filter(|node| node.table().is_some_and(has_changed)) {
+            let logged = async {
+                host.log_source(replica.shard, task, node, host.effects.read(node).await?.encode()).await
+            };
+            if let Err(error) = logged.await {
+                tracing::warn!(shard = replica.shard, %error, "cannot log the content of a table; retrying");
+                return false;
+            }
+        }
+    }
+    replica.intake.with(|open| open.tables = Some(tables)).is_some()
 }
 
 /// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new

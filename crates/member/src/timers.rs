@@ -1,5 +1,5 @@
-//! Timed catalog commands, driven by the local clock: closing aggregate windows, reconciling unsettled alerts, and expiring
-//! received alerts.
+//! Timed catalog commands, driven by the local clock: closing aggregate windows, flushing routed groups, reconciling unsettled
+//! alerts, and expiring received alerts.
 
 use catalog::{Catalog, Command, OutboxLimits, Window};
 use limits::{MemoryPlan, Share};
@@ -33,6 +33,16 @@ impl Timers {
         if let Some(due) = catalog.next_reconciliation() {
             self.schedule_check(due, now);
         }
+    }
+
+    /// Schedules the groups of the routing tree. They are only flushed here if `mine` is set.
+    pub fn add_groups(&mut self, catalog: &Catalog, now: Time, mine: bool) {
+        let Some(((due, _), routes)) = catalog.dispatcher().next().zip(catalog.routes()) else { return };
+        if mine && due <= now {
+            let (intervals, limits) = (routes.intervals_at(now), outbox_limits(catalog));
+            self.commands.push(Command::FlushGroups { intervals, now, limits });
+        }
+        self.schedule_check(due, now);
     }
 
     /// Schedules the expiry of received alerts. They only expire here if `mine` is set.

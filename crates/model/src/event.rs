@@ -94,3 +94,25 @@ pub struct Event {
     /// The `aggregate` handlers that made this event or the events in it, as `topic/handler`.
     pub via: Vec<Name>,
 }
+
+impl Event {
+    /// Precedes the names of the [`fields`](Event::fields) that hold an alert node's annotations.
+    pub const ANNOTATION_PREFIX: &str = "annotation:";
+
+    /// The name of the annotation with the URL of the runbook, as is customary with Prometheus.
+    pub const RUNBOOK: &str = "runbook_url";
+
+    /// The annotations that an alert node has added, sorted by name.
+    pub fn annotations(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.fields.iter().filter_map(|(name, value)| match value {
+            Value::Str(text) => Some((name.strip_prefix(Event::ANNOTATION_PREFIX)?, &**text)),
+            _ => None,
+        })
+    }
+
+    /// The URL of the runbook, if it is one that a browser may open.
+    pub fn runbook(&self) -> Option<&str> {
+        let (_, url) = self.annotations().find(|(name, _)| *name == Event::RUNBOOK)?;
+        (url.starts_with("https://") || url.starts_with("http://")).then_some(url)
+    }
+}

@@ -9,6 +9,7 @@ mod agents;
 mod export;
 mod fact;
 pub mod input;
+pub mod library;
 mod notation;
 mod past;
 mod probe;

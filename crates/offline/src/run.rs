@@ -55,6 +55,8 @@ pub struct Setup {
     pub times: Times,
     /// Handlers of topics, each with its topic.
     pub handlers: Vec<(Name, HandlerSpec)>,
+    /// A routing tree as JSON.
+    pub routes: Option<String>,
     pub places: Places,
     /// The run is ended after this time.
     pub timeout: Option<Duration>,
@@ -70,6 +72,7 @@ impl Default for Setup {
             zone: TimeZone::UTC,
             times: Times::Recorded,
             handlers: Vec::new(),
+            routes: None,
             places: Places::Source,
             timeout: None,
             stopped: &NEVER,
@@ -100,9 +103,13 @@ impl<'s> Run<'s> {
         }
         let agents = Agents::new(prepared.functions.clone()).map_err(Error::Data)?;
         let watch = Watch::new(prepared.outbox.clone(), sink, agents, setup);
-        let recorder = Recorder::new(watch, topics(&task, setup)?, true);
+        let mut recorder = Recorder::new(watch, topics(&task, setup)?, true);
+        recorder.set_routes(setup.routes.clone());
         let place = task.dbrps.first().cloned().unwrap_or_default();
-        let collects = setup.handlers.iter().any(|(_, handler)| alert::waits(&handler.kind));
+        let is_timed = |handler: &HandlerSpec| {
+            alert::waits(&handler.kind) || handler.options.contains_key(alert::REPEAT_INTERVAL)
+        };
+        let collects = setup.routes.is_some() || setup.handlers.iter().any(|(_, handler)| is_timed(handler));
         let together_max = if collects || text.contains("now()") { TOGETHER } else { i64::MAX };
         let player = Player::new(shard, task, recorder, setup.times);
         Ok(Run {
@@ -246,6 +253,7 @@ fn content(node: &Sideload, places: &Places) -> Result<Content, String> {
         (Places::Given { values, spelling }, _) => return sideload::inline(values, spelling, node),
         (Places::Folder(folder), _) => folder.as_path(),
         (Places::Source, nodes::Source::Folder(folder)) => Path::new(folder),
+        (Places::Source, nodes::Source::Table(_)) => return Ok(Content::default()),
         (Places::Source, nodes::Source::Http { .. }) => {
             return Err(format!(
                 "{} queries an HTTP server, which is not done offline: specify a directory with the data that it would fetch",

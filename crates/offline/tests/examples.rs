@@ -1,4 +1,4 @@
-//! The rule tests of the manual's scripts, and of Kapacitor's guides, pass.
+//! The rule tests of the manual's scripts, of the library and of Kapacitor's guides, pass.
 
 use offline::suite::{Coverage, Suite, find};
 use std::path::{Path, PathBuf};
@@ -10,7 +10,9 @@ fn folder() -> PathBuf {
 #[test]
 fn scripts_of_the_manual_do_what_it_says() {
     let mut failed = String::new();
-    for path in find(&[folder()]).expect("the examples") {
+    for path in
+        find(&[folder(), Path::new(env!("CARGO_MANIFEST_DIR")).join("library")]).expect("the examples")
+    {
         let suite = Suite::read(&path).unwrap_or_else(|mistake| panic!("{mistake}"));
         for case in &suite.cases {
             let outcome = suite.run(case, &mut Coverage::default()).unwrap_or_else(|error| panic!("{error}"));

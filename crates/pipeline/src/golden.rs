@@ -44,6 +44,7 @@ const NODES: &[(&str, &str)] = &[
     ("join of batches", "var a = BATCH\nBATCH|join(a).as('a', 'b')"),
     ("k8sAutoscale", "STREAM|k8sAutoscale().resourceName('r').replicas(lambda: 1)"),
     ("kapacitorLoopback", "STREAM|kapacitorLoopback().database('out').retentionPolicy('rp')"),
+    ("linearRegression", "BATCH|linearRegression('v')"),
     ("log", "STREAM|log()"),
     ("noop", "STREAM|stats(1s)"),
     ("query", "batch|query('SELECT v FROM db.rp.m').period(1s).every(1s)"),

@@ -26,6 +26,7 @@ pub mod influxql;
 pub mod join;
 pub mod k8s_autoscale;
 pub mod kapacitor_loopback;
+pub mod linear_regression;
 pub mod log;
 pub mod noop;
 pub mod query;
@@ -67,6 +68,7 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &join::KIND,
         &k8s_autoscale::KIND,
         &kapacitor_loopback::KIND,
+        &linear_regression::KIND,
         &log::KIND,
         &query::KIND,
         &query_flux::KIND,

@@ -72,6 +72,11 @@ impl<W: World> Recorder<W> {
         }
     }
 
+    /// Has the topics route their alerts through a tree, given as JSON.
+    pub fn set_routes(&mut self, json: Option<String>) {
+        self.apply(&Command::SetRoutes { json, now: 0 });
+    }
+
     /// Returns the answers to the calls.
     pub(crate) fn record(&mut self, effects: Effects, now: Time) -> Vec<Answer> {
         for log in &effects.logs {
@@ -140,9 +145,7 @@ impl<W: World> Recorder<W> {
     }
 
     fn deliver(&mut self, deliveries: Vec<Delivery>) {
-        if deliveries.is_empty() {
-            return;
-        }
+        let Some(now) = deliveries.last().map(|delivery| delivery.created) else { return };
         let ids = deliveries.iter().map(|delivery| delivery.id).collect();
         for delivery in deliveries {
             let kind = delivery.handler.kind.clone();
@@ -153,7 +156,7 @@ impl<W: World> Recorder<W> {
                 self.report.fail(&format!("{kind}: {why}"));
             }
         }
-        self.apply(&Command::Delivered { ids });
+        self.apply(&Command::DeliveredAt { ids, member: 0, now });
     }
 
     fn report_alert(&mut self, event: &Event, to: Vec<String>) {
@@ -168,10 +171,14 @@ impl<W: World> Recorder<W> {
         });
     }
 
-    /// The time at which an `aggregate` or `escalate` handler or an inhibited alert is due. `Time::MAX` means never.
+    /// The time at which an `aggregate` or `escalate` handler, a routed group, a reminder or an inhibited alert is due. `Time::MAX` means never.
     pub(crate) fn due(&self) -> Time {
         let windows = self.catalog.windows().map(|window| window.due);
-        windows.chain(self.catalog.next_reconciliation()).min().unwrap_or(Time::MAX)
+        windows.chain(self.catalog.next_reconciliation()).chain(self.next_flush()).min().unwrap_or(Time::MAX)
+    }
+
+    fn next_flush(&self) -> Option<Time> {
+        self.catalog.dispatcher().next().map(|(due, _)| due)
     }
 
     /// Passes on the events that have waited long enough for `aggregate` and `escalate` handlers, and the alerts that have
@@ -186,6 +193,13 @@ impl<W: World> Recorder<W> {
                     same.iter().map(|one| one.handler.kind.to_string()).collect(),
                 );
             }
+            self.deliver(published.deliveries);
+        }
+        while let Some(routes) =
+            self.catalog.routes().filter(|_| self.next_flush().is_some_and(|due| due <= now))
+        {
+            let published =
+                self.apply(&Command::FlushGroups { intervals: routes.intervals_at(now), now, limits });
             self.deliver(published.deliveries);
         }
         let due: Vec<Window> = self.catalog.windows().filter(|window| window.due <= now).collect();

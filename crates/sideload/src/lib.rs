@@ -39,6 +39,15 @@ pub fn response(body: &[u8], node: &Sideload) -> Result<Content, String> {
     Content::of_places(&files::to_utf8(body).map_err(|error| error.to_string())?, &node.keys)
 }
 
+/// Reads a table of the catalog, whose rows are the places.
+pub fn table(rows: &serde_json::Map<String, Value>, node: &Sideload) -> Content {
+    let mut content = Content::default();
+    for (place, values) in rows.iter().filter_map(|(place, row)| Some((place, row.as_object()?))) {
+        content.add(place, of_object(values), &node.keys);
+    }
+    content
+}
+
 /// Reads a mapping of file names to their values. `spelling` is the corresponding part of [`Document::spelling`].
 pub fn inline(places: &Value, spelling: &Value, node: &Sideload) -> Result<Content, String> {
     let mut places = places.clone();

@@ -22,7 +22,7 @@ pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, max: 
     };
     let second = rest.first().unwrap_or(&Value::Nil);
     Ok(match function {
-        Function::And | Function::Or | Function::Call | Function::Slice => Value::Nil,
+        Function::And | Function::Or | Function::Call | Function::Slice | Function::Extended(_) => Value::Nil,
         Function::Index => return index(first, rest),
         Function::Len => Value::Native(len(first)?),
         Function::Not => Value::Bool(!first.truth()),

@@ -140,6 +140,12 @@ impl<'r> State<'r, '_> {
         receiver: &Value<'r>,
         boxed: bool,
     ) -> Run<Value<'r>> {
+        if let Some(extension) = self.extension.filter(|extension| extension.has_method(receiver, name)) {
+            let (mut values, _) = self.arguments(dot, Function::Call, &given)?;
+            values.insert(0, receiver.clone());
+            let result = extension.call_method(name, &values);
+            return result.or_else(|why| self.fail(format_args!("error calling {name}: {why}")));
+        }
         match receiver {
             Value::Nil if boxed => {
                 return self.fail(format_args!("nil pointer evaluating interface {{}}.{name}"));
@@ -166,7 +172,8 @@ impl<'r> State<'r, '_> {
                 if !given.is_empty() {
                     return self.fail(format_args!("{name} is not a method but has arguments"));
                 }
-                return Ok(map.get(name).unwrap_or(Value::Nil));
+                let is_empty_text = self.extension.is_some() && map.element() == Element::Text;
+                return Ok(map.get(name).unwrap_or(if is_empty_text { Value::from("") } else { Value::Nil }));
             }
             receiver => {
                 if let Some(method) = method::find(receiver, name) {
@@ -261,6 +268,10 @@ impl<'r> State<'r, '_> {
                 Err("len of nil pointer".into())
             }
             Function::Slice => builtin::slice(&values, boxed),
+            Function::Extended(name) => match self.extension {
+                Some(extension) => extension.call(name, &values),
+                None => Err("the data does not provide it".into()),
+            },
             _ => builtin::call(function, &values, self.html, self.limits.output_bytes),
         };
         match result {

@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use crate::ast::{Action, Arg, Branch, Call, Command, Node, Pipe, Pos, Tree};
 use crate::error::Error;
 use crate::format;
+use crate::library::{Extension, Library};
 use crate::marked::{Marked, Marker, Origin};
 use crate::template::Limits;
 use crate::value::Value;
@@ -55,6 +56,8 @@ pub(crate) struct State<'r, 'o> {
     /// The name under which the source was parsed.
     pub name: &'r str,
     pub trees: &'r [Tree],
+    pub library: Option<&'r Library>,
+    pub extension: Option<&'r dyn Extension>,
     pub tree: &'r Tree,
     /// `json` returns a safe string instead of a plain one.
     pub html: bool,
@@ -331,7 +334,11 @@ impl<'r> State<'r, '_> {
     fn call_template(&mut self, dot: &Value<'r>, call: &'r Call) -> Run<()> {
         let trees = self.trees;
         self.charge(trees.len() / 64)?;
-        let Some(tree) = trees.iter().find(|tree| tree.name == call.name) else {
+        let file = (self.source, self.name);
+        let shared = self.library.into_iter().flat_map(Library::trees);
+        let shared = shared.map(|(file, tree)| ((file.source.as_str(), file.name.as_str()), tree));
+        let mut all = trees.iter().map(|tree| (file, tree)).chain(shared);
+        let Some((called_file, tree)) = all.find(|(_, tree)| tree.name == call.name) else {
             let name = gofmt::quote(&call.name);
             return self.fail(format_args!("template {name} not defined"));
         };
@@ -344,9 +351,11 @@ impl<'r> State<'r, '_> {
             std::mem::take(&mut self.vars),
             std::mem::take(&mut self.boxed_dot),
         );
+        (self.source, self.name) = called_file;
         self.vars.push(Var::new("$", data.clone()));
         let result = self.list(&data, &tree.root);
         if result.is_ok() {
+            (self.source, self.name) = file;
             (self.tree, self.vars, self.boxed_dot) = outer;
         }
         result.map(|_| ())

@@ -29,6 +29,8 @@ pub(crate) enum Function {
     /// Like `print` without the `<nil>`. An html template turns `html a b` into this first.
     EvalArgs,
     Escape(Escaper),
+    /// A function of an [`Extension`](crate::Extension).
+    Extended(&'static str),
 }
 
 /// The functions that a template may call.
@@ -37,6 +39,8 @@ pub(crate) enum Functions {
     Builtin,
     /// Also Kapacitor's `json` and `jsonCompact`.
     WithJson,
+    /// Also those of an [`Extension`](crate::Extension).
+    Extended(&'static [&'static str]),
 }
 
 /// Name, function, minimum and maximum number of arguments.
@@ -67,6 +71,11 @@ const FUNCTIONS: &[(&str, Function, usize, usize)] = &[
 
 impl Function {
     pub fn find(name: &str, functions: Functions) -> Option<Function> {
+        if let Functions::Extended(names) = functions
+            && let Some(name) = names.iter().find(|known| **known == name)
+        {
+            return Some(Function::Extended(name));
+        }
         let function = FUNCTIONS.iter().find(|entry| entry.0 == name)?.1;
         let json = matches!(function, Function::Json | Function::JsonCompact);
         (!json || functions == Functions::WithJson).then_some(function)
@@ -76,6 +85,7 @@ impl Function {
         match self {
             Function::EvalArgs => "_eval_args_",
             Function::Escape(escaper) => escaper.name(),
+            Function::Extended(name) => name,
             function => FUNCTIONS.iter().find(|entry| entry.1 == function).map_or("", |entry| entry.0),
         }
     }

@@ -43,6 +43,7 @@ mod html;
 pub mod json;
 mod layout;
 mod lex;
+mod library;
 mod literal;
 mod marked;
 mod method;
@@ -55,6 +56,7 @@ mod value;
 
 pub use error::Error;
 pub use jiff::tz::TimeZone;
+pub use library::{Extension, Library};
 pub use marked::{Marked, Origin};
 pub use template::{Limits, Template};
 pub use time::Time;

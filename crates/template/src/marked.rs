@@ -110,7 +110,9 @@ impl Marker {
     /// Notes the result of a function. `first` is its first argument as written.
     pub fn called(&mut self, function: Function, first: Option<&Arg>, result: &str) {
         match (function, first) {
-            (Function::Raw, _) => self.produced(Marked::new(Origin::Author, result)),
+            (Function::Raw | Function::Extended("safeHtml" | "safeUrl"), _) => {
+                self.produced(Marked::new(Origin::Author, result))
+            }
             (Function::UrlQuery, _) => self.produced(Marked::new(Origin::UrlEncoded, result)),
             (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, result),
             _ => {}

@@ -3,7 +3,6 @@
 use jiff::tz::TimeZone;
 
 use crate::duration::{self, HOUR, MINUTE, SECOND};
-use crate::layout;
 use crate::time::Time;
 use crate::value::{MONTH, Value, WEEKDAY};
 
@@ -116,9 +115,7 @@ const TIME: &[Method] = &[
     of("Day", &[], |value, _| native(time(value).civil().day)),
     of("Equal", &[Parameter::Time], |value, args| Some(Value::Bool(order(value, args).is_eq()))),
     of("Format", &[Parameter::Text], |value, args| {
-        let mut out = String::new();
-        layout::format(&mut out, time(value), args.first().and_then(Value::text).unwrap_or(""));
-        Some(Value::owned(out))
+        Some(Value::owned(time(value).format(args.first().and_then(Value::text).unwrap_or(""))))
     }),
     of("GoString", &[], |value, _| Some(Value::owned(go_string(time(value))))),
     of("Hour", &[], |value, _| native(time(value).civil().hour)),

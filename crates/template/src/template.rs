@@ -1,11 +1,14 @@
 //! A parsed template, ready to render any number of times.
 
+use std::sync::Arc;
+
 use crate::ast::Tree;
 use crate::error::Error;
 use crate::exec::{At, State};
 use crate::flat::Flat;
 use crate::function::Functions;
 use crate::html;
+use crate::library::Library;
 use crate::marked::{Marked, Marker};
 use crate::parse;
 use crate::value::{Object, Value};
@@ -33,6 +36,7 @@ pub struct Template {
     name: String,
     /// The template itself, then those that it defines.
     trees: Vec<Tree>,
+    library: Option<Arc<Library>>,
     html: bool,
     /// The reason why an html template cannot be made safe. Go reports it on the first rendering,
     /// and so do we.
@@ -67,19 +71,36 @@ impl Template {
     /// # Errors
     /// [`Error::Parse`] with Go's text.
     pub fn html(source: &str, name: &str) -> Result<Template, Error> {
-        let mut template = Template::parse(source, name, Functions::WithJson)?;
-        template.html = true;
-        match html::escape(&template.trees, source, name) {
+        Template::parse(source, name, Functions::WithJson).map(Template::into_html)
+    }
+
+    /// Parses a text template that may use the definitions and functions of a library.
+    ///
+    /// # Errors
+    /// [`Error::Parse`] with Go's text.
+    pub fn with_library(source: &str, name: &str, library: &Arc<Library>) -> Result<Template, Error> {
+        let template = Template::parse(source, name, library.functions)?;
+        Ok(Template { library: Some(library.clone()), flat: None, ..template })
+    }
+
+    /// Makes it escape the values that it inserts. See [`Template::html`].
+    #[must_use]
+    pub fn into_html(mut self) -> Template {
+        self.html = true;
+        // Escaping rewrites each definition for the context of its call.
+        let library = self.library.take();
+        self.trees.extend(library.iter().flat_map(|library| library.trees()).map(|(_, tree)| tree.clone()));
+        match html::escape(&self.trees, &self.source, &self.name) {
             Ok(trees) => {
-                template.flat = trees.first().and_then(|tree| Flat::compile(&tree.root));
-                template.trees = trees;
+                self.flat = trees.first().and_then(|tree| Flat::compile(&tree.root));
+                self.trees = trees;
             }
             Err(error) => {
-                template.flat = None;
-                template.unsafe_html = Some(error);
+                self.flat = None;
+                self.unsafe_html = Some(error);
             }
         }
-        Ok(template)
+        self
     }
 
     fn parse(source: &str, name: &str, functions: Functions) -> Result<Template, Error> {
@@ -89,6 +110,7 @@ impl Template {
             name: name.to_owned(),
             flat: trees.first().and_then(|tree| Flat::compile(&tree.root)),
             trees,
+            library: None,
             html: false,
             unsafe_html: None,
             limits: Limits::default(),
@@ -161,6 +183,8 @@ impl Template {
             source: &self.source,
             name: &self.name,
             trees: &self.trees,
+            library: self.library.as_deref(),
+            extension: if let Value::Object(root) = data { root.extension() } else { None },
             tree,
             html: self.html,
             out_max: start.saturating_add(self.limits.output_bytes),

@@ -50,7 +50,7 @@ impl Time {
     }
 
     /// The same moment in `zone`, or in UTC without one.
-    pub(crate) fn in_zone(self, zone: Option<&TimeZone>) -> Time {
+    pub fn in_zone(self, zone: Option<&TimeZone>) -> Time {
         let local = zone.zip(Timestamp::from_second(self.seconds).ok()).map(|(zone, moment)| {
             let info = zone.to_offset_info(moment);
             let mut abbreviation = [0; 6];
@@ -58,6 +58,13 @@ impl Time {
             Local { offset: info.offset().seconds(), is_dst: info.dst().is_dst(), abbreviation }
         });
         Time { local, ..self }
+    }
+
+    /// Go's `Time.Format`.
+    pub fn format(self, layout: &str) -> String {
+        let mut out = String::new();
+        crate::layout::format(&mut out, self, layout);
+        out
     }
 
     pub(crate) fn is_local(self) -> bool {
@@ -167,7 +174,8 @@ impl Time {
     }
 
     /// `self - other` in nanoseconds, saturating.
-    pub(crate) fn sub(self, other: Time) -> i64 {
+    #[allow(clippy::should_implement_trait, reason = "it saturates, as in Go")]
+    pub fn sub(self, other: Time) -> i64 {
         let difference = self.since_zero() - other.since_zero();
         difference.clamp(i128::from(i64::MIN), i128::from(i64::MAX)) as i64
     }

@@ -181,6 +181,10 @@ pub trait Object {
     fn zone(&self) -> Option<&TimeZone> {
         None
     }
+    /// The functions of a template that has a [`Library`](crate::Library). Only the root object is asked.
+    fn extension(&self) -> Option<&dyn crate::Extension> {
+        None
+    }
     /// Calls a method without arguments.
     fn method(&self, _name: &str) -> Option<Value<'_>> {
         None
@@ -308,7 +312,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns the text if the value's Go kind is string.
-    pub(crate) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         match self {
             Value::Str(text) | Value::Safe(_, text) => Some(text),
             _ => None,
@@ -316,7 +320,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns the number if the value's Go kind is an integer.
-    pub(crate) fn integer(&self) -> Option<i64> {
+    pub fn integer(&self) -> Option<i64> {
         match self {
             Value::Int(value) | Value::Native(value) | Value::Duration(value) | Value::Named(_, value) => {
                 Some(*value)

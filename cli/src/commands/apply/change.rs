@@ -32,14 +32,14 @@ impl Change {
     }
 
     /// The definition that the server is to check, with its request. `None` if something is deleted. Of Flux tasks the server
-    /// knows no more than what reading the file has shown.
+    /// knows no more than what reading the file has shown, and the routing tree is checked when it is compared.
     pub fn request(&self) -> Option<(&Definition, Value)> {
         let (new, status) = match self {
             Change::Create(new) => (new, None),
             Change::Update(old, new) => (new, old.request.get("status")),
             Change::Delete(_) => return None,
         };
-        if new.kind == Kind::Flux {
+        if matches!(new.kind, Kind::Flux | Kind::Routes) {
             return None;
         }
         let mut request = new.request.clone();
@@ -94,6 +94,9 @@ impl Change {
             return flux::put(client, new).map(|()| Reloaded::new());
         }
         let request = Value::Object(new.request.clone());
+        if new.kind == Kind::Routes {
+            return client.set_routes(&request, false).map(|_| Reloaded::new());
+        }
         if let Some((topic, id)) = new.id.split_once('/') {
             return client.define_topic_handler(topic, id, &request).map(|_| Reloaded::new());
         }
@@ -117,6 +120,7 @@ pub fn name(kind: Kind) -> &'static str {
         Kind::Task => "task",
         Kind::Handler => "handler",
         Kind::Flux => "Flux task",
+        Kind::Routes => "routing",
     }
 }
 

@@ -182,6 +182,7 @@ fn verdict(
     }
     match &handler.role {
         Role::Deliver => Verdict::Notify,
+        Role::Route => Verdict::NoMatch,
         Role::Aggregate(_) if event.via.contains(&via(topic, &handler.spec.id)) => Verdict::Circle,
         Role::Aggregate(_) | Role::Escalate(_) => Verdict::Notify,
         Role::Publish(targets) => published(targets, reached),

@@ -14,20 +14,22 @@ use jobs::Jobs;
 use model::Name;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The variables that files are about to give tasks, by template and task.
 pub type TemplateVars = BTreeMap<String, BTreeMap<String, BTreeMap<String, Var>>>;
 
-/// A template, a task, a handler or a Flux task, as a file defines it.
+/// What a file defines.
 pub enum Content {
     Template { id: Name, script: String },
     Task(NewTask),
     Handler { topic: Name, spec: HandlerSpec },
     Flux { name: Name, script: String },
+    Routes(Value),
 }
 
-/// Adds to `warnings` what the file says without effect.
-pub fn parse(file: &File, warnings: &mut Vec<String>) -> Result<Content, String> {
+/// Adds to `warnings` what the file says without effect. `root` is the load directory.
+pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Content, String> {
     let mut object = |read: fn(Document) -> Document| {
         let document = read(Document::from_yaml(&file.text).map_err(|error| error.to_string())?);
         warnings.extend(document.warnings);
@@ -68,6 +70,9 @@ pub fn parse(file: &File, warnings: &mut Vec<String>) -> Result<Content, String>
             handler_request::check_names(&topic, &spec)?;
             Content::Handler { topic: topic.as_str().into(), spec }
         }
+        (Kind::Routes, _) => {
+            Content::Routes(handler::receivers::read(&file.text, &root.join(&file.path), warnings)?)
+        }
         (Kind::Flux, _) | (_, Format::Flux) => {
             let options = jobs::flux_options(&file.text).map_err(|error| error.to_string())?;
             Content::Flux { name: options.name.as_str().into(), script: file.text.clone() }
@@ -89,6 +94,7 @@ impl Content {
                 Definition::Handler { topic: topic.clone(), id: spec.id.clone() }
             }
             Content::Flux { name, .. } => Definition::Flux(name.clone()),
+            Content::Routes(_) => Definition::Routes,
         }
     }
 
@@ -97,6 +103,7 @@ impl Content {
     pub async fn define(self, jobs: &Jobs, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
         let engine = &*jobs.engine;
         match self {
+            Content::Routes(document) => engine.set_routes(document, false).await.map(drop),
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
                 match before {
@@ -163,7 +170,7 @@ async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), 
 /// Returns the reasons why alerts of a definition do not reach their receivers.
 pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
     match definition {
-        Definition::Template(_) | Definition::Flux(_) => Vec::new(),
+        Definition::Template(_) | Definition::Flux(_) | Definition::Routes => Vec::new(),
         Definition::Task(id) => {
             engine.running_task(id).map(|task| engine.task_warnings(&task)).unwrap_or_default()
         }
@@ -182,5 +189,6 @@ pub async fn delete(jobs: &Jobs, definition: &Definition) -> Result<(), TaskErro
         Definition::Task(id) => engine.delete_task(id).await,
         Definition::Handler { topic, id } => engine.delete_handler(topic, id).await,
         Definition::Flux(name) => flux::delete(jobs, name).await,
+        Definition::Routes => engine.delete_routes().await,
     }
 }

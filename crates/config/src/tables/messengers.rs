@@ -38,6 +38,14 @@ tables! {
         insecure_skip_verify "insecure-skip-verify": bool = false;
     }
 
+    /// The Google Chat handler.
+    Googlechat {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// Webhook of the default space.
+        url "url": String = "", redacted;
+    }
+
     /// The HipChat handler.
     Hipchat {
         /// Enables this section.
@@ -52,6 +60,18 @@ tables! {
         global "global": bool = false;
         /// With global, notifies only when the level changes.
         state_changes_only "state-changes-only": bool = false;
+    }
+
+    /// The ntfy handler.
+    Ntfy {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// URL of the server.
+        url "url": String = "https://ntfy.sh";
+        /// Default topic.
+        topic "topic": String = "", redacted;
+        /// Access token, if the topic needs one.
+        token "token": String = "", redacted;
     }
 
     /// One Slack workspace.
@@ -124,6 +144,36 @@ tables! {
         oauth_client_secret "oauth-client-secret": String = "", own, redacted;
         /// OAuth scopes.
         oauth_scopes "oauth-scopes": Vec<String> = Vec::new(), own;
+    }
+
+    /// The Amazon SNS handler.
+    Sns {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// Default ARN or phone number.
+        target "target": String = "";
+        /// Region; that of the target or `AWS_REGION` if empty.
+        region "region": String = "";
+        /// Access key ID.
+        access_key "access-key": String = "";
+        /// Secret access key.
+        secret_key "secret-key": String = "", redacted;
+        /// Profile in the AWS credentials file.
+        profile "profile": String = "";
+        /// Endpoint, if it is not that of the region.
+        url "url": String = "";
+    }
+
+    /// The Webex handler.
+    Webex {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// URL of the messages API.
+        url "url": String = "https://webexapis.com/v1/messages";
+        /// Token of the bot.
+        token "token": String = "", redacted;
+        /// Default room.
+        room_id "room-id": String = "";
     }
 
     /// The Talk handler.

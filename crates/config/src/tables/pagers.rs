@@ -5,6 +5,46 @@ use std::time::Duration;
 use crate::setting::tables;
 
 tables! {
+    /// The handler that sends alerts to an Alertmanager.
+    Alertmanager {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// Base URL, with a user and password if it needs them.
+        url "url": String = "", redacted;
+        /// Bearer token.
+        token "token": String = "", redacted;
+        /// Path of the CA certificates (PEM).
+        ssl_ca "ssl-ca": String = "";
+    }
+
+    /// The incident.io handler.
+    Incidentio {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// URL of the default alert source.
+        url "url": String = "";
+        /// Its token.
+        token "token": String = "", redacted;
+    }
+
+    /// The Jira handler.
+    Jira {
+        /// Enables this section.
+        enabled "enabled": bool = false;
+        /// Base URL, such as https://example.atlassian.net.
+        url "url": String = "";
+        /// E-mail address for an API token; empty for a personal access token.
+        username "username": String = "";
+        /// The token.
+        token "token": String = "", redacted;
+        /// Key of the default project.
+        project "project": String = "";
+        /// Default issue type.
+        issue_type "issue-type": String = "Task";
+        /// Default transition at a recovery. If empty, issues only get a comment.
+        resolve_transition "resolve-transition": String = "Done";
+    }
+
     /// The Alerta handler.
     Alerta {
         /// Enables this section.

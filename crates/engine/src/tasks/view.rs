@@ -311,13 +311,17 @@ impl Engine {
     /// seen, and a group without a row gives `None`. The second list names the members whose rows are
     /// missing. Returns `None` if there is no such endpoint.
     pub async fn endpoint(&self, task: &str, endpoint: &str) -> Option<(Vec<Option<Arc<Row>>>, Vec<String>)> {
-        let node = self.endpoint_node(task, endpoint)?;
+        Some(self.shown(task, self.endpoint_node(task, endpoint)?).await)
+    }
+
+    /// The rows that a node shows in all shards, and the members that did not respond.
+    pub(crate) async fn shown(&self, task: &str, node: usize) -> (Vec<Option<Arc<Row>>>, Vec<String>) {
         let mut shown = self.host.shown(task, node).await;
         let Responses { received, missing } =
             self.membership.call_all(&GetEndpoint(task.to_owned(), node)).await;
         shown.extend(received.into_iter().flat_map(|(_, rows)| rows));
         shown.sort_by_key(|row| row.since);
-        Some((shown.into_iter().map(|row| row.row).collect(), missing))
+        (shown.into_iter().map(|row| row.row).collect(), missing)
     }
 
     /// About how many bytes the rows of an endpoint take. Returns `None` if there is no such endpoint.

@@ -87,7 +87,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             // Escapes count towards Discord's limits.
             let escaped =
                 |text: &Marked, chars_max| clip(&Markup::Discord.escape(text, chars_max), chars_max);
-            let description = escaped(&messages.for_attempt(&delivery.event, retry), DESCRIPTION_CHARS_MAX);
+            let description = escaped(&messages.with_runbook(&delivery.event, retry), DESCRIPTION_CHARS_MAX);
             if retry.is_plain() {
                 let body = json!({ "embeds": [{ "color": color, "description": description }] });
                 return Ok(Some(Request::json(&table.url, &body)));

@@ -1,4 +1,4 @@
-//! `publish`, `aggregate` and `escalate`: handlers that give events to other topics. The `alert` and `catalog` crates carry
+//! `publish`, `aggregate`, `escalate` and `route`: handlers that pass events on. The `alert` and `catalog` crates carry
 //! them out, so that it happens once however many members there are. Only their options are declared here.
 
 use super::{Attempt, Built, Handler, Kind, Limits, Retry, Services};
@@ -60,6 +60,17 @@ pub(super) static ESCALATE: Kind = Kind {
     build,
 };
 
+pub(super) static ROUTE: Kind = Kind {
+    name: alert::ROUTE,
+    config: "alert.RouteHandlerConfig",
+    about: "Gives the topic's alerts to the [routing tree](routing-tree.md).",
+    method: None,
+    options: &[],
+    table: "",
+    test: &[],
+    build,
+};
+
 fn build(_: &Options<'_>, _: &Services) -> Built {
     Ok(Arc::new(Inside))
 }
@@ -73,8 +84,7 @@ impl Handler for Inside {
     }
 
     fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
-        let error =
-            "publish, aggregate and escalate make no deliveries; this is a bug in Farad, please report it";
+        let error = "handlers of this kind make no deliveries; this is a bug in Farad, please report it";
         Box::pin(async move { Err(DeliveryError::lasting("cannot deliver", error)) })
     }
 }

@@ -128,7 +128,7 @@ fn details_of(event: &Event) -> Map<String, Value> {
         details.insert("Kapacitor Task Name".into(), Value::from(&*row.name));
         // Counting JSON's punctuation too keeps a margin.
         let mut room = DETAILS_CHARS_MAX.saturating_sub(json!(details).to_string().chars().count());
-        for (name, value) in row.tags.iter() {
+        for (name, value) in event.annotations().chain(row.tags.iter()) {
             if let Some(left) = room.checked_sub(name.chars().count() + value.chars().count()) {
                 details.entry(name).or_insert(value.into());
                 room = left;

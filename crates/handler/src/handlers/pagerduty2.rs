@@ -108,13 +108,17 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let links = links.iter().map(|(href, text)| {
                 Ok(json!({ "href": href.marked(&about)?.to_url(), "text": text.render(&about)? }))
             });
-            body["links"] = links.collect::<Result<Vec<Value>, DeliveryError>>()?.into();
+            let runbook = event.runbook().map(|url| Ok(json!({ "href": url, "text": "Runbook" })));
+            body["links"] = links.chain(runbook).collect::<Result<Vec<Value>, DeliveryError>>()?.into();
             if state.level != Level::Ok {
                 let result = data(delivery);
                 body["payload"]["custom_details"] = match result.to_string().len() {
                     ..=DATA_BYTES_MAX => json!({ "result": result }),
                     _ => json!({ "result": rows(&last_point(&event.data)), "truncated": true }),
                 };
+                for (name, text) in event.annotations() {
+                    body["payload"]["custom_details"]["annotations"][name] = text.into();
+                }
             }
             Ok(Some(Request::json(&table.url, &body)))
         }),

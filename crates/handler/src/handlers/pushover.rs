@@ -74,6 +74,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             ];
             let wanted = given.iter().filter(|(field, _)| !retry.is_plain() || *field == "device");
             form.extend(wanted.map(|(field, value)| (*field, value.as_str())));
+            if let Some(url) = delivery
+                .event
+                .runbook()
+                .filter(|_| !retry.is_plain() && !form.iter().any(|one| one.0 == "url"))
+            {
+                form.extend([("url", url), ("url_title", "Runbook")]);
+            }
             Ok(Some(Request::form(&table.url, &form)))
         }),
         refusal: by_status,

@@ -85,25 +85,27 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 Level::Warning => "warning",
                 _ => "good",
             };
+            let mut attachment = json!({
+                "fallback": message,
+                "color": color,
+                "text": message,
+                "mrkdwn_in": if plain { json!([]) } else { json!(["text"]) },
+            });
+            if !plain && delivery.event.annotations().next().is_some() {
+                let field = |(name, text)| json!({ "title": name, "value": Markup::Slack.escape_value(text, CHARS_MAX) });
+                attachment["fields"] = delivery.event.annotations().map(field).collect();
+            }
             let request = Request::json(
                 &table.url,
                 &json!({
                     "channel": channel,
                     "text": "",
-                    "attachments": [{
-                        "fallback": message,
-                        "color": color,
-                        "text": message,
-                        "mrkdwn_in": if plain { json!([]) } else { json!(["text"]) },
-                    }],
+                    "attachments": [attachment],
                     "username": username.render(&about, plain)?,
                     "icon_emoji": icon_emoji.render(&about, plain)?,
                 }),
             );
-            Ok(Some(match table.token.as_str() {
-                "" => request,
-                token => request.header("Authorization", format!("Bearer {token}")),
-            }))
+            Ok(Some(request.bearer(&table.token)))
         }),
         refusal,
     }

@@ -6,6 +6,7 @@ use crate::destination::Destination;
 use crate::fallback::summary;
 use crate::mail::addresses::{split, split_rendered};
 use crate::mail::{Pool, Refused};
+use crate::markup::text_to_html;
 use crate::message::has_no_task;
 use crate::options::{Options, append, texts};
 use crate::service_test::{Start, Target};
@@ -213,9 +214,10 @@ fn html(event: &Event) -> String {
         }
         text
     } else {
-        return details.clone();
+        let note = |(name, text)| format!("\n<p>{}</p>", text_to_html(&format!("{name}: {text}")));
+        return details.clone() + &event.annotations().map(note).collect::<String>();
     };
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('\n', "<br>\n")
+    text_to_html(&text)
 }
 
 fn with_labels(event: &Event, text: &str) -> String {

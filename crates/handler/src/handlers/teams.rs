@@ -56,7 +56,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls::default(),
         secrets: vec![url.clone()],
         request: Box::new(move |delivery, retry| {
-            let message = messages.for_attempt(&delivery.event, retry);
+            let message = messages.with_runbook(&delivery.event, retry);
             Ok(Some(Request::json(&url, &card(&delivery.event.state, &message))))
         }),
         refusal: by_status,

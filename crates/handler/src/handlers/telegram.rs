@@ -3,7 +3,7 @@
 use super::{Built, Kind, Method, Services};
 use crate::Error;
 use crate::markup::Markup;
-use crate::options::{Options, id, switch, text};
+use crate::options::{Options, id, int, switch, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, without_empty};
 use http_client::Tls;
@@ -16,6 +16,7 @@ pub(super) static KIND: Kind = Kind {
     method: Some(Method { name: "telegram", go: "TelegramHandler", ..Method::PLAIN }),
     options: &[
         id("chat-id", &["chatId"], "Id of the chat, or `@channel`."),
+        int("thread-id", &["threadId"], "Id of a topic in a forum group."),
         text("parse-mode", &["parseMode"], "`Markdown`, `MarkdownV2` or `HTML`; plain text if empty."),
         switch("disable-web-page-preview", &["disableWebPagePreview"], "Disable link previews."),
         switch("disable-notification", &["disableNotification"], "Send the message silently."),
@@ -45,6 +46,7 @@ const CHARS_MAX: usize = 4096;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.telegram.clone();
     let chat = options.id_or("chat-id", &table.chat_id)?;
+    let thread = Some(options.int("thread-id")?).filter(|id| *id != 0);
     let parse_mode = options.text_or("parse-mode", &table.parse_mode)?;
     let markup = match parse_mode.to_lowercase().as_str() {
         "" => Markup::Plain,
@@ -69,7 +71,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 if retry.is_plain() { (Markup::Plain, "") } else { (markup, parse_mode.as_str()) };
             let body = json!({
                 "chat_id": chat,
-                "text": markup.escape(&messages.for_attempt(&delivery.event, retry), CHARS_MAX),
+                "message_thread_id": thread,
+                "text": markup.escape(&messages.with_runbook(&delivery.event, retry), CHARS_MAX),
                 "parse_mode": parse_mode,
                 "disable_web_page_preview": no_preview,
                 "disable_notification": silent,

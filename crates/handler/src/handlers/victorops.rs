@@ -39,7 +39,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let data = data(delivery);
-            let body = json!({
+            let mut body = json!({
                 "message_type": if state.level == Level::Ok { "RECOVERY" } else { state.level.name() },
                 "entity_id": short_id(&state.id, ID_CHARS_MAX),
                 "state_message": clip(&state.message, MESSAGE_CHARS_MAX),
@@ -47,6 +47,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "monitoring_tool": "kapacitor",
                 "data": if table.json_data { data } else { data.to_string().into() },
             });
+            for (name, text) in delivery.event.annotations() {
+                let kind = if Some(text) == delivery.event.runbook() { 'u' } else { 's' };
+                body[format!("vo_annotate.{kind}.{name}")] = text.into();
+            }
             Ok(Some(Request::json(below(&table.url, &[&table.api_key, &routing_key])?, &body)))
         }),
         refusal,

@@ -10,7 +10,20 @@ use tick::ast::{BinaryOp, Expr, ExprKind};
 const LEVELS: [&str; 3] = ["info", "warn", "crit"];
 
 /// Handlers that write to people and do not recognise a repeated alert.
-const MESSAGES: [&str; 8] = ["email", "slack", "telegram", "teams", "discord", "hipChat", "talk", "pushover"];
+const MESSAGES: [&str; 12] = [
+    "email",
+    "slack",
+    "telegram",
+    "teams",
+    "discord",
+    "hipChat",
+    "talk",
+    "pushover",
+    "googleChat",
+    "webex",
+    "ntfy",
+    "sns",
+];
 
 /// With batches that are so far apart, an alert for each may be meant as a reminder.
 const REMINDER: i64 = 600_000_000_000;

@@ -4,6 +4,8 @@ use super::Host;
 use crate::replica::Replica;
 use limits::{Failure, transient};
 use pipeline::node::Answer;
+use pipeline::nodes::sideload::Sideload;
+use pipeline::task::Task;
 use shard::entry::{Answered, Other};
 use std::sync::Arc;
 
@@ -28,9 +30,7 @@ impl Host {
                     }
                 };
                 for shard in self.led() {
-                    let (task, node, bytes) = (task.id.clone(), sideload.node.clone(), content.clone());
-                    let answer = Answer { task, node, call: (0, 0), last: true, bytes };
-                    if let Err(why) = self.log_source(shard, answer).await {
+                    if let Err(why) = self.log_source(shard, task, sideload, content.clone()).await {
                         let context = format!("shard {shard} did not accept the content of a source");
                         failed.get_or_insert(why.context(context));
                     }
@@ -41,7 +41,15 @@ impl Host {
     }
 
     /// Makes one attempt, because a client waits for the result.
-    async fn log_source(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
+    pub(crate) async fn log_source(
+        &self,
+        shard: u32,
+        task: &Task,
+        node: &Sideload,
+        bytes: Vec<u8>,
+    ) -> Result<(), Failure> {
+        let answer =
+            Answer { task: task.id.clone(), node: node.node.clone(), call: (0, 0), last: true, bytes };
         self.restored_replica(shard)
             .await?
             .log_other(|clock| Other::Answered(Answered { clock, answer }))

@@ -30,6 +30,7 @@ pub struct Suite {
     pub(super) clock: Clock,
     pub(super) zone: TimeZone,
     pub(super) handlers: Vec<(Name, HandlerSpec)>,
+    pub(super) routes: Option<String>,
     pub(super) places: Places,
     /// How long a test may take that does not say it itself.
     pub timeout: Duration,
@@ -145,6 +146,7 @@ impl Suite {
         };
         let script = reader.script(&file)?;
         let handlers = reader.handlers(file.handlers)?;
+        let routes = file.routes.map(|name| reader.routes(name.referenced, &name.value)).transpose()?;
         let cases = file.tests.into_iter().enumerate().map(|(at, mut case)| {
             let spelling = reader.spelling["tests"][at]["vars"].clone();
             reader.read_vars(&script, &mut case.value.vars, &spelling);
@@ -158,7 +160,20 @@ impl Suite {
             Some(values) => Places::Given { values, spelling: spelling["sideload"].clone() },
         };
         let (path, timeout) = (path.to_owned(), TIMEOUT);
-        Ok(Suite { path, script, clock, zone, handlers, places, timeout, cases, files, warnings, text })
+        Ok(Suite {
+            path,
+            script,
+            clock,
+            zone,
+            handlers,
+            routes,
+            places,
+            timeout,
+            cases,
+            files,
+            warnings,
+            text,
+        })
     }
 }
 
@@ -256,6 +271,15 @@ impl Reader<'_> {
             self.files.push(path);
         }
         Ok(handlers)
+    }
+
+    /// Reads a routing tree without its templates and secrets, and returns it as JSON.
+    fn routes(&mut self, place: Location, name: &str) -> Result<String, Mistake> {
+        let path = self.resolve(name);
+        let text = self.at(place, read(&path).map_err(|error| format!("cannot read {name}: {error}")))?;
+        let routes = handler::receivers::parse(&text).map_err(|why| whole(&path, why))?;
+        self.files.push(path);
+        Ok(routes.document.to_string())
     }
 
     fn case(&mut self, place: Location, case: yaml::Case) -> Result<Case, Mistake> {

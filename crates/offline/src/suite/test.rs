@@ -136,6 +136,7 @@ impl Suite {
             zone: self.zone.clone(),
             times: if case.recording.is_some() { Times::From(self.clock.start) } else { Times::Recorded },
             handlers: self.handlers.clone(),
+            routes: self.routes.clone(),
             places: self.places.clone(),
             timeout: Some(timeout),
             ..Setup::default()
@@ -345,7 +346,8 @@ fn of_event(event: &Event) -> Fact {
 
 fn of_delivery(delivery: &Delivery) -> Fact {
     let mut fact = of_event(&delivery.event);
-    let named = [("to", &delivery.handler.kind), ("topic", &delivery.topic)];
+    let receiver = delivery.topic.strip_prefix(alert::RECEIVER_PREFIX);
+    let named = [("to", receiver.unwrap_or(&delivery.handler.kind)), ("topic", &*delivery.topic)];
     fact.values.extend(named.map(|(name, text)| (name.to_owned(), Value::str(text))));
     fact.values.extend(delivery.handler.options.iter().map(|(name, value)| option(name, value)));
     fact

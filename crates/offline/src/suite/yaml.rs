@@ -20,6 +20,8 @@ pub struct File {
     pub dbrp: Option<Spanned<Many<String>>>,
     /// Files that define handlers of topics.
     pub handlers: Option<Spanned<Many<String>>>,
+    /// A routing tree.
+    pub routes: Option<Spanned<String>>,
     /// What `sideload` nodes find: a folder, or places with values.
     pub sideload: Option<Value>,
     /// A `kapacitor.conf` with user-defined functions.

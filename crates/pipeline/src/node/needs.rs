@@ -109,11 +109,20 @@ pub struct Sideload {
     pub string_keys: Vec<String>,
 }
 
+impl Sideload {
+    /// The name of the table that it reads, if it reads one.
+    pub fn table(&self) -> Option<&str> {
+        if let SideloadSource::Table(name) = &self.source { Some(name) } else { None }
+    }
+}
+
 /// The location from which a sideload node gets its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SideloadSource {
     /// Path of a directory.
     Folder(String),
+    /// Name of a table in the catalog.
+    Table(String),
     Http {
         url: String,
         /// User and password.

@@ -1,6 +1,7 @@
 //! `|alert()`: determines the alert level of points and batches, and makes events for the topics and their
 //! handlers. Passes on only data that triggered an event.
 
+mod delays;
 mod departed;
 mod evaluation;
 pub mod handlers;
@@ -20,11 +21,13 @@ use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
 use crate::rowwise::compile_lambda;
 use crate::stats::NodeStats;
+use delays::Delays;
 use handlers::{Inline, InlineKind, Receiver};
 use inhibiting::Inhibiting;
 use marks::Marks;
 use memory::Flapping;
-use model::{Level, Name};
+use model::{Event, Level, Name};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tick::ast::Expr;
 
@@ -64,6 +67,13 @@ pub static KIND: Kind = Kind {
         "noRecoveries" => |d, a| { d.no_recoveries = a.flag()?; d.receiver = Receiver::Data },
         "stateChangesOnly" => |d, a| d.set_state_changes_only(a)?,
         "inhibit" => |d, a| d.add_inhibitor(a)?,
+        "for" => |d, a| d.delays.pending = a.set::<Duration>()?.0,
+        "keepFiringFor" => |d, a| d.delays.keep_firing = a.set::<Duration>()?.0,
+        "runbook" => |d, a| d.annotations.insert(Event::RUNBOOK.to_owned(), a.set()?),
+        "annotation" => |d, a| {
+            a.exactly(2)?;
+            d.annotations.insert(a.get(0)?, a.get(1)?)
+        },
     }),
     counters: &[
         "alerts_triggered",
@@ -113,6 +123,9 @@ pub struct Alert {
     id: String,
     message: String,
     details: String,
+    /// Templates by name.
+    annotations: BTreeMap<String, String>,
+    delays: Delays,
     /// Expressions that enter INFO, WARNING and CRITICAL. Those in `resets` leave them.
     levels: [Option<Arc<Expr>>; 3],
     resets: [Option<Arc<Expr>>; 3],
@@ -135,6 +148,11 @@ impl Alert {
     pub fn message_template(&self) -> &str {
         &self.message
     }
+
+    /// The argument of `.for()`, in nanoseconds.
+    pub fn pending_period(&self) -> i64 {
+        self.delays.pending
+    }
 }
 
 impl Default for Alert {
@@ -145,6 +163,8 @@ impl Default for Alert {
             id: "{{ .Name }}:{{ .Group }}".into(),
             message: "{{ .ID }} is {{ .Level }}".into(),
             details: "{{ json . }}".into(),
+            annotations: BTreeMap::new(),
+            delays: Delays::default(),
             levels: Default::default(),
             resets: Default::default(),
             flapping: None,
@@ -273,6 +293,9 @@ impl Definition for Alert {
     }
 
     fn validate(&self, _parents: usize) -> Result<(), String> {
+        if self.delays.pending.min(self.delays.keep_firing) < 0 {
+            return Err("for and keepFiringFor must not be negative".into());
+        }
         self.handlers.iter().try_for_each(Inline::validate)
     }
 
@@ -291,7 +314,16 @@ impl Definition for Alert {
                 let mut rule = self.levels.iter().chain(&self.resets).nth(slot).into_iter().flatten();
                 rule.any(|rule| compile_lambda(rule, property).is_ok_and(|rule| rule.is_stateful()))
             }
-            None => !matches!(property, "message" | "details" | "stateChangesOnly"),
+            None => !matches!(
+                property,
+                "message"
+                    | "details"
+                    | "runbook"
+                    | "annotation"
+                    | "stateChangesOnly"
+                    | "for"
+                    | "keepFiringFor"
+            ),
         }
     }
 

@@ -1,4 +1,4 @@
-//! `|sideload()`: adds fields and tags from files or an HTTP source, which it looks up by the points' tags.
+//! `|sideload()`: adds fields and tags from files, an HTTP source or a table, which it looks up by the points' tags.
 //!
 //! The node does not read the source itself. The content comes with the start of the task ([`begin`]) and
 //! with each reload ([`Node::answer`]). Both have a place in the shard's log, so that a replay finds the same

@@ -9,6 +9,7 @@ use crate::routes::tasks::failed;
 use http::StatusCode;
 use model::{Event, EventState, Level, Name, TagSet, Time, Value as Field};
 use pipeline::nodes::alert::short_id;
+use routing::{Routes, Severities};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,8 +30,9 @@ pub async fn take(mut call: Call) -> Reply {
         Err(reply) => return refused(reply),
     };
     let now = engine::clock::wall();
+    let routes = call.server.engine.catalog().routes().cloned();
     let (taken, wrong): (Vec<_>, Vec<_>) =
-        given.iter().map(|alert| read(alert, now)).partition(Result::is_ok);
+        given.iter().map(|alert| read(alert, now, routes.as_deref())).partition(Result::is_ok);
     let taken: Vec<(Arc<Event>, Time)> = taken.into_iter().flatten().collect();
     if !taken.is_empty()
         && let Err(error) = call.server.engine.receive_alerts(taken).await
@@ -44,7 +46,7 @@ pub async fn take(mut call: Call) -> Reply {
 }
 
 /// The event of an alert, and how long it lasts unless it is sent again.
-fn read(alert: &Value, now: Time) -> Result<(Arc<Event>, Time), Reply> {
+fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>, Time), Reply> {
     let labels = texts(alert, "labels")?;
     let mut annotations = texts(alert, "annotations")?;
     if labels.is_empty() {
@@ -66,7 +68,9 @@ fn read(alert: &Value, now: Time) -> Result<(Arc<Event>, Time), Reply> {
     let end = instant(alert, "endsAt")?;
     let over = end.filter(|end| *end <= now);
     let start = start.or(over).unwrap_or(now);
-    let firing = level(labels.get("severity").map_or("", String::as_str));
+    let severity = labels.get("severity").map_or("", String::as_str);
+    let firing = routes.map_or(&Severities::default(), |routes| &routes.severities).level(severity);
+    let lasts = routes.and_then(|routes| routes.resolve_timeout).unwrap_or(LASTS);
     let id = short_id(id(&labels));
     let text = |names: [&str; 3]| names.into_iter().find_map(|name| annotations.get(name));
     let message = text(["summary", "message", "description"]).unwrap_or(&id).clone();
@@ -85,7 +89,7 @@ fn read(alert: &Value, now: Time) -> Result<(Arc<Event>, Time), Reply> {
     let annotations = annotations.into_iter().map(|(name, value)| (name.into(), Field::Str(value.into())));
     let annotations: Vec<(Name, Field)> = annotations.collect();
     let event = catalog::received::event(state, previous_level, TagSet::new(labels), annotations);
-    Ok((Arc::new(event), end.unwrap_or(now.saturating_add(LASTS))))
+    Ok((Arc::new(event), end.unwrap_or(now.saturating_add(lasts))))
 }
 
 /// Labels or annotations. Empty ones count as absent.
@@ -99,15 +103,6 @@ fn texts(alert: &Value, name: &str) -> Result<BTreeMap<String, String>, Reply> {
             Ok(pairs.ok_or_else(wrong)?.into_iter().filter(|(_, value)| !value.is_empty()).collect())
         }
         Some(_) => Err(wrong()),
-    }
-}
-
-/// The level for the label `severity`, which is free text by custom.
-fn level(severity: &str) -> Level {
-    match severity.to_ascii_lowercase().as_str() {
-        "warning" | "warn" => Level::Warning,
-        "info" | "none" => Level::Info,
-        _ => Level::Critical,
     }
 }
 
@@ -150,7 +145,7 @@ mod tests {
             "startsAt": "1970-01-01T00:00:10Z", "endsAt": "1970-01-01T00:01:00Z", "generatorURL": "http://p/x",
         });
         let second = 1_000_000_000;
-        let (event, until) = read(&firing, 20 * second).expect("valid");
+        let (event, until) = read(&firing, 20 * second, None).expect("valid");
         let state = &event.state;
         assert_eq!(state.id, r"HostDown:instance=a\,b,severity=warning");
         assert_eq!((state.level, state.time, until), (Level::Warning, 10 * second, 60 * second));
@@ -158,11 +153,11 @@ mod tests {
         let fields: Vec<&str> = event.fields.iter().map(|(name, _)| &**name).collect();
         assert_eq!(fields, ["description", "generatorURL", "summary"]);
 
-        let (event, _) = read(&firing, 60 * second).expect("valid");
+        let (event, _) = read(&firing, 60 * second, None).expect("valid");
         let state = &event.state;
         assert_eq!((state.level, state.time, state.duration), (Level::Ok, 60 * second, 50 * second));
 
-        let (event, until) = read(&json!({"labels": {"alertname": "x"}}), second).expect("valid");
+        let (event, until) = read(&json!({"labels": {"alertname": "x"}}), second, None).expect("valid");
         assert_eq!((event.state.id.as_str(), event.state.message.as_str()), ("x", "x"));
         assert_eq!((event.state.level, until), (Level::Critical, second + LASTS));
     }
@@ -183,7 +178,7 @@ mod tests {
             (json!({"alertname": "Q"}), "Q"),
             (json!({"a": "1"}), ":a=1"),
         ] {
-            let (event, _) = read(&json!({ "labels": labels }), 0).expect("valid");
+            let (event, _) = read(&json!({ "labels": labels }), 0, None).expect("valid");
             assert_eq!(event.state.id, expected);
             assert_eq!(ids.insert(event.state.id.clone(), labels), None);
         }
@@ -200,7 +195,7 @@ mod tests {
             json!({"labels": {"alertname": "x".repeat(LABEL_BYTES_MAX)}}),
             json!({"labels": {"alertname": "x"}, "annotations": {"summary": "x".repeat(ANNOTATION_BYTES_MAX)}}),
         ] {
-            assert!(read(&alert, 0).is_err(), "{alert}");
+            assert!(read(&alert, 0, None).is_err(), "{alert}");
         }
     }
 }

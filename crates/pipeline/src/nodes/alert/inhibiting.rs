@@ -4,6 +4,7 @@
 use super::memory::Memory;
 use super::operator::Operator;
 use crate::edge::{Flow, Mark, Message};
+use crate::endpoint::Shown;
 use crate::node::{Cx, Node};
 use crate::reshard::Targets;
 use crate::state::States;
@@ -29,6 +30,10 @@ impl Node for Inhibiting {
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
         self.0.mark(cx, states, input, marks)
+    }
+
+    fn show(&self, states: &States<Memory>) -> Vec<Shown> {
+        Node::show(&self.0, states)
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {

@@ -1,5 +1,6 @@
 //! The state of an alert for one group.
 
+use super::delays::Clocks;
 use super::departed::{Departed, Legacy};
 use super::levels::SLOTS;
 use model::{Level, Name, Time};
@@ -25,8 +26,7 @@ pub(super) struct Memory {
     first: Option<Time>,
     /// When it last triggered.
     last: Option<Time>,
-    /// Only with `.flapping()`.
-    history: Option<Box<History>>,
+    history: Extra,
     /// States of the expressions, by slot. Empty while no expression has a state.
     lambdas: Box<[lambda::State]>,
     /// State that must outlive the group.
@@ -35,7 +35,41 @@ pub(super) struct Memory {
     pub departed: Option<Box<Departed>>,
 }
 
+/// What only some alerts need. The first two variants have the bytes of an `Option<History>`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+enum Extra {
+    #[default]
+    None,
+    /// With `.flapping()`.
+    History(Box<History>),
+    Clocks(Box<(Clocks, Option<Box<History>>)>),
+}
+
 impl Memory {
+    pub fn clocks(&self) -> Option<&Clocks> {
+        if let Extra::Clocks(both) = &self.history { Some(&both.0) } else { None }
+    }
+
+    /// Creates the clocks if the group has none.
+    pub fn clocks_mut(&mut self, new: impl FnOnce() -> Clocks) -> &mut Clocks {
+        if self.clocks().is_none() {
+            let history = if let Extra::History(history) = std::mem::take(&mut self.history) {
+                Some(history)
+            } else {
+                None
+            };
+            self.history = Extra::Clocks(Box::new((new(), history)));
+        }
+        let Extra::Clocks(both) = &mut self.history else { unreachable!("they were just made") };
+        &mut both.0
+    }
+
+    pub fn drop_clocks(&mut self) {
+        if let Extra::Clocks(both) = &mut self.history {
+            self.history = both.1.take().map_or(Extra::None, Extra::History);
+        }
+    }
+
     /// Returns the state that must outlive the group `id`.
     pub fn legacy(&mut self, id: &Name) -> &mut Legacy {
         let new = || Box::new(Legacy { group: id.clone(), found: false, inhibits: false, open: false });
@@ -57,14 +91,25 @@ impl Memory {
     /// Adds an event. Returns true if the level changed.
     pub fn add(&mut self, level: Level, flapping: Option<&Flapping>) -> bool {
         if let Some(flapping) = flapping {
-            let history = self.history.get_or_insert_with(|| Box::new(History::new(flapping.history)));
-            history.add(level, flapping);
+            let new = || Box::new(History::new(flapping.history));
+            if matches!(self.history, Extra::None) {
+                self.history = Extra::History(new());
+            }
+            match &mut self.history {
+                Extra::History(history) => history.add(level, flapping),
+                Extra::Clocks(both) => both.1.get_or_insert_with(new).add(level, flapping),
+                Extra::None => {}
+            }
         }
         std::mem::replace(&mut self.level, level) != level
     }
 
     pub fn is_flapping(&self) -> bool {
-        self.history.as_ref().is_some_and(|history| history.flapping)
+        match &self.history {
+            Extra::None => false,
+            Extra::History(history) => history.flapping,
+            Extra::Clocks(both) => both.1.as_ref().is_some_and(|history| history.flapping),
+        }
     }
 
     /// True if the alert has been silent for `longest` nanoseconds at the time `t`.

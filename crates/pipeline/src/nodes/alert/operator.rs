@@ -2,6 +2,7 @@
 
 mod events;
 
+use super::delays::{Clocks, Delays};
 use super::departed::Departed;
 use super::evaluation::{Evaluation, Rules};
 use super::levels::determine;
@@ -10,6 +11,7 @@ use super::memory::{Flapping, Memory};
 use super::templates::{Subject, Templates};
 use super::{Alert, Inhibits};
 use crate::edge::{Batch, Flow, Mark, Message, Run};
+use crate::endpoint::Shown;
 use crate::node::{Build, Cx, Node};
 use crate::reshard::Targets;
 use crate::restored::Resets;
@@ -25,6 +27,7 @@ pub(super) const OKS_TRIGGERED: usize = 2;
 
 pub(super) struct Operator {
     rules: Rules,
+    delays: Delays,
     flapping: Option<Flapping>,
     templates: Templates,
     marks: Marks,
@@ -99,12 +102,14 @@ impl FeedContext<'_> {
 
 impl Operator {
     pub fn new(alert: &Alert, cx: &Build<'_>) -> Result<Operator, String> {
-        let templates = Templates::parse(&alert.id, &alert.message, &alert.details, cx.server)?;
+        let mut templates = Templates::parse(&alert.id, &alert.message, &alert.details, cx.server)?;
+        alert.annotations.iter().try_for_each(|(name, source)| templates.add_annotation(name, source))?;
         alert.handlers.iter().try_for_each(|handler| handler.check())?;
         let topics = alert.topics(cx);
         Ok(Operator {
             templates,
             rules: Rules::compile(&alert.levels, &alert.resets)?,
+            delays: alert.delays,
             flapping: alert.flapping()?,
             marks: alert.marks.clone(),
             all: alert.all,
@@ -151,6 +156,12 @@ impl Node for Operator {
         self.forget_marked(cx, states, &marks);
         self.let_go(cx, states);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
+    }
+
+    /// The pending alerts.
+    fn show(&self, states: &States<Memory>) -> Vec<Shown> {
+        let pending = states.iter().filter_map(|(_, memory)| memory.clocks()?.pending(memory.level));
+        pending.map(|row| Shown { since: (0, 0), row: Some(row.into()) }).collect()
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
@@ -238,6 +249,7 @@ impl Operator {
         self.reset(cx, states, group, rows.name(row), tags, context);
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
+        let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         let Some(turn) = self.turn(states, group, level, rows.times[row], Unit::Point) else { return false };
         let fields = fields(rows, row);
         let data = point_row_of(rows, row, series, &fields);
@@ -253,7 +265,7 @@ impl Operator {
         let not_looked_up = context.remembers() && !memory.is_some_and(|memory| memory.looked_up);
         self.flapping.is_none()
             && !not_looked_up
-            && memory.is_none_or(|memory| memory.level == Level::Ok)
+            && memory.is_none_or(|memory| memory.level == Level::Ok && memory.clocks().is_none())
             && context.may_reset(memory).is_none()
     }
 
@@ -272,6 +284,7 @@ impl Operator {
             return false;
         }
         let (level, highest) = self.weigh(cx, states, batch);
+        let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
         let time = if self.all || level == Level::Ok { batch.time } else { batch.rows.times[highest] };
         let Some(turn) = self.turn(states, batch.group, level, time, Unit::Batch) else { return false };
         let about = About {
@@ -307,6 +320,33 @@ impl Operator {
         }
         evaluation.report(cx);
         (if self.all { lowest } else { highest }, at)
+    }
+
+    /// Returns the level of a group whose conditions give `reached` at `time`. Its clocks exist only while they run.
+    fn delay(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        (name, tags): (&Name, &TagSet),
+        reached: Level,
+        time: Time,
+    ) -> Level {
+        let (current, mut level) = (level_of(states, group), reached);
+        let has_delays = self.delays != Delays::default();
+        if has_delays && reached.max(current) != Level::Ok {
+            let new = || {
+                let subject = Subject { name, task: cx.task, group: &cx.group(group).id(), tags };
+                Clocks::new(self.templates.id(subject, &mut String::new()).unwrap_or_default(), tags.clone())
+            };
+            level = states.get(group).clocks_mut(new).advance(self.delays, current, reached, time);
+        }
+        if (!has_delays || reached.max(level) == Level::Ok)
+            && states.peek(group).is_some_and(|one| one.clocks().is_some())
+        {
+            states.get(group).drop_clocks();
+        }
+        level
     }
 
     /// Looks up the earlier state of a group, once for each group. It comes from the topics, if the group was

@@ -5,13 +5,15 @@ mod details;
 
 use crate::node::Server;
 use crate::tag_map::TagMap;
-use model::{Level, Name, TagSet, Time};
+use model::{Event, Level, Name, TagSet, Time};
 use template::{Element, Encoded, Map, Object, Slot, Template, TimeZone, Value};
 
 pub(super) struct Templates {
     id: Template,
     message: Template,
     details: Template,
+    /// Each with the name of its field.
+    annotations: Vec<(Name, Template)>,
     server: ServerInfo,
 }
 
@@ -52,8 +54,32 @@ impl Templates {
             id: Template::text(id, "id").map_err(wrong)?,
             message: Template::text(message, "message").map_err(wrong)?,
             details: Template::html(details, "details").map_err(wrong)?,
+            annotations: Vec::new(),
             server: ServerInfo::new(server),
         })
+    }
+
+    pub fn add_annotation(&mut self, name: &str, source: &str) -> Result<(), String> {
+        let template = Template::text(source, name).map_err(|error| error.to_string())?;
+        self.annotations.push((format!("{}{name}", Event::ANNOTATION_PREFIX).into(), template));
+        Ok(())
+    }
+
+    /// Renders the annotations as fields of an event. Values in the runbook's URL are escaped.
+    pub fn annotations(
+        &self,
+        id: &str,
+        subject: Subject<'_>,
+        happening: Happening<'_>,
+    ) -> Vec<Result<(Name, String), template::Error>> {
+        let rendered = self.annotations.iter().map(|(name, template)| {
+            let text = template.render_marked(&self.message_info(id, subject, happening))?;
+            Ok((
+                name.clone(),
+                if template.name() == Event::RUNBOOK { text.to_url() } else { text.text().to_owned() },
+            ))
+        });
+        rendered.collect()
     }
 
     /// Renders the id of an event. `scratch` is a buffer for reuse, whose content is lost.

@@ -31,6 +31,7 @@ impl Source {
                 }
                 Ok(Source::Folder(super::content::clean(&path)))
             }
+            Some("table") => Ok(Source::Table(url["table:".len()..].trim_start_matches('/').to_owned())),
             Some("http" | "https") => Ok(Source::Http { url, basic }),
             other => Err(format!(
                 "unsupported source scheme {}, must be 'file', 'http', or 'https'",

@@ -5,7 +5,7 @@ use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::{Happening, Subject};
 use crate::state::States;
-use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet};
+use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet, Value};
 
 impl Operator {
     /// Makes the event. Returns false if only the topics get it, or if a template fails, which counts as an
@@ -45,6 +45,23 @@ impl Operator {
                 return false;
             }
         };
+        let annotations = self.templates.annotations(&id, subject, happening);
+        let mut fields = about.fields;
+        for annotation in annotations {
+            match annotation {
+                Ok((_, text)) if text.is_empty() => {}
+                Ok((name, text)) => {
+                    fields.insert(
+                        fields.partition_point(|(other, _)| *other < name),
+                        (name, Value::str(&text)),
+                    );
+                }
+                Err(error) => {
+                    let node = (cx.stats, cx.name);
+                    cx.error_of(node, 1, format!("failed to render an annotation: {error}"), String::new);
+                }
+            }
+        }
         let told = turn.audience == Audience::All;
         if told {
             cx.stats.count(TRIGGERED, 1);
@@ -68,7 +85,7 @@ impl Operator {
             group,
             category: self.category.clone(),
             tags: about.tags.clone(),
-            fields: about.fields,
+            fields,
             data: vec![about.data],
             node: cx.name.clone(),
             purpose: if told { Purpose::Alert } else { Purpose::Recover },

@@ -1,0 +1,64 @@
+//! Tables that `sideload` nodes read, such as thresholds by host: named rows of scalar values.
+
+use crate::key::Key;
+use crate::{Catalog, Outcome, Rejection};
+use model::Name;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Bytes of one table as JSON. A change logs the whole table in each shard, for each node that reads it.
+pub const TABLE_BYTES_MAX: usize = 1 << 20;
+
+pub const TABLES_MAX: usize = 100;
+
+/// Each row is an object.
+pub type Table = Map<String, Value>;
+
+/// The pointer of a table changes whenever its content does, and that of the map with it.
+pub type Tables = Arc<BTreeMap<Name, Arc<Table>>>;
+
+impl Catalog {
+    pub fn tables(&self) -> &Tables {
+        &self.tables
+    }
+
+    pub(crate) fn change_table(
+        &mut self,
+        name: &Name,
+        rows: &str,
+        replaces: bool,
+    ) -> Result<Outcome, Rejection> {
+        let before = self.tables.get(name);
+        let mut table = before.filter(|_| !replaces).map(|table| Table::clone(table)).unwrap_or_default();
+        for (row, values) in serde_json::from_str::<Table>(rows).unwrap_or_default() {
+            let mut merged = table.remove(&row).and_then(|row| row.as_object().cloned()).unwrap_or_default();
+            match values {
+                Value::Object(values) => merged.extend(values),
+                _ => merged.clear(),
+            }
+            merged.retain(|_, value| !value.is_null());
+            merged.sort_keys();
+            table.extend((!merged.is_empty()).then(|| (row, merged.into())));
+        }
+        table.sort_keys();
+        if json(&table).len() > TABLE_BYTES_MAX || before.is_none() && self.tables.len() >= TABLES_MAX {
+            return Err(Rejection::TableLimit);
+        }
+        if before.is_none_or(|before| **before != table) {
+            Arc::make_mut(&mut self.tables).insert(name.clone(), Arc::new(table));
+            self.dirty.insert(Key::Table(name.clone()));
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub(crate) fn delete_table(&mut self, name: &Name) -> Outcome {
+        Arc::make_mut(&mut self.tables).remove(name);
+        self.dirty.insert(Key::Table(name.clone()));
+        Outcome::Done
+    }
+}
+
+pub fn json(table: &Table) -> String {
+    serde_json::to_string(table).expect("JSON values always encode")
+}

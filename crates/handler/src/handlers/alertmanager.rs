@@ -1,0 +1,68 @@
+//! `alertmanager`: posts alerts to version 2 of Alertmanager's API.
+
+use super::{Built, Kind, Method, Services};
+use crate::options::{Options, text};
+use crate::secrets::hide_in_url;
+use crate::service_test::{Start, Target};
+use crate::web::{Request, Web, below, by_status, time};
+use http_client::Tls;
+use model::{Event, EventState, Level, TagSet};
+use routing::{Alert, Severities};
+use serde_json::{Value, json};
+
+pub(super) static KIND: Kind = Kind {
+    name: "alertmanager",
+    config: "alertmanager.HandlerConfig",
+    about: "Sends alerts to an Alertmanager, with the [labels](routing-tree.md#alerts-of-tasks) that they have in a routing tree. \
+            Alertmanager forgets alerts when it restarts, so use `repeat-interval`. For a cluster, add a handler for each member.",
+    method: Some(Method { name: "alertmanager", go: "AlertmanagerHandler", ..Method::PLAIN }),
+    options: &[text("url", &["URL"], "Base URL of the Alertmanager.").hidden_by(hide_in_url)],
+    table: "alertmanager",
+    test: &[
+        ("url", Target::Option("url"), Start::Setting("url")),
+        ("message", Target::Message, Start::Json("\"test alertmanager message\"")),
+        ("level", Target::Level, Start::Json("\"CRITICAL\"")),
+    ],
+    build,
+};
+
+/// Alertmanager resolves an alert that is not renewed, unless it has an end.
+const LIFETIME: i64 = 365 * 86_400 * 1_000_000_000;
+
+fn build(options: &Options<'_>, services: &Services) -> Built {
+    let table = services.config.alertmanager.clone();
+    let url = options.text_or("url", &table.url)?;
+    let routes = services.routes.clone();
+    Web {
+        table: "alertmanager",
+        enabled: table.enabled,
+        tls: Tls { ca: table.ssl_ca.clone(), ..Tls::default() },
+        secrets: vec![table.token.clone()],
+        request: Box::new(move |delivery, _| {
+            let (event, state) = (&*delivery.event, &delivery.event.state);
+            let severities = routes.load().as_ref().map_or_else(Severities::default, |routes| routes.severities.clone());
+            let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, &severities);
+            let firing = (state.level != Level::Ok).then(|| alert(state.level));
+            // Another severity is another alert there, so the previous one must end.
+            let previous = (delivery.previous_level != Level::Ok).then(|| alert(delivery.previous_level));
+            let previous = previous.filter(|previous| firing.as_ref().is_none_or(|one| one.labels != previous.labels));
+            let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(LIFETIME))];
+            let alerts = ends.into_iter().filter_map(|(alert, ends)| {
+                let Alert { labels, annotations, starts, .. } = alert?;
+                Some(json!({ "labels": pairs(&labels), "annotations": pairs(&annotations), "startsAt": time(starts), "endsAt": time(ends) }))
+            });
+            Ok(Some(Request::json(below(&url, &["api", "v2", "alerts"])?, &alerts.collect()).bearer(&table.token)))
+        }),
+        refusal: by_status,
+    }
+    .build(services)
+}
+
+/// Before version 0.27, Alertmanager rejects names with other characters.
+fn pairs(tags: &TagSet) -> Value {
+    let name = |name: &str| {
+        let prefix = if name.starts_with(|c: char| c.is_ascii_digit()) { "_" } else { "" };
+        prefix.to_owned() + &name.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+    };
+    tags.iter().map(|(key, value)| (name(key), value)).collect()
+}

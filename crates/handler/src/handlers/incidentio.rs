@@ -1,0 +1,59 @@
+//! `incidentio`: an event for an HTTP alert source of incident.io. The event's id is the deduplication key.
+
+use super::{Built, Kind, Method, Services};
+use crate::fallback::summary;
+use crate::options::{Options, text};
+use crate::service_test::{Start, Target};
+use crate::web::{Request, Web, by_status, short_id, without_empty};
+use http_client::Tls;
+use model::Level;
+use serde_json::{Value, json};
+
+pub(super) static KIND: Kind = Kind {
+    name: "incidentio",
+    config: "incidentio.HandlerConfig",
+    about: "Opens and resolves alerts in incident.io, through an HTTP alert source. The metadata has the level, tags and annotations.",
+    method: Some(Method { name: "incidentIO", go: "IncidentIOHandler", ..Method::PLAIN }),
+    options: &[
+        text("url", &["URL"], "URL of the alert source."),
+        text("token", &["token"], "Token of the alert source.").secret(),
+    ],
+    table: "incidentio",
+    test: &[
+        ("url", Target::Option("url"), Start::Setting("url")),
+        ("message", Target::Message, Start::Json("\"test incidentio message\"")),
+        ("level", Target::Level, Start::Json("\"CRITICAL\"")),
+    ],
+    build,
+};
+
+const TITLE_CHARS_MAX: usize = 255;
+const DESCRIPTION_CHARS_MAX: usize = 10_000;
+
+fn build(options: &Options<'_>, services: &Services) -> Built {
+    let table = &services.config.incidentio;
+    let (url, token) = (options.text_or("url", &table.url)?, options.text_or("token", &table.token)?);
+    Web {
+        table: "incidentio",
+        enabled: table.enabled,
+        tls: Tls::default(),
+        secrets: vec![token.clone()],
+        request: Box::new(move |delivery, retry| {
+            let (event, state) = (&delivery.event, &delivery.event.state);
+            let annotations = event.annotations().filter(|_| !retry.is_plain());
+            let metadata: Value =
+                event.tags.iter().chain(annotations).chain([("level", state.level.name())]).collect();
+            let body = json!({
+                "title": summary(state, TITLE_CHARS_MAX).trim_start().lines().next(),
+                "description": summary(state, DESCRIPTION_CHARS_MAX),
+                "status": if state.level == Level::Ok { "resolved" } else { "firing" },
+                "deduplication_key": short_id(&state.id, TITLE_CHARS_MAX),
+                "source_url": event.runbook(),
+                "metadata": metadata,
+            });
+            Ok(Some(Request::json(&url, &without_empty(body)).bearer(&token)))
+        }),
+        refusal: by_status,
+    }
+    .build(services)
+}

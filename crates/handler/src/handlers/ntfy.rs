@@ -1,0 +1,67 @@
+//! `ntfy`: a push notification, published as JSON.
+
+use super::{Built, Kind, Method, Services};
+use crate::fallback::summary;
+use crate::options::{Options, text};
+use crate::service_test::{Start, Target};
+use crate::web::{Request, Web, by_status, clip};
+use http_client::Tls;
+use model::Level;
+use serde_json::json;
+
+pub(super) static KIND: Kind = Kind {
+    name: "ntfy",
+    config: "ntfy.HandlerConfig",
+    about: "Publishes to a topic of ntfy. The level sets the priority.",
+    method: Some(Method { name: "ntfy", go: "NtfyHandler", ..Method::PLAIN }),
+    options: &[text(
+        "topic",
+        &["ntfyTopic"],
+        "The topic in ntfy. On a public server it serves as a password.",
+    )
+    .secret()],
+    table: "ntfy",
+    test: &[
+        ("topic", Target::Option("topic"), Start::Setting("topic")),
+        ("message", Target::Message, Start::Json("\"test ntfy message\"")),
+        ("level", Target::Level, Start::Json("\"CRITICAL\"")),
+    ],
+    build,
+};
+
+/// A longer message becomes an attachment.
+const MESSAGE_BYTES_MAX: usize = 4095;
+const TITLE_CHARS_MAX: usize = 250;
+
+fn build(options: &Options<'_>, services: &Services) -> Built {
+    let table = services.config.ntfy.clone();
+    let topic = options.text_or("topic", &table.topic)?;
+    Web {
+        table: "ntfy",
+        enabled: table.enabled,
+        tls: Tls::default(),
+        secrets: vec![table.token.clone(), topic.clone()],
+        request: Box::new(move |delivery, retry| {
+            let state = &delivery.event.state;
+            let (priority, icon) = match state.level {
+                Level::Ok => (2, "white_check_mark"),
+                Level::Info => (3, "information_source"),
+                Level::Warning => (4, "warning"),
+                Level::Critical => (5, "rotating_light"),
+            };
+            let mut body = json!({
+                "topic": topic,
+                "title": clip(&format!("{}: {}", state.level, state.id), TITLE_CHARS_MAX),
+                "message": alert::clip(&summary(state, MESSAGE_BYTES_MAX), MESSAGE_BYTES_MAX),
+                "priority": priority,
+                "tags": [icon],
+            });
+            if let Some(url) = delivery.event.runbook().filter(|_| !retry.is_plain()) {
+                body["actions"] = json!([{ "action": "view", "label": "Runbook", "url": url }]);
+            }
+            Ok(Some(Request::json(&table.url, &body).bearer(&table.token)))
+        }),
+        refusal: by_status,
+    }
+    .build(services)
+}

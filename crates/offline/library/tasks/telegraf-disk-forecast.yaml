@@ -1,0 +1,3 @@
+template-id: disk_full_soon
+vars:
+  filter: {type: lambda, value: '"mode" != ''ro'''}

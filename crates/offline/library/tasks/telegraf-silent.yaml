@@ -1,0 +1,1 @@
+template-id: silent_host

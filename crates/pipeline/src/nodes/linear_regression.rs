@@ -1,0 +1,226 @@
+//! `|linearRegression()`: fits a line to a field by least squares, over each batch or over a sliding period of a stream. On a
+//! stream it keeps a few sums for each step instead of the points.
+
+use super::influxql::{Place, Sent};
+use crate::args::Duration;
+use crate::edge::{EdgeKind, Message};
+use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
+use crate::properties;
+use crate::state::States;
+use model::{Rows, Time, Value};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub static KIND: Kind = Kind {
+    name: "linearRegression",
+    stem: "linear_regression",
+    go: "LinearRegressionNode",
+    wants: None,
+    provides: Some(EdgeKind::Stream),
+    joins: false,
+    grouped: true,
+    create: |a| Ok(Box::new(Regression { field: a.one()?, unit: 1_000_000_000, ..Regression::default() })),
+    properties: properties!(Regression {
+        "period" => |d, a| d.period = a.set::<Duration>()?.0,
+        "every" => |d, a| d.every = a.set::<Duration>()?.0,
+        "unit" => |d, a| d.unit = a.set::<Duration>()?.0,
+        "forecast" => |d, a| d.horizon = Some(a.set::<Duration>()?.0),
+        "risesTo" => |d, a| d.threshold = Some((a.set()?, 1.0)),
+        "fallsTo" => |d, a| d.threshold = Some((a.set()?, -1.0)),
+    }),
+    counters: &[],
+};
+
+/// Steps in a period. Each result merges them all.
+const STEPS_MAX: i64 = 10_000;
+
+/// The longest time to a threshold, which also stands for never: 100 years in nanoseconds. JSON has no infinity.
+const NEVER: f64 = 100.0 * 365.0 * 86_400e9;
+
+/// Durations are in nanoseconds.
+#[derive(Clone, Debug, Default)]
+pub struct Regression {
+    field: String,
+    period: i64,
+    every: i64,
+    unit: i64,
+    horizon: Option<i64>,
+    /// With the sign of the direction in which it is crossed.
+    threshold: Option<(f64, f64)>,
+}
+
+impl Definition for Regression {
+    fn demand(&self) -> Demand {
+        Demand::Field(self.field.clone())
+    }
+
+    fn is_stateful(&self) -> bool {
+        true
+    }
+
+    fn shapes_state(&self, property: &str) -> bool {
+        matches!(property, "period" | "every")
+    }
+
+    fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
+        let Regression { period, every, .. } = *self;
+        let has_steps = every > 0 && period % every == 0 && (1..=STEPS_MAX).contains(&(period / every));
+        match cx.edge {
+            _ if self.unit <= 0 => Err("the unit of linearRegression must be positive".into()),
+            EdgeKind::Stream if !has_steps => Err(format!(
+                "linearRegression of a stream needs every, and a period that is 1 to {STEPS_MAX} times as long: .period(1h).every(1m)"
+            )),
+            EdgeKind::Batch if (period, every) != (0, 0) => {
+                Err("linearRegression of batches takes neither period nor every".into())
+            }
+            _ => Ok(Box::new(self.clone())),
+        }
+    }
+}
+
+/// Sums of deviations from the means, which keep their precision for large values. Times count from some origin.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Moments {
+    count: f64,
+    mean_time: f64,
+    mean_value: f64,
+    time_squares: f64,
+    products: f64,
+}
+
+impl Moments {
+    fn point(value: f64) -> Moments {
+        Moments { count: 1.0, mean_value: value, ..Moments::default() }
+    }
+
+    /// Adds points whose origin is `offset` later.
+    fn add(&mut self, other: &Moments, offset: Time) {
+        let (time, value) =
+            (other.mean_time + offset as f64 - self.mean_time, other.mean_value - self.mean_value);
+        let share = other.count / (self.count + other.count);
+        self.time_squares += other.time_squares + time * time * self.count * share;
+        self.products += other.products + time * value * self.count * share;
+        self.mean_time += time * share;
+        self.mean_value += value * share;
+        self.count += other.count;
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Steps {
+    /// By their starts, which are their origins.
+    moments: BTreeMap<Time, Moments>,
+    /// The start of the first step since the last gap of a whole period.
+    begun: Time,
+}
+
+impl Node for Regression {
+    type State = Steps;
+
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Steps>, inputs: &mut [Message]) -> Message {
+        let mut sent = Sent::default();
+        match &inputs[0] {
+            Message::None => {}
+            Message::Stream(run) => {
+                for (row, value) in self.values(cx, &run.rows) {
+                    let (group, ordinal, name) =
+                        (run.groups[row], run.rows.ordinals[row], run.rows.name(row));
+                    if let Some((time, moments)) =
+                        self.slide(states.get(group), run.rows.times[row], value, cx.now)
+                    {
+                        self.emit(
+                            &mut sent,
+                            &moments,
+                            Place { group, ordinal, name, tags: cx.group(group).tags, time },
+                        );
+                    }
+                }
+            }
+            Message::Batches(batches) => {
+                let mut batches: Vec<_> = batches.iter().collect();
+                // A stream is ordered by ordinal.
+                batches.sort_by_key(|batch| batch.ordinal);
+                for batch in batches {
+                    let (mut moments, time) = (Moments::default(), batch.time);
+                    for (row, value) in self.values(cx, &batch.rows) {
+                        moments.add(&Moments::point(value), batch.rows.times[row].saturating_sub(time));
+                    }
+                    let (group, ordinal, name) = (batch.group, batch.ordinal, &batch.origin.name);
+                    self.emit(
+                        &mut sent,
+                        &moments,
+                        Place { group, ordinal, name, tags: batch.tags.clone(), time },
+                    );
+                }
+            }
+        }
+        sent.into_message()
+    }
+}
+
+impl Regression {
+    /// The rows in which the field is a finite number. The others count as errors.
+    fn values(&self, cx: &mut Cx<'_>, rows: &Rows) -> Vec<(usize, f64)> {
+        let column = rows.column(&self.field);
+        let number = |row: usize| match column?.get(row)? {
+            Value::Float(value) if value.is_finite() => Some((row, value)),
+            Value::Int(value) => Some((row, value as f64)),
+            _ => None,
+        };
+        let values: Vec<_> = (0..rows.len()).filter_map(number).collect();
+        if values.len() < rows.len() {
+            let why =
+                || format!("cannot fit a line: field {:?} is missing or not a finite number", self.field);
+            cx.error((rows.len() - values.len()) as u64, why);
+        }
+        values
+    }
+
+    /// Adds a point. If it begins a step and a whole period has been observed, returns the end and the sums of that period.
+    fn slide(&self, steps: &mut Steps, time: Time, value: f64, now: Time) -> Option<(Time, Moments)> {
+        let start = time.saturating_sub(time.rem_euclid(self.every));
+        let newest = steps.moments.last_key_value().map(|(start, _)| *start);
+        match newest.filter(|newest| start < newest.saturating_sub(self.period)) {
+            // A wrong timestamp has moved the period into the future.
+            Some(newest) if newest > now.saturating_add(self.period) => steps.moments.clear(),
+            Some(_) => return None,
+            None => {}
+        }
+        let (from, mut result) = (start.saturating_sub(self.period), None);
+        if newest.is_some_and(|newest| start > newest) {
+            steps.moments.retain(|start, _| *start >= from);
+            let mut all = Moments::default();
+            steps.moments.iter().for_each(|(origin, step)| all.add(step, origin - start));
+            result = (steps.begun <= from).then_some((start, all));
+        }
+        if steps.moments.is_empty() {
+            steps.begun = start;
+        }
+        steps.moments.entry(start).or_default().add(&Moments::point(value), time - start);
+        result
+    }
+
+    /// The origin of `moments` is the time of the result. Without two different times there is no line.
+    fn emit(&self, sent: &mut Sent, moments: &Moments, place: Place<'_>) {
+        let slope = moments.products / moments.time_squares;
+        let value = moments.mean_value - slope * moments.mean_time;
+        if !value.is_finite() {
+            return;
+        }
+        let remaining = self.threshold.map(|(threshold, direction)| match (threshold - value) * direction {
+            distance if distance <= 0.0 => 0.0,
+            distance if slope * direction > 0.0 => (distance / slope.abs()).min(NEVER),
+            _ => NEVER,
+        });
+        let fields = [
+            ("value", Some(value)),
+            ("slope", Some(slope * self.unit as f64)),
+            ("forecast", self.horizon.map(|horizon| value + slope * horizon as f64)),
+            ("time_to_threshold", remaining.map(|nanos| nanos / self.unit as f64)),
+        ];
+        for (name, value) in fields {
+            value.into_iter().for_each(|value| sent.push_field(&name.into(), Value::Float(value)));
+        }
+        sent.push_place(place);
+    }
+}

@@ -1,0 +1,126 @@
+//! A whole routing file, compiled.
+
+use crate::inhibition::Rule;
+use crate::intervals::Interval;
+use crate::tree::{Known, Route};
+use crate::{Problem, Problems, Section, Severities, templates};
+use model::{Name, TagSet, Time};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use template::Library;
+
+/// The integrations whose `send_resolved` is false by default.
+const WITHOUT_RECOVERIES: [&str; 2] = ["slack", "email"];
+
+#[derive(Debug)]
+pub struct Routes {
+    /// The file with its templates and secrets inline.
+    pub document: Value,
+    pub root: Route,
+    pub receivers: BTreeMap<Name, Vec<Integration>>,
+    pub severities: Severities,
+    pub library: Arc<Library>,
+    /// How long a received alert without an end lasts, in nanoseconds.
+    pub resolve_timeout: Option<i64>,
+    pub(crate) inhibit_rules: Vec<Rule>,
+    intervals: BTreeMap<Name, Vec<Interval>>,
+}
+
+/// One entry in a receiver's `slack_configs` or the like. The `handler` crate reads its settings.
+#[derive(Clone, Debug)]
+pub struct Integration {
+    /// Unique within its receiver, such as `slack0`.
+    pub id: Name,
+    /// Its list without `_configs`.
+    pub kind: String,
+    pub send_resolved: bool,
+    /// Its place in [`Routes::document`].
+    pub path: Vec<String>,
+}
+
+impl Routes {
+    /// Leaves out the parts that have problems, so that a tree that another release accepted still loads.
+    pub fn read(document: Value) -> (Routes, Vec<Problem>) {
+        let problems = Problems::default();
+        let file = Section::new(&document, Vec::new(), &problems);
+        let receivers = named(file.sections("receivers"), integrations);
+        let lists = ["time_intervals", "mute_time_intervals"].into_iter().flat_map(|key| file.sections(key));
+        let intervals =
+            named(lists, |one| one.sections("time_intervals").iter().map(Interval::read).collect());
+        let known = Known {
+            has_receiver: &|name| receivers.contains_key(name),
+            has_interval: &|name| intervals.contains_key(name),
+        };
+        let root = Route::read_root(&file.section("route"), &known);
+        let inhibit_rules = file.sections("inhibit_rules").iter().map(Rule::read).collect();
+        let severities = Severities::read(&file.section("severities"));
+        let mut library = templates::library();
+        for template in file.sections("templates") {
+            if let Err(error) =
+                library.add(&template.required("file"), &template.text("text").unwrap_or_default())
+            {
+                template.report(&[], error);
+            }
+        }
+        let global = file.section("global");
+        let resolve_timeout = global.duration("resolve_timeout");
+        global.accept_all();
+        drop((global, file));
+        let library = Arc::new(library);
+        let routes = Routes {
+            document,
+            root,
+            receivers,
+            severities,
+            library,
+            resolve_timeout,
+            inhibit_rules,
+            intervals,
+        };
+        (routes, problems.into_inner())
+    }
+
+    /// The receivers of an alert, once for each route in which it ends.
+    pub fn receivers_of(&self, labels: &TagSet) -> Vec<&str> {
+        self.root.route(labels).into_iter().map(|route| &*route.receiver).collect()
+    }
+
+    /// The time intervals that contain a moment. The result depends on this machine's zone data.
+    pub fn intervals_at(&self, time: Time) -> Vec<Name> {
+        let current = self.intervals.iter().filter(|(_, all)| all.iter().any(|one| one.contains(time)));
+        current.map(|(name, _)| name.clone()).collect()
+    }
+
+    pub fn settings(&self, integration: &Integration) -> &Value {
+        self.document.pointer(&format!("/{}", integration.path.join("/"))).unwrap_or(&Value::Null)
+    }
+}
+
+/// Reads sections that have a unique `name`.
+fn named<'a, T>(
+    sections: impl IntoIterator<Item = Section<'a>>,
+    read: impl Fn(&Section<'_>) -> Vec<T>,
+) -> BTreeMap<Name, Vec<T>> {
+    let mut all = BTreeMap::new();
+    for section in sections {
+        let name = section.required("name");
+        if all.insert(name.as_str().into(), read(&section)).is_some() {
+            section.report(&["name"], format_args!("{name:?} is defined twice"));
+        }
+    }
+    all
+}
+
+fn integrations(receiver: &Section<'_>) -> Vec<Integration> {
+    let mut all = Vec::new();
+    for (key, kind) in receiver.keys().filter_map(|key| Some((key, key.strip_suffix("_configs")?))) {
+        for (at, settings) in receiver.sections(key).into_iter().enumerate() {
+            let send_resolved = settings.flag("send_resolved").unwrap_or(!WITHOUT_RECOVERIES.contains(&kind));
+            settings.accept_all();
+            let (id, path) = (format!("{kind}{at}").into(), settings.path().to_vec());
+            all.push(Integration { id, kind: kind.to_owned(), send_resolved, path });
+        }
+    }
+    all
+}

@@ -1,0 +1,187 @@
+//! Reads the mappings of a routing file. Errors are collected with their paths, so that one run reports them all.
+
+use serde_json::{Map, Value};
+use std::cell::RefCell;
+use std::fmt::{self, Display};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// Keys and list indexes from the top of the file.
+    pub path: Vec<String>,
+    pub message: String,
+}
+
+impl Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.path.is_empty() {
+            true => f.write_str(&self.message),
+            false => write!(f, "{}: {}", self.path.join("."), self.message),
+        }
+    }
+}
+
+pub type Problems = RefCell<Vec<Problem>>;
+
+/// One mapping. When it is dropped, it reports the keys that nobody has asked for. Null counts as absent.
+pub struct Section<'a> {
+    values: Option<&'a Map<String, Value>>,
+    path: Vec<String>,
+    asked: RefCell<Vec<String>>,
+    problems: &'a Problems,
+}
+
+impl<'a> Section<'a> {
+    pub fn new(value: &'a Value, path: Vec<String>, problems: &'a Problems) -> Section<'a> {
+        let section = Section { values: value.as_object(), path, asked: RefCell::default(), problems };
+        if !value.is_object() && !value.is_null() {
+            section.report(&[], "expected a mapping of keys to values");
+        }
+        section
+    }
+
+    fn below(&self, keys: &[&str]) -> Vec<String> {
+        self.path.iter().cloned().chain(keys.iter().map(|key| (*key).to_owned())).collect()
+    }
+
+    /// Reports a problem with what `keys` lead to.
+    pub fn report(&self, keys: &[&str], message: impl Display) {
+        let problem = Problem { path: self.below(keys), message: message.to_string() };
+        let mut problems = self.problems.borrow_mut();
+        if !problems.contains(&problem) {
+            problems.push(problem);
+        }
+    }
+
+    pub fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.values.into_iter().flat_map(Map::keys).map(String::as_str)
+    }
+
+    /// Leaves the remaining keys to another reader.
+    pub fn accept_all(&self) {
+        self.asked.borrow_mut().extend(self.keys().map(str::to_owned));
+    }
+
+    pub fn value(&self, key: &str) -> Option<&'a Value> {
+        self.asked.borrow_mut().push(key.to_owned());
+        self.values?.get(key).filter(|value| !value.is_null())
+    }
+
+    pub fn text(&self, key: &str) -> Option<String> {
+        self.scalar(&[key], self.value(key)?)
+    }
+
+    pub fn required(&self, key: &str) -> String {
+        self.text(key).filter(|text| !text.is_empty()).unwrap_or_else(|| {
+            self.report(&[], format_args!("{key} is missing"));
+            String::new()
+        })
+    }
+
+    fn scalar(&self, keys: &[&str], value: &Value) -> Option<String> {
+        match value {
+            Value::String(text) => Some(text.clone()),
+            Value::Null => Some(String::new()),
+            Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+            Value::Array(_) | Value::Object(_) => {
+                self.report(keys, "expected a string");
+                None
+            }
+        }
+    }
+
+    pub fn parsed<T>(&self, key: &str, parse: impl FnOnce(&str) -> Result<T, String>) -> Option<T> {
+        parse(&self.text(key)?).map_err(|why| self.report(&[key], why)).ok()
+    }
+
+    pub fn flag(&self, key: &str) -> Option<bool> {
+        self.parsed(key, |text| match text.to_ascii_lowercase().as_str() {
+            "true" | "yes" | "on" | "y" => Ok(true),
+            "false" | "no" | "off" | "n" => Ok(false),
+            _ => Err("expected true or false".to_owned()),
+        })
+    }
+
+    pub fn integer(&self, key: &str) -> Option<i64> {
+        self.parsed(key, |text| text.trim().parse().map_err(|_| "expected an integer".to_owned()))
+    }
+
+    /// In nanoseconds.
+    pub fn duration(&self, key: &str) -> Option<i64> {
+        self.parsed(key, |text| {
+            duration(text).ok_or_else(|| format!("{text:?} is not a duration such as 30s, 5m or 1h30m"))
+        })
+    }
+
+    fn items(&self, key: &str) -> Option<impl Iterator<Item = (String, &'a Value)> + use<'a>> {
+        let items = self.value(key)?.as_array();
+        if items.is_none() {
+            self.report(&[key], "expected a list");
+        }
+        Some(items?.iter().enumerate().map(|(at, item)| (at.to_string(), item)))
+    }
+
+    /// Parses each string of a list.
+    pub fn list<T>(&self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<Vec<T>> {
+        let parsed = self.items(key)?.filter_map(|(at, item)| {
+            parse(&self.scalar(&[key, &at], item)?).map_err(|why| self.report(&[key, &at], why)).ok()
+        });
+        Some(parsed.collect())
+    }
+
+    pub fn texts(&self, key: &str) -> Option<Vec<String>> {
+        self.list(key, |text| Ok(text.to_owned()))
+    }
+
+    /// Empty if the key is absent.
+    pub fn section(&self, key: &str) -> Section<'a> {
+        Section::new(self.value(key).unwrap_or(&Value::Null), self.below(&[key]), self.problems)
+    }
+
+    pub fn sections(&self, key: &str) -> Vec<Section<'a>> {
+        let items = self.items(key).into_iter().flatten();
+        items.map(|(at, item)| Section::new(item, self.below(&[key, &at]), self.problems)).collect()
+    }
+
+    pub fn path(&self) -> &[String] {
+        &self.path
+    }
+}
+
+impl Drop for Section<'_> {
+    fn drop(&mut self) {
+        let asked = self.asked.take();
+        for key in self.keys().filter(|key| !asked.iter().any(|asked| asked == key)) {
+            match tick::did_you_mean(key, asked.iter().map(String::as_str)) {
+                Some(meant) => self.report(&[key], format_args!("not supported; did you mean {meant}?")),
+                None => self.report(&[key], "not supported"),
+            }
+        }
+    }
+}
+
+/// Prometheus' durations: whole numbers with units in descending order.
+fn duration(text: &str) -> Option<i64> {
+    const DAY: i64 = 86_400_000;
+    const MILLIS: [(&str, i64); 7] = [
+        ("y", 365 * DAY),
+        ("w", 7 * DAY),
+        ("d", DAY),
+        ("h", 3_600_000),
+        ("m", 60_000),
+        ("s", 1000),
+        ("ms", 1),
+    ];
+    if text == "0" {
+        return Some(0);
+    }
+    let (mut units, mut rest, mut total) = (MILLIS.iter(), text, None);
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
+        let unit;
+        (unit, rest) = after.split_at(after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len()));
+        let (_, millis) = units.find(|(name, _)| *name == unit)?;
+        let nanos = number.parse::<i64>().ok()?.checked_mul(millis * 1_000_000)?;
+        total = Some(nanos.checked_add(total.unwrap_or(0))?);
+    }
+    total
+}

@@ -1,0 +1,214 @@
+//! Alertmanager's template data. `functions.rs` has its functions, and `default.tmpl` the definitions that files refer to.
+
+mod functions;
+
+use crate::notification::go_time;
+use crate::{Alert, Notification};
+use functions::Arenas;
+use model::{TagSet, Time};
+use std::sync::Arc;
+use template::{Element, Encoded, Extension, Library, List, Map, Object, Slot, Value};
+
+/// The built-in definitions.
+pub fn library() -> Library {
+    let mut library = Library::new(functions::NAMES);
+    library
+        .add("default.tmpl", include_str!("templates/default.tmpl"))
+        .expect("the built-in templates are valid");
+    library
+}
+
+/// The root object of a notification's templates.
+pub struct Data {
+    receiver: String,
+    status: &'static str,
+    alerts: Alerts,
+    firing: Alerts,
+    resolved: Alerts,
+    group_labels: Labels,
+    common_labels: Labels,
+    common_annotations: Labels,
+    external_url: String,
+    now: Time,
+    arenas: Arenas,
+}
+
+impl Data {
+    pub fn new(notification: &Notification, external_url: &str) -> Data {
+        let view = |(_, alert): &(_, Alert)| {
+            let (labels, annotations) = (Labels::new(&alert.labels), Labels::of(alert.own_annotations()));
+            Arc::new(AlertView { alert: alert.clone(), labels, annotations })
+        };
+        let alerts: Vec<_> = notification.alerts.iter().map(view).collect();
+        let (firing, resolved) = alerts.iter().cloned().partition(|view| view.alert.ends.is_none());
+        Data {
+            receiver: notification.receiver.to_string(),
+            status: notification.status(),
+            alerts: Alerts(alerts, Alerts::ALL),
+            firing: Alerts(firing, Alerts::SOME),
+            resolved: Alerts(resolved, Alerts::SOME),
+            group_labels: Labels::new(&notification.labels),
+            common_labels: Labels::new(&notification.common_labels()),
+            common_annotations: Labels::new(&notification.common(|alert| &alert.annotations)),
+            external_url: external_url.to_owned(),
+            now: notification.time,
+            arenas: Arenas::default(),
+        }
+    }
+}
+
+const fn keyed(name: &'static str, key: &'static str) -> Slot {
+    Slot::Keyed { name, key, omit_empty: false }
+}
+
+impl Object for Data {
+    fn type_name(&self) -> &str {
+        "*template.Data"
+    }
+
+    fn field(&self, name: &str) -> Option<Value<'_>> {
+        Some(match name {
+            "Receiver" => Value::from(self.receiver.as_str()),
+            "Status" => Value::from(self.status),
+            "Alerts" => Value::list(&self.alerts),
+            "GroupLabels" => Value::Map(&self.group_labels),
+            "CommonLabels" => Value::Map(&self.common_labels),
+            "CommonAnnotations" => Value::Map(&self.common_annotations),
+            "ExternalURL" => Value::from(self.external_url.as_str()),
+            _ => return None,
+        })
+    }
+
+    fn extension(&self) -> Option<&dyn Extension> {
+        Some(self)
+    }
+
+    fn shape(&self) -> &'static [Slot] {
+        const SHAPE: &[Slot] = &[
+            keyed("Receiver", "receiver"),
+            keyed("Status", "status"),
+            keyed("Alerts", "alerts"),
+            keyed("GroupLabels", "groupLabels"),
+            keyed("CommonLabels", "commonLabels"),
+            keyed("CommonAnnotations", "commonAnnotations"),
+            keyed("ExternalURL", "externalURL"),
+        ];
+        SHAPE
+    }
+}
+
+/// With its Go type, which decides its methods.
+struct Alerts(Vec<Arc<AlertView>>, &'static str);
+
+impl Alerts {
+    const ALL: &str = "template.Alerts";
+    const SOME: &str = "[]template.Alert";
+}
+
+impl List for Alerts {
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn get(&self, index: usize) -> Option<Value<'_>> {
+        self.0.get(index).map(|view| Value::Object(&**view))
+    }
+
+    fn type_name(&self) -> &str {
+        self.1
+    }
+}
+
+struct AlertView {
+    alert: Alert,
+    labels: Labels,
+    annotations: Labels,
+}
+
+impl Object for AlertView {
+    fn type_name(&self) -> &str {
+        "template.Alert"
+    }
+
+    fn field(&self, name: &str) -> Option<Value<'_>> {
+        Some(match name {
+            "Status" => Value::from(self.alert.status()),
+            "Labels" => Value::Map(&self.labels),
+            "Annotations" => Value::Map(&self.annotations),
+            "StartsAt" => Value::time(self.alert.starts),
+            "EndsAt" => Value::Time(go_time(self.alert.ends)),
+            "GeneratorURL" => Value::from(self.alert.generator_url()),
+            "Fingerprint" => Value::Str(self.alert.fingerprint().into()),
+            _ => return None,
+        })
+    }
+
+    fn shape(&self) -> &'static [Slot] {
+        use Slot::Field;
+        &[
+            Field("Status"),
+            Field("Labels"),
+            Field("Annotations"),
+            Field("StartsAt"),
+            Field("EndsAt"),
+            Field("GeneratorURL"),
+            Field("Fingerprint"),
+        ]
+    }
+
+    fn json(&self, out: &mut String) -> Encoded {
+        out.push_str(&self.alert.json().to_string());
+        Encoded::Written
+    }
+}
+
+/// Sorted by name.
+struct Labels(Vec<Pair>);
+
+impl Labels {
+    fn new(tags: &TagSet) -> Labels {
+        Labels::of(tags.iter())
+    }
+
+    fn of<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
+        Labels(pairs.map(|(name, value)| Pair(name.to_owned(), value.to_owned())).collect())
+    }
+}
+
+impl Map for Labels {
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn get(&self, key: &str) -> Option<Value<'_>> {
+        self.0.iter().find(|pair| pair.0 == key).map(|pair| Value::from(pair.1.as_str()))
+    }
+
+    fn entry(&self, index: usize) -> Option<(&str, Value<'_>)> {
+        self.0.get(index).map(|pair| (pair.0.as_str(), Value::from(pair.1.as_str())))
+    }
+
+    fn element(&self) -> Element {
+        Element::Text
+    }
+}
+
+struct Pair(String, String);
+
+impl Object for Pair {
+    fn type_name(&self) -> &str {
+        "template.Pair"
+    }
+
+    fn field(&self, name: &str) -> Option<Value<'_>> {
+        match name {
+            "Name" => Some(Value::from(self.0.as_str())),
+            "Value" => Some(Value::from(self.1.as_str())),
+            _ => None,
+        }
+    }
+
+    fn shape(&self) -> &'static [Slot] {
+        &[Slot::Field("Name"), Slot::Field("Value")]
+    }
+}
