@@ -11,7 +11,7 @@
 # make deny          licences, sources and advisories of the dependencies
 # make fresh         the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
 # make deb           a package for Debian and Ubuntu; make dist: an archive for other systems
-# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-idle. ARGS=--help for options
+# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-routes, load-idle. ARGS=--help for options
 # make bench         microbenchmarks; BENCH=crate for one crate
 # make proto         regenerate the protocol code after a change in proto/proto
 
@@ -26,7 +26,7 @@ export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
 .PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all upgrade-test \
 	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
-	load-idle fmt lint deny fresh proto check
+	load-routes load-idle fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
@@ -70,7 +70,7 @@ fuzz: prerequisites
 	./fuzz/run.sh $(or $(FARAD_FUZZ_SECONDS),300) $(TARGETS)
 
 bench: prerequisites
-	$(CARGO) bench $(foreach crate,$(if $(BENCH),$(BENCH),line lambda template pipeline store influx),-p farad-$(crate)) --bench '*'
+	$(CARGO) bench $(foreach crate,$(if $(BENCH),$(BENCH),line lambda template pipeline routing store influx),-p farad-$(crate)) --bench '*'
 
 # The server that the load generators start. Another one, such as Kapacitor: make load KAPACITORD=/usr/bin/kapacitord
 SERVER = $(or $(KAPACITORD),$(TARGET)/release/kapacitord)
@@ -92,6 +92,9 @@ load-growth: release-server
 
 load-protocols: release-server
 	$(PYTHON) tools/bench/protocols.py "$(SERVER)" $(ARGS)
+
+load-routes: release-server
+	$(PYTHON) tools/bench/routed_storm.py "$(SERVER)" $(ARGS)
 
 load-idle: release-server
 	$(PYTHON) tools/bench/idle.py "$(SERVER)" $(ARGS)

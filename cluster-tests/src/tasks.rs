@@ -226,6 +226,21 @@ stream
 "#,
 };
 
+/// Alerts with a pending period, for the routing tree.
+pub const QUEUES: Task = Task {
+    id: "queues",
+    script: r#"
+stream
+    |from()
+        .measurement('queue')
+        .groupBy('host')
+    |alert()
+        .crit(lambda: "v" < 90)
+        .for(60s)
+        .topic('queues')
+"#,
+};
+
 /// Writes points back to the cluster, into another database.
 pub const WRITES_BACK: Task = Task {
     id: "back",

@@ -1,38 +1,15 @@
 //! Data that comes in beside `/write`: over sockets, and from the programs that people use.
 
-use crate::support::{Server, Site, free_port, until};
+use crate::support::{Running, Server, Site, free_port, start, until};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use test_support::skip;
 
 /// Shows the last point of each series.
 const SCRIPT: &str =
     "dbrp \"d\".\"autogen\"\nstream|from().groupByMeasurement().groupBy(*)|httpOut('points')";
-
-/// Ends the process when it is dropped.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-/// Starts a program. Returns `None` where it is missing.
-fn start(program: &str, package: &str, arguments: &[String]) -> Option<Running> {
-    let spawned = Command::new(program).args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    match spawned {
-        Ok(child) => Some(Running(child)),
-        Err(error) => {
-            skip(&format!("cannot start {program}: {error}; install it (apt-get install {package})"));
-            None
-        }
-    }
-}
 
 fn begin(site: &Site, more: &str) -> Server {
     site.configure(more);

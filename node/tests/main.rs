@@ -16,6 +16,7 @@ mod overrides;
 mod prerequisites;
 mod references;
 mod repository;
+mod routing;
 mod subscriptions;
 mod support;
 mod surface;

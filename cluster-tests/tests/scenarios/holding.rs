@@ -76,7 +76,7 @@ pub fn handle(run: &Run, topic: &str, handler: &Value) -> Outcome {
 }
 
 /// Writes a point of each host. Its value is also its time in seconds.
-fn write(run: &Run, measurement: &str, hosts: &[&str], value: u32) -> Outcome {
+pub fn write(run: &Run, measurement: &str, hosts: &[&str], value: u32) -> Outcome {
     let point = |host: &&str| format!("{measurement},host={host} v={value}i {value}000000000\n");
     let lines: String = hosts.iter().map(point).collect();
     wait::until("a write to be taken", LATE, || run.write(&format!("{measurement}-{value}"), &lines))

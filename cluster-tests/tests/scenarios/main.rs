@@ -20,6 +20,7 @@ mod pause;
 mod queries;
 mod quorum;
 mod receivers;
+mod routing;
 mod silence;
 mod soak;
 mod stop;
@@ -28,7 +29,7 @@ use cluster_tests::runner::{self, Scenario};
 use std::process::ExitCode;
 
 /// In the order in which they are run.
-const SCENARIOS: [Scenario; 43] = [
+const SCENARIOS: [Scenario; 44] = [
     Scenario::new("alone_killed_and_stopped", alone::killed_and_stopped),
     Scenario::new("alone_with_a_full_disk", alone::with_a_full_disk),
     Scenario::new("alone_with_clock_jumps", clocks::jumps_alone),
@@ -45,6 +46,7 @@ const SCENARIOS: [Scenario; 43] = [
     Scenario::new("burst_of_alerts_and_a_kill", burst::of_alerts_and_a_kill),
     Scenario::new("holding_back_across_a_kill", holding::back_across_a_kill),
     Scenario::new("managing_across_kills", managing::across_kills),
+    Scenario::new("routing_across_kills", routing::across_kills),
     Scenario::new("overrides_across_a_kill", overrides::across_a_kill),
     Scenario::new("looped_across_a_kill", looped::across_a_kill),
     Scenario::new("silence_across_a_kill", silence::across_a_kill),

@@ -11,6 +11,7 @@ mod overtaking;
 mod random;
 mod reconciler;
 mod recordings;
+mod routes;
 mod story;
 mod templates;
 mod users;

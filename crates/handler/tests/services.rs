@@ -32,6 +32,31 @@ pub fn config(address: SocketAddr) -> Config {
             environment: "Production".into(),
             ..t::Alerta::default()
         },
+        alertmanager: t::Alertmanager {
+            enabled,
+            url: at("am"),
+            token: "s3cret".into(),
+            ..Default::default()
+        },
+        googlechat: t::Googlechat { enabled, url: at("v1/spaces/A/messages?token=s3cret") },
+        incidentio: t::Incidentio { enabled, url: at("v2/alert_events/http/1"), token: "s3cret".into() },
+        jira: t::Jira {
+            enabled,
+            url: at("jira"),
+            token: "s3cret".into(),
+            project: "OPS".into(),
+            ..Default::default()
+        },
+        ntfy: t::Ntfy { enabled, url: at(""), topic: "ops".into(), token: "s3cret".into() },
+        sns: t::Sns {
+            enabled,
+            url: at(""),
+            target: "arn:aws:sns:eu-west-1:1:ops".into(),
+            access_key: "AKID".into(),
+            secret_key: "s3cret".into(),
+            ..Default::default()
+        },
+        webex: t::Webex { enabled, url: at("v1/messages"), token: "s3cret".into(), room_id: "room".into() },
         bigpanda: t::Bigpanda {
             enabled,
             url: at("data/v2/alerts"),
@@ -217,6 +242,28 @@ fn cases() -> Vec<Case> {
             j.is("/disable_notification", &json!(true));
             assert_eq!(j.body.get("disable_web_page_preview"), None);
         }),
+        case("telegram", json!({ "thread-id": 7 }), |j| _ = j.is("/message_thread_id", &json!(7))),
+        case("googlechat", json!({}), |j| {
+            j.path(
+                "/v1/spaces/A/messages?token=s3cret&messageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD",
+            );
+            j.is("/thread/threadKey", &json!("cpu:host=a"));
+            let text = j.text("/cardsV2/0/card/sections/0/widgets/0/textParagraph/text", 4000);
+            assert!(text.starts_with(MESSAGE) && text.ends_with("&lt;1&gt;"), "{text}");
+        }),
+        case("incidentio", json!({}), |j| {
+            j.path("/v2/alert_events/http/1").authorized("Bearer s3cret").text("/title", 255);
+            j.one_of("/status", ["resolved", "firing", "firing", "firing"]);
+            j.is("/deduplication_key", &json!("cpu:host=a")).is("/metadata/host", &json!("a"));
+        }),
+        case("ntfy", json!({ "topic": "db" }), |j| {
+            j.path("/").authorized("Bearer s3cret").is("/topic", &json!("db"));
+            assert!(j.is("/priority", &json!(2 + j.level as u8)).text("/message", 4095).starts_with(MESSAGE));
+        }),
+        case("webex", json!({}), |j| {
+            j.path("/v1/messages").authorized("Bearer s3cret").is("/roomId", &json!("room"));
+            assert!(j.text("/markdown", 7439).starts_with(MESSAGE));
+        }),
         case("victorops", json!({}), |j| {
             j.path("/alert/s3cret/ops");
             j.one_of("/message_type", ["RECOVERY", "INFO", "WARNING", "CRITICAL"]);
@@ -349,6 +396,52 @@ async fn requests_are_what_the_services_demand() {
     }
 }
 
+#[tokio::test]
+async fn jira_has_one_issue_for_an_alert_until_it_recovers() {
+    let is_open = std::sync::atomic::AtomicBool::new(false);
+    let receiver = Receiver::with(move |request| {
+        let is_open =
+            is_open.fetch_or(request.target().ends_with("/issue"), std::sync::atomic::Ordering::SeqCst);
+        let issues = Vec::from_iter(is_open.then(|| json!({ "key": "OPS-1" })));
+        let transitions = json!([{ "id": "11", "name": "Start" }, { "id": "31", "name": "Done" }]);
+        let body = json!({ "issues": issues, "transitions": transitions });
+        test_support::http::Response::new(200, &[], body.to_string())
+    });
+    let mut rig = Rig::with(fast(), services(config(receiver.address)));
+    for (number, level) in (1..).zip([Level::Warning, Level::Critical, Level::Ok]) {
+        rig.submit(number, "e", level, &spec("h", "jira", json!({ "labels": ["on call"] })));
+        assert_eq!(rig.delivered(1).await, [number]);
+    }
+    let requests = receiver.requests(8).await;
+    let calls =
+        requests.iter().map(|one| format!("{} {}", one.method(), &one.target()["/jira/rest/api/2/".len()..]));
+    assert_eq!(
+        calls.collect::<Vec<_>>().join(", "),
+        "POST search, POST issue, POST search, POST issue/OPS-1/comment, POST search, POST issue/OPS-1/comment, \
+         GET issue/OPS-1/transitions, POST issue/OPS-1/transitions"
+    );
+    assert!(requests.iter().all(|one| one.header("authorization") == Some("Bearer s3cret")));
+    let fields = &requests[1].json()["fields"];
+    assert_eq!((&fields["summary"], &fields["labels"][0]), (&json!("e is WARNING <1>"), &json!("on_call")));
+    assert!(requests[2].text().contains(fields["labels"][1].as_str().expect("the alert's label")));
+    assert_eq!(requests[7].json(), json!({ "transition": { "id": "31" } }));
+}
+
+#[tokio::test]
+async fn sns_gets_a_signed_publish_call() {
+    let receiver = Receiver::start(&[]);
+    let mut rig = Rig::with(fast(), services(config(receiver.address)));
+    rig.submit(1, "e", Level::Critical, &spec("h", "sns", json!({})));
+    assert_eq!(rig.delivered(1).await, [1]);
+    let request = receiver.requests(1).await.remove(0);
+    assert!(request.header("authorization").expect("a signature").contains("/eu-west-1/sns/aws4_request"));
+    for part in
+        ["Action=Publish", "TopicArn=arn%3Aaws%3Asns%3Aeu-west-1%3A1%3Aops", "Value.StringValue=CRITICAL"]
+    {
+        assert!(request.text().contains(part), "{part}: {}", request.text());
+    }
+}
+
 /// A failed request says what the service said, without the secrets of the configuration.
 #[tokio::test]
 async fn errors_hide_secrets() {
@@ -448,7 +541,8 @@ async fn services_are_tested() {
             assert!(why.starts_with(expected), "{}: {why}", test.name);
             continue;
         }
-        count += 1;
+        // It searches for the issue first.
+        count += if test.name == "jira" { 2 } else { 1 };
         assert_eq!(result, Ok(()), "{}", test.name);
         assert_eq!(receiver.requests(count).await.len(), count, "{}", test.name);
     }

@@ -1,1 +1,19 @@
+//! The integration tests of this package, in one binary.
 
+mod files;
+mod templates;
+
+use model::TagSet;
+use routing::Routes;
+use serde_json::Value;
+
+fn routes(document: Value) -> Routes {
+    let (routes, problems) = Routes::read(document);
+    assert_eq!(problems, []);
+    routes
+}
+
+/// Parses `a=1 b=2`.
+fn labels(text: &str) -> TagSet {
+    TagSet::new(text.split_whitespace().map(|pair| pair.split_once('=').expect("a pair")))
+}

@@ -44,8 +44,10 @@ pages! {
     first_alert
     flux
     guarantees
+    library
     on_call
     recipes
+    routing_tree
     rule_tests
     sizing
     tickscript

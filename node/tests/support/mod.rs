@@ -219,6 +219,31 @@ impl Drop for Server {
     }
 }
 
+/// Ends the process when it is dropped.
+pub struct Running(pub Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Starts a program. Returns `None` where it is missing.
+pub fn start(program: &str, package: &str, arguments: &[String]) -> Option<Running> {
+    let spawned = Command::new(program).args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    match spawned {
+        Ok(child) => Some(Running(child)),
+        Err(error) => {
+            test_support::skip(&format!(
+                "cannot start {program}: {error}; install it (apt-get install {package})"
+            ));
+            None
+        }
+    }
+}
+
 fn parse(text: &str) -> Option<Answer> {
     let (head, body) = text.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;

@@ -132,9 +132,11 @@ class Deployment:
                 return
             await self.pause()
 
-    async def call(self, method: str, path: str, body: bytes = b"", connection: Connection | None = None) -> bytes:
+    async def call(
+        self, method: str, path: str, body: bytes = b"", connection: Connection | None = None, headers: str = ""
+    ) -> bytes:
         """Sends a request that must succeed."""
-        status, response = await (connection or self.control).request(method, path, body)
+        status, response = await (connection or self.control).request(method, path, body, headers)
         if not 200 <= status < 300:
             self.check_alive()
             raise Failure(f"{method} {path}: status {status}: {response[:500].decode(errors='replace')}")

@@ -17,7 +17,7 @@ const HOUR: i64 = 3600 * SECOND;
 
 fn step() -> impl Strategy<Value = Step> {
     let host = || select(&HOSTS);
-    let receiver = select([&OF_HOSTS[..], &["group", "received"]].concat());
+    let receiver = select([&OF_HOSTS[..], &["group", "received", "routed"]].concat());
     prop_oneof![
         16 => (host(), select(&[Ok, Ok, Warning, Critical]), any::<bool>())
             .prop_map(|(host, level, isolated)| Step::Point { host, level, isolated }),
@@ -55,6 +55,8 @@ fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
         for receiver in OF_HOSTS {
             prop_assert_eq!(world.last(receiver, host), level, "{} for {}: {:?}", receiver, host, world.got);
         }
+        let group = format!("{{}}:{{host={host:?}}}");
+        prop_assert_eq!(world.last("routed", &group), level, "{}: {:?}", group, world.got);
         prop_assert!(
             level != Critical || world.last("critical", host) == Critical,
             "{host}: {:?}",
@@ -66,6 +68,7 @@ fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
     let worst = HOSTS.map(|host| world.cluster.node_level(host)).into_iter().max().unwrap();
     prop_assert_eq!(world.last("group", "cpu dc=eu"), worst, "{:?}", world.got);
     prop_assert_eq!(world.last("received", "down"), world.cluster.level("alertmanager", "down"));
+    prop_assert_eq!(world.last("routed", "{}:{}"), world.cluster.level("alertmanager", "down"));
     prop_assert_eq!(world.last("farad", "isolated:member=m2"), Ok);
     let catalog = &world.cluster.member.catalog;
     prop_assert_eq!((catalog.unsettled().keys().count(), catalog.deliveries().count()), (0, 0));

@@ -96,7 +96,8 @@ fn post(id: &str, receiver: &str) -> HandlerSpec {
 }
 
 fn receiver(delivery: &Delivery) -> &str {
-    delivery.handler.options["url"].as_str().unwrap()
+    let options = &delivery.handler.options;
+    options.get("url").or(options.get("receiver")).unwrap().as_str().unwrap()
 }
 
 impl World {
@@ -129,6 +130,7 @@ impl World {
             ("cpu", spec("publish", "publish", json!({"topics": ["all"]}))),
             ("cpu", spec("group", "aggregate", json!({"by": ["dc"], "interval": "5s", "topic": "groups"}))),
             ("cpu", spec("escalate", "escalate", json!({"after": "20s", "topic": "boss"}))),
+            ("cpu", spec("route", "route", json!({}))),
             ("all", post("p", "published")),
             ("groups", post("p", "group")),
             ("boss", post("p", "boss")),
@@ -137,6 +139,11 @@ impl World {
         ] {
             world.cluster.apply(Command::DefineHandler { topic: topic.into(), handler });
         }
+        let tree = json!({
+            "route": {"receiver": "routed", "group_by": ["host"], "group_wait": "2s", "group_interval": "10s", "repeat_interval": "1y"},
+            "receivers": [{"name": "routed", "webhook_configs": [{"url": "http://localhost"}]}],
+        });
+        world.cluster.apply(Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
         world.cluster.apply(Command::CreateTask { task: task("t", Status::Enabled), now: 0 });
         world.step(&Step::Enable { node: 2, has_inserted: false });
         world

@@ -72,7 +72,11 @@ impl Story {
         for (topic, spec) in self.receivers.routes() {
             self.define_handler(topic, spec).await?;
         }
-        Ok(())
+        let define = |engine: Arc<Engine>| {
+            let tree = self.receivers.tree();
+            async move { engine.set_routes(tree, false).await.map(drop) }
+        };
+        self.change(define).await.map_err(|why| format!("cannot define the routing tree: {why}"))
     }
 
     /// Defines the tasks that read the writers' points, and their handlers.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use test_support::http::{Response, Server};
+use test_support::http::{Request, Response, Server};
 
 pub const OK: &str = "OK";
 pub const WARNING: &str = "WARNING";
@@ -56,6 +56,7 @@ impl Receivers {
             if state.is_down {
                 return Response::status(500);
             }
+            let event = if event["groupKey"].is_null() { event } else { routed_event(&event, request) };
             let text = |name: &str| event[name].as_str().expect("a string").to_owned();
             let time: jiff::Timestamp = text("time").parse().expect("a timestamp");
             state.accepted.push(Notification {
@@ -142,7 +143,7 @@ impl Receivers {
     }
 
     /// Topics and handlers that bring the alerts of [`TOPIC`] to the receivers `topic`, `published`, `grouped` and
-    /// `escalated`.
+    /// `escalated`, and to the routing tree.
     pub fn routes(&self) -> Vec<(&'static str, HandlerSpec)> {
         let group = json!({"by": ["dc"], "wait": "10ms", "interval": "100ms", "topic": "groups"});
         vec![
@@ -153,7 +154,18 @@ impl Receivers {
             (TOPIC, handler("publish", "publish", json!({"topics": ["all"]}))),
             (TOPIC, handler("group", "aggregate", group)),
             (TOPIC, handler("escalate", "escalate", json!({"after": "100ms", "topic": "boss"}))),
+            (TOPIC, handler("route", "route", json!({}))),
         ]
+    }
+
+    /// A routing tree that sends the alerts of each data center to the receiver `routed`.
+    pub fn tree(&self) -> Value {
+        json!({
+            "route": {"receiver": "routed", "routes": [
+                {"matchers": ["dc!=\"\""], "group_by": ["dc"], "group_wait": "10ms", "group_interval": "500ms"},
+            ]},
+            "receivers": [{"name": "routed", "webhook_configs": [{"url": self.url("routed")}]}],
+        })
     }
 
     /// Checks the invariant for the receiver `script` and those of [`Self::routes`]: the last notification of each alert has
@@ -169,8 +181,9 @@ impl Receivers {
             }
         }
         let mut violations = Vec::new();
-        for receiver in ["script", "topic", "published", "escalated", "grouped"] {
-            let firing = if receiver == "grouped" { &groups } else { &alerts };
+        let routed = catalog.routes().map(|_| "routed");
+        for receiver in ["script", "topic", "published", "escalated", "grouped"].into_iter().chain(routed) {
+            let firing = if ["grouped", "routed"].contains(&receiver) { &groups } else { &alerts };
             let notified = self.accepted(receiver).into_iter().map(|one| one.id);
             for id in notified.chain(firing.keys().cloned()).collect::<BTreeSet<_>>() {
                 let level = firing.get(&id).unwrap_or(&Level::Ok).to_string();
@@ -184,7 +197,20 @@ impl Receivers {
     }
 }
 
-/// The alert id of a data center at the receiver `grouped`.
+/// A notification in Alertmanager's format as the event of its group. Its time is only in the idempotency key.
+fn routed_event(body: &Value, request: &Request) -> Value {
+    let firing = body["alerts"].as_array().expect("a list").iter().filter(|one| one["status"] == "firing");
+    let levels = firing.filter_map(|one| Level::parse(one["labels"]["severity"].as_str()?));
+    let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').next()?.parse().ok());
+    json!({
+        "id": group_id(body["groupLabels"]["dc"].as_str().unwrap_or_default()),
+        "level": levels.max().unwrap_or(Level::Ok).name(),
+        "time": jiff::Timestamp::from_nanosecond(nanos.expect("a time")).expect("a time").to_string(),
+        "duration": 0,
+    })
+}
+
+/// The alert id of a data center at the receivers `grouped` and `routed`.
 pub fn group_id(dc: &str) -> String {
     format!("{TOPIC} dc={dc}")
 }

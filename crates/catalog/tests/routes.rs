@@ -1,0 +1,178 @@
+//! When routed receivers are notified, and reminders. The clock counts seconds, and the catalog is reloaded at every step.
+
+use crate::common::{Member, event, silence};
+use alert::HandlerSpec;
+use catalog::{Command, OutboxLimits};
+use model::Level::{self, Critical, Ok, Warning};
+use model::{Event, Name, TagSet};
+use routing::Notification;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+const SECOND: i64 = 1_000_000_000;
+
+#[derive(Default)]
+struct Story {
+    member: Member,
+    now: i64,
+    levels: BTreeMap<&'static str, Level>,
+    intervals: Vec<Name>,
+    /// Such as `30 webhook0 +a -b`: the time, the integration, and the firing and resolved hosts.
+    got: Vec<String>,
+}
+
+fn tree(route: Value) -> Value {
+    let mut root =
+        json!({ "receiver": "ops", "group_by": ["dc"], "group_interval": "1m", "repeat_interval": "5m" });
+    root.as_object_mut().unwrap().extend(route.as_object().unwrap().clone());
+    json!({
+        "route": root,
+        "receivers": [{ "name": "ops", "webhook_configs": [{}] }, { "name": "chat", "slack_configs": [{}] }],
+        "inhibit_rules": [{ "source_matchers": ["host=gateway"], "target_matchers": ["severity=warning"], "equal": ["dc"] }],
+        "time_intervals": [{ "name": "night", "time_intervals": [] }],
+    })
+}
+
+impl Story {
+    fn with(kind: &str, options: Value) -> Story {
+        let mut story = Story { member: Member::current(), ..Story::default() };
+        let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
+        story.apply(Command::DefineHandler { topic: "cpu".into(), handler });
+        story
+    }
+
+    fn routed(route: Value) -> Story {
+        let mut story = Story::with("route", json!({}));
+        story.set_route(route);
+        story
+    }
+
+    fn apply(&mut self, command: Command) -> &mut Story {
+        self.member.apply(&command).unwrap();
+        self.member.restart();
+        self
+    }
+
+    fn set_route(&mut self, route: Value) -> &mut Story {
+        self.apply(Command::SetRoutes { json: Some(tree(route).to_string()), now: self.now })
+    }
+
+    fn level(&mut self, host: &'static str, level: Level) -> &mut Story {
+        let mut event = Event::clone(&event(0, self.member.index + 1, &["cpu"], host, level));
+        (event.state.time, event.tags) = (self.now, TagSet::new([("dc", "eu"), ("host", host)]));
+        event.previous_level = self.levels.insert(host, level).unwrap_or(Ok);
+        self.apply(Command::PublishEvents {
+            events: vec![event.into()],
+            now: self.now,
+            limits: OutboxLimits::default(),
+        })
+    }
+
+    fn silence(&mut self, matcher: &str, seconds: i64) -> &mut Story {
+        let now = self.now;
+        self.apply(Command::PutSilence { silence: silence(matcher, now, now + seconds * SECOND), now })
+    }
+
+    fn until(&mut self, seconds: i64) -> &mut Story {
+        while self.now < seconds * SECOND {
+            self.now += 10 * SECOND;
+            let (now, limits) = (self.now, OutboxLimits::default());
+            self.apply(Command::Reconcile { now, limits });
+            self.apply(Command::FlushGroups { intervals: self.intervals.clone(), now, limits });
+            for delivery in self.member.catalog.deliveries().collect::<Vec<_>>() {
+                let alerts = Notification::of_event(&delivery.event).alerts.into_iter().map(|(_, alert)| {
+                    format!(
+                        "{}{}",
+                        if alert.ends.is_none() { '+' } else { '-' },
+                        alert.labels.get("host").unwrap()
+                    )
+                });
+                self.got.push(format!(
+                    "{} {} {}",
+                    now / SECOND,
+                    delivery.handler.id,
+                    Vec::from_iter(alerts).join(" ")
+                ));
+                self.apply(Command::DeliveredAt { ids: vec![delivery.id], member: 1, now });
+            }
+        }
+        self
+    }
+}
+
+#[test]
+fn a_group_waits_then_notifies_of_changes_and_reminds() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(20).level("b", Critical).until(40).level("c", Warning).until(400);
+    story.level("a", Ok).until(460).level("b", Ok).level("c", Ok).until(1000);
+    let expected = [
+        "30 webhook0 +a +b",
+        "90 webhook0 +a +b +c",
+        "390 webhook0 +a +b +c",
+        "450 webhook0 -a +b +c",
+        "510 webhook0 -b -c",
+    ];
+    assert_eq!(story.got, expected);
+    let dispatcher = story.member.catalog.dispatcher();
+    assert!(dispatcher.alerts().is_empty() && dispatcher.groups().is_empty());
+}
+
+#[test]
+fn an_alert_that_ends_within_group_wait_is_not_sent() {
+    assert_eq!(
+        Story::routed(json!({})).level("a", Critical).until(10).level("a", Ok).until(200).got,
+        [""; 0]
+    );
+}
+
+#[test]
+fn a_receiver_without_recoveries_gets_the_next_failure() {
+    let mut story = Story::routed(json!({ "receiver": "chat" }));
+    story.level("a", Critical).until(40).level("a", Ok).until(100).level("a", Critical).until(200);
+    assert_eq!(story.got, ["30 slack0 +a", "130 slack0 +a"]);
+}
+
+#[test]
+fn a_silence_holds_back_failures_and_reminders_but_not_recoveries() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(40).silence("dc=eu", 600).level("b", Critical).until(400);
+    story.level("a", Ok).until(700);
+    assert_eq!(story.got, ["30 webhook0 +a", "450 webhook0 -a", "690 webhook0 +b"]);
+}
+
+#[test]
+fn an_inhibited_alert_is_sent_when_its_source_ends() {
+    let mut story = Story::routed(json!({}));
+    story.level("gateway", Critical).level("a", Warning).until(100).level("gateway", Ok).until(200);
+    assert_eq!(story.got, ["30 webhook0 +gateway", "150 webhook0 +a -gateway"]);
+}
+
+#[test]
+fn a_muted_route_sends_its_recoveries_afterwards() {
+    let mut story = Story::routed(json!({ "routes": [{ "mute_time_intervals": ["night"] }] }));
+    story.level("a", Critical).until(40).intervals.push("night".into());
+    story.level("a", Ok).level("b", Critical).until(400).intervals.clear();
+    assert_eq!(story.until(500).got, ["30 webhook0 +a", "450 webhook0 -a +b"]);
+}
+
+#[test]
+fn a_new_tree_repeats_nothing_and_the_former_receiver_gets_its_recovery() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(40).set_route(json!({ "group_wait": "10s" })).until(100);
+    story.set_route(json!({ "receiver": "chat" })).until(200).level("a", Ok).until(900);
+    assert_eq!(story.got, ["30 webhook0 +a", "130 slack0 +a", "210 webhook0 -a"]);
+}
+
+#[test]
+fn the_first_tree_gets_the_alerts_that_already_fire() {
+    let mut story = Story::with("route", json!({}));
+    assert_eq!(story.level("a", Critical).until(100).set_route(json!({})).until(200).got.len(), 1);
+}
+
+#[test]
+fn a_topic_handler_is_reminded_except_during_a_silence() {
+    let mut story = Story::with("post", json!({ "url": "x", "repeat-interval": "100s" }));
+    story.level("a", Critical).until(220).silence("host=a", 200).until(450).level("a", Ok).until(900);
+    assert_eq!(story.got, ["10 h +a", "110 h +a", "210 h +a", "420 h +a", "460 h -a"]);
+    assert_eq!(story.member.catalog.unsettled().keys().count(), 0);
+}

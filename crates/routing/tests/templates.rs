@@ -1,0 +1,63 @@
+//! Alertmanager's template data and functions.
+
+use crate::labels;
+use model::{Identity, Level};
+use routing::templates::{Data, library};
+use routing::{Alert, Notification};
+use template::Template;
+
+fn notification() -> Notification {
+    let alert = |host: &str, ends| {
+        let labels = labels(&format!("alertname=Down host={host} team=db"));
+        let annotations = crate::labels(&format!("summary={host}-is-down generatorURL=http://p/{host}"));
+        let alert = Alert { labels, annotations, level: Level::Warning, starts: 3_600_000_000_000, ends };
+        (("t".into(), host.into()), alert)
+    };
+    let alerts = vec![alert("a", None), alert("b", None), alert("c", Some(7_200_000_000_000))];
+    Notification {
+        receiver: "ops".into(),
+        key: "{}:{}".into(),
+        labels: labels("alertname=Down"),
+        alerts,
+        time: 9,
+    }
+}
+
+#[test]
+fn a_notification_survives_the_outbox() {
+    let event = notification().event(Identity { shard: 0, index: 1, sequence: 0 }, Level::Ok);
+    assert_eq!((event.state.level, Notification::of_event(&event)), (Level::Warning, notification()));
+}
+
+#[test]
+fn templates_render_as_in_alertmanager() {
+    let (library, data) = (std::sync::Arc::new(library()), Data::new(&notification(), "http://f"));
+    for (source, expected) in [
+        (r#"{{ template "__subject" . }}"#, "[FIRING:2] Down (db)"),
+        ("{{ .Receiver }} {{ .Status }} {{ .ExternalURL }} {{ len .Alerts }}", "ops firing http://f 3"),
+        (
+            "{{ range .Alerts.Firing }}{{ .Labels.host }} {{ .GeneratorURL }};{{ end }}",
+            "a http://p/a;b http://p/b;",
+        ),
+        ("{{ (index .Alerts.Resolved 0).Annotations.summary }}", "c-is-down"),
+        ("[{{ .CommonLabels.host }}{{ .CommonAnnotations.summary }}]", "[]"),
+        (
+            "{{ range .CommonLabels.SortedPairs }}{{ .Name }}={{ .Value }} {{ end }}",
+            "alertname=Down team=db ",
+        ),
+        (r#"{{ (.CommonLabels.Remove .GroupLabels.Names).Values | join "," | toUpper }}"#, "DB"),
+        (r#"{{ reReplaceAll "(.+):\\d+" "$1" "db1:9100" | title }} {{ match "^o" .Receiver }}"#, "Db1 true"),
+        (r#"{{ (index .Alerts 0).StartsAt | tz "Asia/Tokyo" | date "15:04 MST" }}"#, "10:00 JST"),
+        (
+            r#"{{ with index .Alerts 2 }}{{ .EndsAt.Sub .StartsAt }} {{ .StartsAt.Unix }}{{ end }}"#,
+            "1h0m0s 3600",
+        ),
+        (
+            r#"{{ humanizeDuration 3725 }} {{ trimSpace " a " }} {{ toJson .GroupLabels }}"#,
+            r#"1h 2m 5s a {"alertname":"Down"}"#,
+        ),
+    ] {
+        let template = Template::with_library(source, "text", &library).expect(source);
+        assert_eq!(template.render_marked(&data).expect(source).text(), expected, "{source}");
+    }
+}

@@ -1,0 +1,126 @@
+//! The routing tree, tables and the library, through the real binaries.
+
+mod alertmanager;
+mod receivers;
+
+use crate::support::{Site, until};
+use serde_json::{Value, json};
+use test_support::http::{Response, Server};
+
+/// Writes a file of the site, and returns its path.
+fn save(site: &Site, name: &str, text: &str) -> String {
+    let path = site.path(name);
+    std::fs::create_dir_all(path.parent().expect("a folder"))
+        .and_then(|()| std::fs::write(&path, text))
+        .expect("written");
+    path.display().to_string()
+}
+
+fn bodies(receiver: &Server, target: &str) -> Vec<Value> {
+    receiver.requests().iter().filter(|one| one.target() == target).map(|one| one.json()).collect()
+}
+
+const TREE: &str = "
+route:
+  receiver: rest
+  group_wait: 0s
+  group_interval: 100ms
+  routes:
+    - matchers: [host=~\"db.*\"]
+      receiver: db
+receivers:
+  - name: rest
+  - name: db
+    webhook_configs:
+      - url: URL/s3cret
+";
+
+#[test]
+fn a_wrong_file_is_refused_with_lines_and_the_tree_stays() {
+    let site = Site::new();
+    let server = site.start();
+    let good = TREE.replace("URL", "http://127.0.0.1:1");
+    // As an editor on Windows saves it.
+    site.kapacitor(&[
+        "routes",
+        "apply",
+        &save(&site, "good.yml", &format!("\u{feff}{}", good.replace('\n', "\r\n"))),
+    ]);
+    let bad =
+        good.replace("receiver: db", "receiver: dba") + "        colour: red\n    wechat_configs: [{}]\n";
+    let ran = site.try_kapacitor(&["routes", "apply", &save(&site, "bad.yml", &bad)]);
+    assert!(!ran.success);
+    for part in [
+        "line 8: route.routes.0.receiver: \"dba\"",
+        "line 14: receivers.1.webhook_configs.0.colour",
+        "line 15: receivers.1.wechat_configs",
+    ] {
+        assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
+    }
+    let refused = server.request("PUT", "/kapacitor/v1/alerts/routes", r#"{"config":{"route":{}}}"#);
+    assert_eq!(refused.status, 400, "{}", refused.body);
+    assert_eq!(site.kapacitor(&["routes", "test", "host=db1"]), "db\n");
+}
+
+#[test]
+fn an_export_has_no_secrets_and_applies_without_a_change() {
+    let site = Site::new();
+    let _server = site.start();
+    save(&site, "in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
+    let [source, exported] = ["in", "out"].map(|name| site.path(name).display().to_string());
+    site.kapacitor(&["apply", "-yes", &source]);
+    site.kapacitor(&["export", &exported]);
+    let file = format!("{exported}/routes/alertmanager.yml");
+    let shown = [std::fs::read_to_string(&file).expect("exported"), site.kapacitor(&["routes", "show"])];
+    assert!(shown.iter().all(|text| text.contains("(hidden)") && !text.contains("s3cret")), "{shown:?}");
+    assert_eq!(site.kapacitor(&["routes", "apply", &file]), "nothing to change\n");
+    assert!(!site.log().contains("s3cret"));
+}
+
+#[test]
+fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
+    let (site, receiver) = (Site::new(), Server::start(|_| Response::status(200)));
+    save(&site, "load/routes/alertmanager.yml", &TREE.replace("URL", &receiver.url()));
+    save(&site, "load/handlers/tree.yaml", "{id: tree, topic: alerts, kind: route}");
+    site.configure(&format!("[load]\nenabled = true\ndir = {:?}\n", site.path("load")));
+    let server = site.start();
+    site.kapacitor(&["library", "install", "-yes", "telegraf"]);
+    let write = |server: &crate::support::Server, time: u32| {
+        let point = |host| format!("mem,host={host} available_percent=20 {time}\n");
+        server.write("telegraf", "autogen", &["db1", "db2"].map(point).concat());
+    };
+    site.kapacitor(&["table", "set", "thresholds", "memory/db1", "warn=50", "crit=75"]);
+    until("the table to apply", || {
+        write(&server, 1000);
+        site.kapacitor(&["alerts", "-pending"]).contains("CRITICAL telegraf-memory host=db1")
+    });
+    site.kapacitor(&["table", "set", "thresholds", "memory/other", "warn=1"]);
+    server.kill();
+    let server = site.start();
+    write(&server, 1300);
+    let first = until("the notification", || bodies(&receiver, "/s3cret").first().cloned());
+    let labels = json!({"alertname": "telegraf-memory", "host": "db1", "severity": "critical"});
+    assert_eq!((&first["commonLabels"], &first["receiver"]), (&labels, &json!("db")));
+    assert_eq!(site.kapacitor(&["table", "list"]), "thresholds\n");
+}
+
+#[test]
+fn a_rule_test_names_the_routed_receiver() {
+    let site = Site::new();
+    save(&site, "tree.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
+    save(&site, "tree.yaml", "{id: tree, topic: t, kind: route}");
+    save(
+        &site,
+        "a.tick",
+        "dbrp \"d\".\"r\"\nstream|from().groupBy('host')|alert().crit(lambda: TRUE).topic('t')",
+    );
+    let passes = |to: &str| {
+        let test = format!(
+            "{{name: n, input: 'm,host=db1 v=1', until: 1m, expect: {{deliveries: [{{to: {to}}}]}}}}"
+        );
+        let text = format!("script: a.tick\nhandlers: tree.yaml\nroutes: tree.yml\ntests: [{test}]\n");
+        site.try_kapacitor(&["test", &save(&site, "a_test.yaml", &text)])
+    };
+    let (right, wrong) = (passes("db"), passes("rest"));
+    assert!(right.success && !wrong.success, "{right:?} {wrong:?}");
+}

@@ -1,0 +1,77 @@
+//! What the integrations of a receiver send.
+
+use super::{bodies, save};
+use crate::support::{Site, until};
+use serde_json::{Value, json};
+use test_support::http::{Response, Server};
+
+const TREE: &str = r##"
+global: {slack_api_url: "URL/slack"}
+templates: ['*.tmpl']
+route: {receiver: all, group_by: [alertname], group_wait: 0s, group_interval: 100ms}
+receivers:
+  - name: all
+    webhook_configs: [{url: "URL/webhook", http_config: {authorization: {credentials_file: token}}}]
+    slack_configs:
+      - {channel: '#{{ .CommonLabels.team }}', text: '{{ template "own" . }}'}
+      - {api_url: "URL/failing", text: '{{ (index .Alerts 7).Status }}'}
+    pagerduty_configs: [{url: "URL/pagerduty", routing_key: key, severity: '{{ .CommonLabels.severity }}'}]
+    opsgenie_configs: [{api_url: "URL/opsgenie/", api_key: key, tags: 'a, {{ .CommonLabels.team }}'}]
+    victorops_configs: [{api_url: "URL/victorops/", api_key: key, routing_key: ops}]
+    telegram_configs: [{api_url: "URL", bot_token: key, chat_id: -5, message_thread_id: 3}]
+    discord_configs: [{webhook_url: "URL/discord"}]
+    msteamsv2_configs: [{webhook_url: "URL/teams"}]
+    webex_configs: [{api_url: "URL/webex", room_id: room, http_config: {authorization: {credentials: key}}}]
+    jira_configs: [{api_url: "URL/rest/api/2/", project: OPS, issue_type: Bug}]
+"##;
+
+#[test]
+fn each_integration_gets_its_own_format() {
+    let (site, receiver) = (Site::new(), Server::start(|_| Response::new(200, &[], "{}")));
+    let server = site.start();
+    save(&site, "token", "s3cret\n");
+    save(&site, "own.tmpl", r#"{{ define "own" }}<!here> {{ .CommonAnnotations.summary }}{{ end }}"#);
+    site.kapacitor(&["routes", "apply", &save(&site, "tree.yml", &TREE.replace("URL", &receiver.url()))]);
+    let labels = json!({ "alertname": "Down", "team": "db", "severity": "warning" });
+    let mut alert = json!({ "labels": labels, "annotations": { "summary": "<@U1> is down" } });
+    let post = |alert: &Value| {
+        assert_eq!(server.request("POST", "/api/v2/alerts", &json!([alert]).to_string()).status, 200)
+    };
+    let expect = |target: &str, number: usize, pointer: &str, expected: Value| {
+        let body = until(target, || bodies(&receiver, target).get(number).cloned().ok_or_else(|| site.log()));
+        assert_eq!(body.pointer(pointer), Some(&expected), "{target}: {body}");
+    };
+    post(&alert);
+    let subject = "[FIRING:1] Down (warning db)";
+    for (target, pointer, expected) in [
+        ("/webhook", "/alerts/0/labels", labels),
+        ("/slack", "/channel", json!("#db")),
+        ("/slack", "/attachments/0/title", json!(subject)),
+        ("/slack", "/attachments/0/text", json!("<!here> &lt;@U1&gt; is down")),
+        (
+            "/failing",
+            "/attachments/0/text",
+            json!("1 firing, 0 resolved alertname=Down\nfiring: &lt;@U1&gt; is down"),
+        ),
+        ("/pagerduty", "/payload/summary", json!(subject)),
+        ("/pagerduty", "/payload/severity", json!("warning")),
+        ("/opsgenie/v2/alerts", "/tags", json!(["a", "db"])),
+        ("/victorops/key/ops", "/message_type", json!("WARNING")),
+        ("/botkey/sendMessage", "/message_thread_id", json!(3)),
+        ("/discord", "/embeds/0/color", json!(0xF4_8D38)),
+        ("/teams", "/attachments/0/content/type", json!("AdaptiveCard")),
+        ("/webex", "/roomId", json!("room")),
+        ("/rest/api/2/issue", "/fields/summary", json!(subject)),
+    ] {
+        expect(target, 0, pointer, expected);
+    }
+    let webhook = receiver.requests().into_iter().find(|one| one.target() == "/webhook").expect("it came");
+    assert_eq!(webhook.header("authorization"), Some("Bearer s3cret"));
+
+    alert["endsAt"] = "2020-01-01T00:00:00Z".into();
+    post(&alert);
+    expect("/webhook", 1, "/status", json!("resolved"));
+    expect("/pagerduty", 1, "/event_action", json!("resolve"));
+    expect("/pagerduty", 1, "/dedup_key", bodies(&receiver, "/pagerduty")[0]["dedup_key"].clone());
+    assert_eq!(bodies(&receiver, "/slack").len(), 1, "Slack gets no recoveries by default");
+}
