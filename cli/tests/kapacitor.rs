@@ -67,6 +67,11 @@ fn recordings() {
 }
 
 #[test]
+fn routes_tables_and_library() {
+    PROGRAM.check("routes.md");
+}
+
+#[test]
 fn watch() {
     PROGRAM.check("watch.md");
 }

@@ -68,7 +68,7 @@ fn an_export_has_no_secrets_and_applies_without_a_change() {
     let _server = site.start();
     save(&site, "in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
     let [source, exported] = ["in", "out"].map(|name| site.path(name).display().to_string());
-    site.kapacitor(&["apply", "-yes", &source]);
+    site.kapacitor(&["apply", "-yes", "-f", &source]);
     site.kapacitor(&["export", &exported]);
     let file = format!("{exported}/routes/alertmanager.yml");
     let shown = [std::fs::read_to_string(&file).expect("exported"), site.kapacitor(&["routes", "show"])];
@@ -116,7 +116,7 @@ fn a_rule_test_names_the_routed_receiver() {
     );
     let passes = |to: &str| {
         let test = format!(
-            "{{name: n, input: 'm,host=db1 v=1', until: 1m, expect: {{deliveries: [{{to: {to}}}]}}}}"
+            "{{name: n, input: 'm,host=db1 v=1 0s', until: 1m, expect: {{deliveries: [{{to: {to}}}]}}}}"
         );
         let text = format!("script: a.tick\nhandlers: tree.yaml\nroutes: tree.yml\ntests: [{test}]\n");
         site.try_kapacitor(&["test", &save(&site, "a_test.yaml", &text)])

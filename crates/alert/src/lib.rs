@@ -42,7 +42,7 @@ pub use payload::{event_json, row_json};
 pub use reconcile::{Hold, Offer, is_silent, reconcile};
 pub use role::{
     AGGREGATE, Aggregate, ESCALATE, Escalate, PUBLISH, RECEIVER, RECEIVER_PREFIX, REPEAT_INTERVAL, ROUTE,
-    Role, waits,
+    Role, repeat_interval, waits,
 };
 pub use silence::{Silence, SilenceSpec, SilenceState, Silences};
 pub use spec::HandlerSpec;

@@ -156,7 +156,12 @@ fn desired(handler: &Handler, situation: &Situation<'_>) -> (Verdict, Effect) {
         return (refusal(handler, event, before, now).unwrap_or(held), Effect::Held);
     }
     let is_change = before != level || is_merging && (level == Level::Ok || event.previous_level != level);
-    let needs_reminder = || reminder_at(handler, sent(), level).is_some_and(|due| due <= now);
+    let needs_reminder = || {
+        reminder_at(handler, sent(), level).is_some_and(|due| due <= now)
+            && [Level::Ok, event.previous_level]
+                .iter()
+                .any(|from| refusal(handler, event, *from, now).is_none())
+    };
     let verdict = match (refusal(handler, event, previous, now), occasion) {
         (_, Occasion::Recheck(has_room))
             if previous == level && needs_reminder() && has_room(topic, receiver) =>

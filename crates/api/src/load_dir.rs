@@ -140,7 +140,7 @@ impl Load<'_> {
             let freshness = self.engine.catalog().load_dir().freshness(
                 self.engine.member_id(),
                 &file.path,
-                version(file),
+                version(&file.text),
             );
             if (freshness == Freshness::New || freshness == Freshness::Current && self.restores)
                 && let Ok(Content::Task(task)) = define::parse(self.root, file, &mut Vec::new())
@@ -186,7 +186,11 @@ impl Load<'_> {
             return Err(format!("{other} defines the same ID: remove one of the two"));
         }
         let path: Name = file.path.as_str().into();
-        let version = version(file);
+        let version = match &content {
+            // A tree includes the templates and secrets that its file refers to.
+            Content::Routes(document) => version(&document.to_string()),
+            _ => version(&file.text),
+        };
         self.defined.insert(definition.clone(), path.clone());
         let (freshness, before) = {
             let catalog = self.engine.catalog();
@@ -250,9 +254,9 @@ impl Load<'_> {
     }
 }
 
-fn version(file: &File) -> u64 {
+fn version(text: &str) -> u64 {
     // Zero stands for a missing file.
-    xxhash_rust::xxh3::xxh3_64(file.text.as_bytes()).max(1)
+    xxhash_rust::xxh3::xxh3_64(text.as_bytes()).max(1)
 }
 
 fn gone(path: Name, definition: Definition) -> LoadedFile {

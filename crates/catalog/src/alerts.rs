@@ -172,6 +172,10 @@ impl Catalog {
     pub(crate) fn forget_alerts(&mut self, bytes_max: u64) -> Outcome {
         while self.alert_bytes() > bytes_max {
             let Some((topic, forgotten)) = self.topics.forget_oldest() else { break };
+            if forgotten.is_empty() {
+                break;
+            }
+            forgotten.iter().for_each(|id| self.dispatcher.forget(&(topic.clone(), id.clone())));
             self.mark_forgotten(&topic, &forgotten);
         }
         Outcome::Done

@@ -294,7 +294,7 @@ impl Catalog {
 
     /// Memory of the events that topics remember, about.
     pub fn alert_bytes(&self) -> u64 {
-        self.topics.bytes() as u64
+        (self.topics.bytes() + self.dispatcher.bytes()) as u64
     }
 
     /// Bytes of the events that wait for handlers.

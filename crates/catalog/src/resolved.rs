@@ -57,7 +57,10 @@ impl Catalog {
             let resolved: Vec<_> = event.topics.iter().filter_map(firing).chain(others).collect();
             event.topics = resolved.iter().map(|(name, ..)| name.clone()).collect();
             self.end_inhibition(&event, terms.0);
-            let event = Arc::new(Event { identity: self.next_identity(), ..event });
+            // The `alertmanager` handler names the alert after its task.
+            let task = event.topics.first().map(|topic| self.last_event(topic, &event.state).task);
+            let event =
+                Arc::new(Event { identity: self.next_identity(), task: task.unwrap_or_default(), ..event });
             let Outcome::Published(mut one) = self.publish(&[event], terms.0, terms.1) else { continue };
             // A new task with the id of a deleted one may have the same receivers.
             let (left, live): (Vec<_>, Vec<_>) =

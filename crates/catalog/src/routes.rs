@@ -125,7 +125,7 @@ impl Catalog {
     pub(crate) fn flush_groups(&mut self, intervals: &[Name], terms: Terms<'_>) -> Outcome {
         let (now, mut cost, mut published) = (terms.0, 0, Published::default());
         while let Some((_, id)) =
-            self.dispatcher.next().filter(|(due, _)| *due <= now && cost < FLUSHED_ALERTS_MAX)
+            self.dispatcher.next(now).filter(|(due, _)| *due <= now && cost < FLUSHED_ALERTS_MAX)
         {
             let (topics, is_merging) = (&self.topics, !self.topics.rejoining.is_empty());
             let flush = self

@@ -176,3 +176,52 @@ fn a_topic_handler_is_reminded_except_during_a_silence() {
     assert_eq!(story.got, ["10 h +a", "110 h +a", "210 h +a", "420 h +a", "460 h -a"]);
     assert_eq!(story.member.catalog.unsettled().keys().count(), 0);
 }
+
+#[test]
+fn a_silenced_new_level_does_not_look_like_a_recovery() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Warning).until(40).silence("host=a", 200).level("a", Critical).until(300);
+    assert_eq!(story.got, ["30 webhook0 +a", "270 webhook0 +a -a"]);
+}
+
+#[test]
+fn routes_that_differ_only_in_timing_have_their_own_groups() {
+    let routes = json!([{ "continue": true, "active_time_intervals": ["night"] }, { "group_wait": "50s" }]);
+    assert_eq!(
+        Story::routed(json!({ "routes": routes })).level("a", Critical).until(100).got,
+        ["50 webhook0 +a"]
+    );
+}
+
+#[test]
+fn a_deleted_time_interval_does_not_hold_back_a_recovery() {
+    let mut story = Story::routed(json!({ "routes": [{ "active_time_intervals": ["night"] }] }));
+    story.intervals = vec!["night".into()];
+    story.level("a", Critical).until(40).level("a", Ok).intervals.clear();
+    let mut plain = tree(json!({}));
+    plain["time_intervals"] = json!([]);
+    story.apply(Command::SetRoutes { json: Some(plain.to_string()), now: story.now }).until(200);
+    assert_eq!(story.got, ["30 webhook0 +a", "90 webhook0 -a"]);
+}
+
+#[test]
+fn a_group_that_a_fast_clock_scheduled_is_not_delayed() {
+    let mut story = Story::routed(json!({}));
+    story.now = 3600 * SECOND;
+    story.level("a", Critical).now = 0;
+    assert_eq!(story.until(20).got, ["10 webhook0 +a"]);
+}
+
+#[test]
+fn reminders_end_when_the_match_expression_no_longer_holds() {
+    let mut story = Story::with("log", json!({ "path": "/a", "repeat-interval": "1m" }));
+    story.level("a", Warning).until(80);
+    let mut handler = HandlerSpec::new(
+        "h",
+        "log",
+        json!({ "path": "/a", "repeat-interval": "1m" }).as_object().unwrap().clone(),
+    );
+    handler.matching = "level() == CRITICAL".into();
+    story.apply(Command::DefineHandler { topic: "cpu".into(), handler }).until(300);
+    assert_eq!(story.got, ["10 h +a", "70 h +a"]);
+}

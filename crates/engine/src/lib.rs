@@ -34,6 +34,7 @@ pub mod tasks;
 mod topics;
 pub mod unread;
 mod users;
+mod version;
 mod warnings;
 pub mod write;
 

@@ -13,6 +13,7 @@ const BYTES_MAX: usize = 4 << 20;
 impl Engine {
     /// Checks a tree, and replaces the current one unless `is_dry_run`. Returns whether the two differ.
     pub async fn set_routes(&self, mut document: Value, is_dry_run: bool) -> Result<bool, TaskError> {
+        self.await_version().await;
         self.require_reconciler("a routing tree")?;
         let _guard = self.defining.lock().await;
         let stored = self.catalog().routes().cloned();
@@ -42,15 +43,5 @@ impl Engine {
     pub async fn delete_routes(&self) -> Result<(), TaskError> {
         self.require_reconciler("a routing tree")?;
         self.propose(Command::SetRoutes { json: None, now: wall() }).await.map(drop)
-    }
-
-    /// Refuses what members of cluster version 2 would not understand.
-    pub(crate) fn require_reconciler(&self, feature: &str) -> Result<(), TaskError> {
-        match self.catalog().has_reconciler() {
-            true => Ok(()),
-            false => Err(TaskError::Unavailable(format!(
-                "{feature} needs cluster version 3; see kapacitorctl status"
-            ))),
-        }
     }
 }

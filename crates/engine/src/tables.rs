@@ -9,6 +9,7 @@ use serde_json::Value;
 impl Engine {
     /// Merges rows into a table, or replaces its content. Null deletes a row or a value.
     pub async fn change_table(&self, name: &str, rows: &Table, replaces: bool) -> Result<(), TaskError> {
+        self.await_version().await;
         self.require_reconciler("a table")?;
         if alert::check_task_id(name).and_then(|()| alert::check_new_name(name)).is_err() {
             return Err(TaskError::Invalid(format!(

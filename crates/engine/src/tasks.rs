@@ -40,8 +40,6 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The cluster version from which all members read [`Definition::locality`].
 const LOCALITY_VERSION: u32 = 3;
 
-const RAISE_TIMEOUT: Duration = Duration::from_secs(2);
-
 impl Engine {
     /// Starts and stops tasks to match their status: the last process may have died between the two changes. Continues in the
     /// background if this member has not caught up yet.
@@ -217,6 +215,13 @@ impl Engine {
         };
         let built = self.compile(|| self.host.recovery.tasks.prepare(&definition)).await;
         let built = built.map_err(not_started)?;
+        let nodes = built.graph.nodes.iter().filter_map(|node| node.definition.addition());
+        let handlers = built.alerts.iter().flat_map(specs).filter_map(|spec| handler::addition(&spec));
+        let addition = nodes.chain(handlers).next();
+        if let Some(feature) = addition {
+            self.await_version().await;
+            self.require_reconciler(feature)?;
+        }
         self.check_handlers(&built)?;
         self.check_functions(&built).await?;
         // Each shard's leader reads its own copy; this only checks that the sources are readable.
@@ -241,9 +246,7 @@ impl Engine {
             "auto" | "" => return None,
             tag => tag,
         };
-        // A new cluster starts at an earlier version, and raises it at once.
-        let _ =
-            tokio::time::timeout(RAISE_TIMEOUT, member::version::raised(&self.host, &*self.membership)).await;
+        self.await_version().await;
         (self.catalog().version() >= LOCALITY_VERSION).then(|| tag.into())
     }
 

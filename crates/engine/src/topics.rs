@@ -101,6 +101,7 @@ impl Engine {
             Err(error) => return Err(TaskError::Invalid(error.to_string())),
         }
         let handler = alert::Handler::new(spec.clone()).map_err(TaskError::invalid)?;
+        handler::addition(spec).map_or(Ok(()), |feature| self.require_reconciler(feature))?;
         match handler.role {
             Role::Deliver if handler.repeat.is_some() => self.require_reconciler(alert::REPEAT_INTERVAL),
             Role::Deliver => Ok(()),

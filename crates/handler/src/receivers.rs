@@ -147,7 +147,12 @@ impl Sender {
 
     /// The handler for a delivery, and the delivery with the rendered texts.
     fn prepare(&self, delivery: &Delivery, retry: &Retry) -> Result<(Arc<dyn Handler>, Delivery), Error> {
-        let (event, mut notification) = (&*delivery.event, Notification::of_event(&delivery.event));
+        let event = &*delivery.event;
+        // A receiver may have refused the size of the list.
+        let mut notification = match retry.is_plain() {
+            true => Notification::of_event(&alert::without_data(event)),
+            false => Notification::of_event(event),
+        };
         notification.alerts.retain(|(_, alert)| self.integration.send_resolved || alert.ends.is_none());
         let (mut plan, findings) = plan(&self.routes, &self.integration, &notification, self.external_url());
         for problem in findings.warnings.iter().filter(|_| plan.has_failed) {

@@ -285,8 +285,9 @@ impl Ready {
 
     fn hide(&self, text: String) -> String {
         // The last part of a webhook's URL is its secret.
-        let parts =
-            self.web.secrets.iter().flat_map(|secret| [Some(secret.as_str()), secret.rsplit('/').next()]);
+        let parts = self.web.secrets.iter().flat_map(|secret| {
+            [Some(secret.as_str()), secret.rsplit('/').next(), secret.split("token=").nth(1)]
+        });
         let secrets = parts.flatten().filter(|secret| !secret.is_empty());
         secrets.fold(text, |text, secret| text.replace(secret, HIDDEN))
     }

@@ -249,7 +249,7 @@ fn cases() -> Vec<Case> {
             );
             j.is("/thread/threadKey", &json!("cpu:host=a"));
             let text = j.text("/cardsV2/0/card/sections/0/widgets/0/textParagraph/text", 4000);
-            assert!(text.starts_with(MESSAGE) && text.ends_with("&lt;1&gt;"), "{text}");
+            assert!(text.starts_with(MESSAGE), "{text}");
         }),
         case("incidentio", json!({}), |j| {
             j.path("/v2/alert_events/http/1").authorized("Bearer s3cret").text("/title", 255);

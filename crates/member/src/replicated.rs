@@ -321,7 +321,7 @@ impl ReplicatedState {
         }
         let catalog = self.catalog.read_recursive();
         let has_timer = catalog.next_reconciliation().or(catalog.first_deadline()).is_some()
-            || catalog.dispatcher().next().is_some();
+            || !catalog.dispatcher().groups().is_empty();
         if has_timer || catalog.windows().next().is_some() || catalog.unsettled().keys().next().is_some() {
             self.timers_changed.notify_one();
         }

@@ -37,7 +37,7 @@ impl Timers {
 
     /// Schedules the groups of the routing tree. They are only flushed here if `mine` is set.
     pub fn add_groups(&mut self, catalog: &Catalog, now: Time, mine: bool) {
-        let Some(((due, _), routes)) = catalog.dispatcher().next().zip(catalog.routes()) else { return };
+        let Some(((due, _), routes)) = catalog.dispatcher().next(now).zip(catalog.routes()) else { return };
         if mine && due <= now {
             let (intervals, limits) = (routes.intervals_at(now), outbox_limits(catalog));
             self.commands.push(Command::FlushGroups { intervals, now, limits });

@@ -91,6 +91,11 @@ pub trait Definition: Any + Send + Sync {
         None
     }
 
+    /// Names what the node uses that members of cluster version 2 do not have.
+    fn addition(&self) -> Option<&'static str> {
+        None
+    }
+
     fn demand(&self) -> Demand {
         Demand::All
     }

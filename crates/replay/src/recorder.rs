@@ -178,7 +178,7 @@ impl<W: World> Recorder<W> {
     }
 
     fn next_flush(&self) -> Option<Time> {
-        self.catalog.dispatcher().next().map(|(due, _)| due)
+        self.catalog.dispatcher().next(Time::MAX).map(|(due, _)| due)
     }
 
     /// Passes on the events that have waited long enough for `aggregate` and `escalate` handlers, and the alerts that have

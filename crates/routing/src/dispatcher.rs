@@ -10,6 +10,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// A group that was scheduled by a clock this far ahead is flushed immediately.
+const SKEW_MAX: i64 = 60_000_000_000;
+
+/// Memory of an entry beside its labels and annotations, including the indexes.
+const TRACKED_BYTES: usize = 320;
+
 /// An alert with one set of labels. A change of level usually changes the labels, so one id can have several, of which at
 /// most one is firing. A resolved one stays until all its groups are flushed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +47,13 @@ pub struct Group {
     /// The next flush.
     pub due: Time,
     was_flushed: bool,
+}
+
+impl Group {
+    /// The earliest time at which `due` can have been set.
+    fn scheduled_at(&self) -> Time {
+        self.due.saturating_sub(self.timing.wait.max(self.timing.interval))
+    }
 }
 
 /// What its topic says about an alert.
@@ -82,6 +95,8 @@ pub struct Dispatcher {
     groups: BTreeMap<u64, Group>,
     members: BTreeMap<u64, BTreeSet<AlertKey>>,
     schedule: BTreeSet<(Time, u64)>,
+    scheduled_at: BTreeSet<(Time, u64)>,
+    bytes: usize,
     sources: Sources,
     changed: Changed,
 }
@@ -108,8 +123,14 @@ impl Dispatcher {
     }
 
     /// The time and id of the next flush.
-    pub fn next(&self) -> Option<(Time, u64)> {
-        self.schedule.first().copied()
+    pub fn next(&self, now: Time) -> Option<(Time, u64)> {
+        let skewed = self.scheduled_at.last().filter(|(at, _)| *at > now.saturating_add(SKEW_MAX));
+        skewed.map(|(_, id)| (now, *id)).or(self.schedule.first().copied())
+    }
+
+    /// Estimates the memory of the alerts.
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub fn take_changed(&mut self) -> Changed {
@@ -128,6 +149,7 @@ impl Dispatcher {
 
     pub fn load_group(&mut self, id: u64, group: Group) {
         self.schedule.insert((group.due, id));
+        self.scheduled_at.insert((group.scheduled_at(), id));
         self.groups.insert(id, group);
     }
 
@@ -138,6 +160,9 @@ impl Dispatcher {
 
     fn index(&mut self, key: &AlertKey, tracked: &[Tracked], is_added: bool) {
         for one in tracked {
+            let pairs = one.alert.labels.iter().chain(one.alert.annotations.iter());
+            let bytes = TRACKED_BYTES + pairs.map(|(name, value)| name.len() + value.len()).sum::<usize>();
+            self.bytes = if is_added { self.bytes + bytes } else { self.bytes - bytes };
             if let Some(routes) = self.routes.as_ref().filter(|_| one.alert.ends.is_none()) {
                 self.sources.count(&routes.inhibit_rules, &one.alert.labels, if is_added { 1 } else { -1 });
             }
@@ -172,6 +197,7 @@ impl Dispatcher {
         if self.groups.get(&id) != group.as_ref() {
             if let Some(before) = self.groups.remove(&id) {
                 self.schedule.remove(&(before.due, id));
+                self.scheduled_at.remove(&(before.scheduled_at(), id));
             }
             self.changed.groups.insert(id);
             group.into_iter().for_each(|group| self.load_group(id, group));
@@ -214,6 +240,13 @@ impl Dispatcher {
         let gone: BTreeSet<u64> =
             self.groups.iter().filter(|(_, group)| is_gone(group)).map(|(id, _)| *id).collect();
         gone.iter().for_each(|id| self.put_group(*id, None));
+        // A group that only awaits its recoveries keeps the timing of the old tree.
+        let is_defined = |name: &Name| routes.as_ref().is_some_and(|routes| routes.has_interval(name));
+        for (id, mut group) in self.groups.clone() {
+            group.timing.muted_in.retain(is_defined);
+            group.timing.active_in.retain(is_defined);
+            self.put_group(id, Some(group));
+        }
         for key in self.alerts.keys().cloned().collect::<Vec<_>>() {
             let labels = self.firing(&key).map(|one| one.alert.labels.clone());
             let ids = labels.map(|labels| self.open_groups(&labels, now, now)).unwrap_or_default();
@@ -230,11 +263,19 @@ impl Dispatcher {
 
     /// Adds a firing alert, or updates it. A group whose `group_wait` has passed since `since` is flushed immediately.
     pub fn fire(&mut self, key: &AlertKey, mut alert: Alert, category: &Name, since: Time, now: Time) {
-        if let Some(known) = self.firing(key).filter(|known| known.alert.level == alert.level) {
+        // An alert that was routed without its event has its id as its name.
+        let is_unnamed = |alert: &Alert| alert.labels.get("alertname") == Some(&key.1);
+        let is_same =
+            |known: &Alert| known.level == alert.level && (!is_unnamed(known) || is_unnamed(&alert));
+        if let Some(known) = self.firing(key).filter(|known| is_same(&known.alert)) {
             // Tags outside of a task's grouping may change with each point.
             alert.labels = known.alert.labels.clone();
             return self.edit(key, |all| {
-                Tracked::of(all, &alert, category).alert.annotations = alert.annotations.clone()
+                let one = Tracked::of(all, &alert, category);
+                one.alert.annotations = alert.annotations.clone();
+                if !category.is_empty() {
+                    one.category = category.clone();
+                }
             });
         }
         let ids = self.open_groups(&alert.labels, since, now);
@@ -275,14 +316,17 @@ impl Dispatcher {
         let (mut alerts, mut ended) = (Vec::new(), BTreeSet::new());
         let (mut has_new, mut has_open, mut has_ended) = (false, false, false);
         for key in &members {
+            let is_held = |one: &Tracked| {
+                standing(key, one) == Standing::Held || self.sources.inhibit(rules, &one.alert.labels)
+            };
+            // The end of the previous level would look like a recovery.
+            let hides_new_level =
+                self.firing(key).is_some_and(|one| one.membership(id).is_some() && is_held(one));
             for one in self.alerts.get(key).into_iter().flatten() {
-                let Some(membership) = one.memberships.iter().find(|one| one.group == id) else { continue };
-                let is_held = is_muted
-                    || membership.retired
-                    || standing(key, one) == Standing::Held
-                    || self.sources.inhibit(rules, &one.alert.labels);
+                let Some(membership) = one.membership(id) else { continue };
+                let is_held = is_muted || membership.retired || is_held(one);
                 let is_firing = one.alert.ends.is_none();
-                if !is_firing && (is_merging || is_muted && membership.open) {
+                if !is_firing && (is_merging || (is_muted || hides_new_level) && membership.open) {
                     continue;
                 }
                 if !is_held || !is_firing && membership.open {
@@ -379,8 +423,12 @@ impl Tracked {
         ids.iter().for_each(|id| self.add(*id));
     }
 
+    fn membership(&self, group: u64) -> Option<&Membership> {
+        self.memberships.iter().find(|membership| membership.group == group)
+    }
+
     fn add(&mut self, group: u64) {
-        if self.memberships.iter().all(|membership| membership.group != group) {
+        if self.membership(group).is_none() {
             self.memberships.push(Membership { group, ..Membership::default() });
         }
     }

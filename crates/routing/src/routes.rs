@@ -86,6 +86,10 @@ impl Routes {
         self.root.route(labels).into_iter().map(|route| &*route.receiver).collect()
     }
 
+    pub(crate) fn has_interval(&self, name: &str) -> bool {
+        self.intervals.contains_key(name)
+    }
+
     /// The time intervals that contain a moment. The result depends on this machine's zone data.
     pub fn intervals_at(&self, time: Time) -> Vec<Name> {
         let current = self.intervals.iter().filter(|(_, all)| all.iter().any(|one| one.contains(time)));

@@ -72,7 +72,8 @@ impl Route {
             indexed: BTreeMap::new(),
             unindexed: Vec::new(),
         };
-        let root = Route::read(section, &defaults, known, 0);
+        let mut root = Route::read(section, &defaults, known, 0);
+        root.separate_keys(&mut BTreeMap::new());
         let Timing { muted_in, active_in, .. } = &root.timing;
         if !root.matchers.0.is_empty() || root.continues || muted_in.len() + active_in.len() > 0 {
             section.report(&[], "the root route cannot have matchers, time intervals or continue");
@@ -134,6 +135,18 @@ impl Route {
         }
         route.index_children();
         route
+    }
+
+    /// Routes with the same matchers and receiver share their groups, unless their timing differs.
+    fn separate_keys(&mut self, seen: &mut BTreeMap<(String, Name), Vec<Timing>>) {
+        let timings = seen.entry((self.key.clone(), self.receiver.clone())).or_default();
+        if !timings.contains(&self.timing) {
+            timings.push(self.timing.clone());
+        }
+        if let Some(ordinal @ 1..) = timings.iter().position(|timing| *timing == self.timing) {
+            self.key += &format!("/{ordinal}");
+        }
+        self.children.iter_mut().for_each(|child| child.separate_keys(seen));
     }
 
     /// Lists each child under its rarest required label value.

@@ -133,7 +133,7 @@ fn start_alertmanager(site: &Site, file: &str, port: u16) -> Option<crate::suppo
 
 #[test]
 fn prometheus_alerts_notify_as_with_alertmanager() {
-    let values = Arc::new(Mutex::new([1, 1, 1, 0, 1]));
+    let values = Arc::new(Mutex::new([0; 5]));
     let served = values.clone();
     let receiver = Server::start(move |_| {
         let lines = SERIES
@@ -142,7 +142,7 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
             .map(|(labels, value)| format!("broken{{{labels}}} {value}\n"));
         Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], lines.collect::<String>())
     });
-    let (site, port) = (Site::new(), free_port());
+    let (site, port, prometheus_port) = (Site::new(), free_port(), free_port());
     let (_server, tree) = (site.start(), save(&site, "tree.yml", &TREE.replace("URL", &receiver.url())));
     site.kapacitor(&["routes", "apply", &tree]);
     let Some(_alertmanager) = start_alertmanager(&site, &tree, port) else { return };
@@ -156,10 +156,14 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
     let arguments = [
         format!("--config.file={}", save(&site, "prometheus.yml", &configuration.to_string())),
         format!("--storage.tsdb.path={}", site.path("prometheus").display()),
-        format!("--web.listen-address=127.0.0.1:{}", free_port()),
-        "--rules.alert.resend-delay=5s".to_owned(),
+        format!("--web.listen-address=127.0.0.1:{}", prometheus_port),
     ];
     let Some(_prometheus) = start("prometheus", "prometheus", &arguments) else { return };
+    until("Prometheus to discover both", || {
+        let url = format!("http://127.0.0.1:{prometheus_port}/api/v1/alertmanagers");
+        let listed = Command::new("curl").args(["-s", "--noproxy", "*", &url]).output().expect("it runs");
+        String::from_utf8_lossy(&listed.stdout).matches("/api/v2/alerts").count() == 2
+    });
 
     // Waits until both have sent so many different notifications, and a reminder for each firing group.
     let compare = |count: usize| {
@@ -173,6 +177,7 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
         });
         assert_eq!(json!(ours), json!(theirs));
     };
+    *values.lock().unwrap() = [1, 1, 1, 0, 1];
     compare(4);
     *values.lock().unwrap() = [1, 0, 1, 1, 1];
     compare(6);

@@ -33,7 +33,7 @@ fn each_integration_gets_its_own_format() {
     save(&site, "own.tmpl", r#"{{ define "own" }}<!here> {{ .CommonAnnotations.summary }}{{ end }}"#);
     site.kapacitor(&["routes", "apply", &save(&site, "tree.yml", &TREE.replace("URL", &receiver.url()))]);
     let labels = json!({ "alertname": "Down", "team": "db", "severity": "warning" });
-    let mut alert = json!({ "labels": labels, "annotations": { "summary": "<@U1> is down" } });
+    let mut alert = json!({ "labels": labels, "startsAt": "2020-01-01T00:00:00Z", "annotations": { "summary": "<@U1> is down" } });
     let post = |alert: &Value| {
         assert_eq!(server.request("POST", "/api/v2/alerts", &json!([alert]).to_string()).status, 200)
     };
@@ -68,7 +68,7 @@ fn each_integration_gets_its_own_format() {
     let webhook = receiver.requests().into_iter().find(|one| one.target() == "/webhook").expect("it came");
     assert_eq!(webhook.header("authorization"), Some("Bearer s3cret"));
 
-    alert["endsAt"] = "2020-01-01T00:00:00Z".into();
+    alert["endsAt"] = "2020-01-02T00:00:00Z".into();
     post(&alert);
     expect("/webhook", 1, "/status", json!("resolved"));
     expect("/pagerduty", 1, "/event_action", json!("resolve"));

@@ -219,7 +219,7 @@ async fn services_are_tested() {
     let server = Fixture::start(0).await;
     let base = "/kapacitor/v1/service-tests";
     let (_, list) = ask(&server, "GET", base, "").await;
-    assert_eq!(list["services"].as_array().map(Vec::len), Some(37), "as many as Kapacitor has");
+    assert_eq!(list["services"].as_array().map(Vec::len), Some(37 + 7), "Kapacitor's and our own");
     let (status, list) = ask(&server, "GET", &format!("{base}?pattern=pager*"), "").await;
     assert_eq!((status, &list["link"]), (200, &json!({ "rel": "self", "href": base })));
     let names = list["services"].as_array().expect("a list").iter().map(|test| &test["name"]);

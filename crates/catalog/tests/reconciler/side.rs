@@ -70,7 +70,7 @@ impl Side {
         for window in self.member.catalog.windows().filter(|window| window.due <= now).collect::<Vec<_>>() {
             self.apply(Command::CloseWindow { topic: window.topic, handler: window.handler, now, limits });
         }
-        if self.member.catalog.dispatcher().next().is_some_and(|(due, _)| due <= now) {
+        if self.member.catalog.dispatcher().next(now).is_some_and(|(due, _)| due <= now) {
             let pending = self.member.catalog.deliveries().count();
             self.apply(Command::FlushGroups { intervals: Vec::new(), now, limits });
             // Groups are flushed for as long as they fire.

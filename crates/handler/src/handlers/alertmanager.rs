@@ -29,6 +29,9 @@ pub(super) static KIND: Kind = Kind {
 /// Alertmanager resolves an alert that is not renewed, unless it has an end.
 const LIFETIME: i64 = 365 * 86_400 * 1_000_000_000;
 
+/// With reminders, an alert whose recovery is lost ends after this many of them are missing.
+const RENEWALS: i64 = 4;
+
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.alertmanager.clone();
     let url = options.text_or("url", &table.url)?;
@@ -46,7 +49,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             // Another severity is another alert there, so the previous one must end.
             let previous = (delivery.previous_level != Level::Ok).then(|| alert(delivery.previous_level));
             let previous = previous.filter(|previous| firing.as_ref().is_none_or(|one| one.labels != previous.labels));
-            let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(LIFETIME))];
+            let repeat = alert::repeat_interval(&delivery.handler).ok().flatten();
+            let lifetime = repeat.map_or(LIFETIME, |repeat| repeat.saturating_mul(RENEWALS).min(LIFETIME));
+            let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(lifetime))];
             let alerts = ends.into_iter().filter_map(|(alert, ends)| {
                 let Alert { labels, annotations, starts, .. } = alert?;
                 Some(json!({ "labels": pairs(&labels), "annotations": pairs(&annotations), "startsAt": time(starts), "endsAt": time(ends) }))

@@ -79,6 +79,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             } else {
                 search.basic(&table.username, &table.token)
             };
+            // A routed group changes without changing its level.
+            let is_news = state.level != previous || *delivery.event.node == *alert::ROUTE;
             let (level, transition) = (state.level, transition.clone());
             Ok(Some(search.then(move |found| {
                 let Some(key) = found.pointer("/issues/0/key").and_then(Value::as_str) else {
@@ -88,7 +90,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 let comment =
                     Request::json(below(&api, &["issue", key, "comment"])?, &json!({ "body": text }));
                 if level != Level::Ok || transition.is_empty() {
-                    return Ok((level != previous).then_some(comment));
+                    return Ok(is_news.then_some(comment));
                 }
                 let url = below(&api, &["issue", key, "transitions"])?;
                 Ok(Some(comment.then(move |_| Ok(Some(resolve(url, transition))))))
