@@ -222,6 +222,14 @@ fn reminders_end_when_the_match_expression_no_longer_holds() {
         json!({ "path": "/a", "repeat-interval": "1m" }).as_object().unwrap().clone(),
     );
     handler.matching = "level() == CRITICAL".into();
-    story.apply(Command::DefineHandler { topic: "cpu".into(), handler }).until(300);
+    story
+        .apply(Command::ReplaceHandler {
+            topic: "cpu".into(),
+            id: "h".into(),
+            handler,
+            now: story.now,
+            limits: OutboxLimits::default(),
+        })
+        .until(300);
     assert_eq!(story.got, ["10 h +a", "70 h +a"]);
 }

@@ -71,26 +71,43 @@ pub fn hidden(document: &Value) -> Value {
     document
 }
 
-/// Replaces hidden secrets by those in the same place of `stored`. Receivers are found by name. Returns those that it lacks.
+/// The entry of the list `stored` that the entry `at` of `new` continues. Both are as responses show them. A secret must not
+/// move to another integration, so position only counts if the list keeps its length.
+fn predecessor(new: &[Value], at: usize, stored: &[Value]) -> Option<usize> {
+    let mut same = (0..stored.len()).filter(|other| stored[*other] == new[at]);
+    match (same.next(), same.next()) {
+        (Some(only), None) if new.iter().filter(|one| **one == new[at]).count() == 1 => Some(only),
+        _ => {
+            (new.len() == stored.len() && (stored[at] == new[at] || !new.contains(&stored[at]))).then_some(at)
+        }
+    }
+}
+
+/// Replaces hidden secrets by those of `stored`. Receivers are found by name. Returns those that it lacks.
 pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
-    let receivers = document["receivers"].clone();
+    let (shown, shown_before) = (hidden(document), hidden(stored));
+    let find = |path: &[String]| {
+        let (start, rest) = match path {
+            [top, receiver, list, at, rest @ ..] if top == "receivers" => {
+                let receiver = &shown[top][receiver.parse::<usize>().ok()?];
+                let before =
+                    stored[top].as_array()?.iter().position(|one| one["name"] == receiver["name"])?;
+                let entries = shown_before[top][before][list].as_array()?;
+                let at = predecessor(receiver[list].as_array()?, at.parse().ok()?, entries)?;
+                (&stored[top][before][list][at], rest)
+            }
+            _ => (stored, path),
+        };
+        rest.iter()
+            .try_fold(start, |value, key| value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?)))
+    };
     let mut missing = Vec::new();
     each_secret(document, |path, value| {
         if *value != hidden_like(value) {
             return;
         }
-        let (start, rest) = match path {
-            [top, at, rest @ ..] if top == "receivers" => {
-                let name = &receivers[at.parse::<usize>().unwrap_or_default()]["name"];
-                (stored[top].as_array().into_iter().flatten().find(|one| one["name"] == *name), rest)
-            }
-            _ => (Some(stored), path),
-        };
-        let step = |value: &Value, key: &String| {
-            value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?)).cloned()
-        };
-        match start.and_then(|start| rest.iter().try_fold(start.clone(), |value, key| step(&value, key))) {
-            Some(secret) => *value = secret,
+        match find(path) {
+            Some(secret) => *value = secret.clone(),
             None => {
                 let message =
                     format!("{HIDDEN} stands for a secret that this server does not have: provide it");
@@ -99,4 +116,31 @@ pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
         }
     });
     missing
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn file(entries: &[(&str, &str)]) -> Value {
+        let entries = entries.iter().map(|(channel, url)| json!({ "channel": channel, "api_url": url }));
+        json!({ "receivers": [{ "name": "ops", "slack_configs": entries.collect::<Value>() }] })
+    }
+
+    #[test]
+    fn a_secret_stays_with_its_integration() {
+        let restored = |stored: &[(&str, &str)], channels: &[&str]| {
+            let mut new = file(&channels.iter().map(|channel| (*channel, HIDDEN)).collect::<Vec<_>>());
+            restore(&mut new, &file(stored)).is_empty().then_some(new)
+        };
+        let (stored, alike) = ([("a", "1"), ("b", "2")], [("a", "1"), ("a", "2")]);
+        assert_eq!(restored(&stored, &["b"]), Some(file(&[("b", "2")])));
+        assert_eq!(restored(&stored, &["b", "a"]), Some(file(&[("b", "2"), ("a", "1")])));
+        assert_eq!(restored(&stored, &["a", "c"]), Some(file(&[("a", "1"), ("c", "2")])));
+        assert_eq!(restored(&alike, &["a", "a"]), Some(file(&alike)));
+        assert_eq!(restored(&stored, &["b", "c"]), None);
+        assert_eq!(restored(&stored, &["c"]), None);
+        assert_eq!(restored(&alike, &["a"]), None);
+    }
 }

@@ -141,7 +141,7 @@ impl Story {
             Ok(rows) => rows,
             Err(why) => return vec![why],
         };
-        let mut wrong = match self.is_scattered {
+        let mut wrong = match self.is_scattered || self.is_reordered {
             true => reference.compare_counts(&rows),
             false => reference.compare(&rows, &self.sink.accepted(), self.is_late),
         };

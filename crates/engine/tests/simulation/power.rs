@@ -41,6 +41,10 @@ impl Story {
 
     /// Switches all members off at the same moment, and on again. Power that has just come back may fail once more.
     pub async fn black_out(&mut self) -> Result<(), String> {
+        let clients = self.clients.lock().clone();
+        for client in clients.iter().filter(|_| self.cluster.sync != store::Sync::Always) {
+            self.is_reordered |= client.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
+        }
         loop {
             self.log.note("all members lose their power, and start again".to_owned());
             let engines: Vec<_> = self.members.iter_mut().map(|member| member.switch_off(true)).collect();

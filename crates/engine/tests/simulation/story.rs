@@ -41,6 +41,8 @@ pub struct Story {
     pub is_late: bool,
     /// Writers choose a member at random even if members can be isolated. Otherwise each then has a member of its own.
     pub is_scattered: bool,
+    /// Points that a power failure took from the cluster may be resent after later ones that an isolated member kept.
+    pub is_reordered: bool,
 }
 
 impl Story {
@@ -91,6 +93,7 @@ impl Story {
             removed: None,
             is_late: false,
             is_scattered: false,
+            is_reordered: false,
         };
         for at in 0..story.members.len() {
             story.members[at].start().await?;

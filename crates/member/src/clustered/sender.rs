@@ -79,7 +79,7 @@ impl Sender {
                     return tokio::select! {
                         ended = self.remote(member, leader, unacked) => ended,
                         // An unresponsive leader is replaced long before its connection breaks.
-                        next = self.replaced(member, leader) => Ended::NotLeading(Some(next)),
+                        next = self.replaced(member, leader) => Ended::NotLeading(next),
                     };
                 }
                 leader => leader.and(member.replica(self.shard)).map(|replica| replica.replica.clone()),
@@ -165,11 +165,12 @@ impl Sender {
         }
     }
 
-    /// Waits until a member other than `leader` leads the shard.
-    async fn replaced(&self, member: &Member, leader: MemberId) -> MemberId {
+    /// Waits until another member leads the shard, or `leader` is down. Without a replica, only the latter shows here.
+    async fn replaced(&self, member: &Member, leader: MemberId) -> Option<MemberId> {
         loop {
             limits::pulse(LEADER_POLL_INTERVAL).await;
-            if let Some(next) = member.replaced(self.shard, leader) {
+            let next = member.replaced(self.shard, leader);
+            if next.is_some() || !member.is_seen(leader) {
                 return next;
             }
         }
