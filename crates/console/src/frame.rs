@@ -7,7 +7,12 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     Alerts,
+    Silences,
+    History,
+    Receivers,
+    Routes,
     Tasks,
+    Tables,
     Cluster,
     Start,
     /// A page that belongs to none of them.

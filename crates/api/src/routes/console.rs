@@ -6,8 +6,13 @@ mod alerts;
 mod cluster;
 mod complete;
 mod form;
+mod login;
+mod receivers;
+mod routing;
 mod script;
+mod silences;
 mod start;
+mod tables;
 mod tasks;
 mod templates;
 mod trial;
@@ -15,17 +20,17 @@ mod trial;
 use crate::auth::Client;
 use crate::call::Call;
 use crate::guard::{Session, may_call};
+use crate::pages::{CHECK, COMPLETE, LOGOUT};
 use crate::query;
 use crate::reply::{Content, Reply};
 use crate::state::Server;
 use catalog::User;
 use console::url::Query;
 use console::{Frame, Markup, Place};
+use form::Sent;
 use http::header::{ACCEPT, HOST, SET_COOKIE};
 use http::{HeaderName, Method, StatusCode};
 use std::sync::Arc;
-
-pub use act::act;
 
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
@@ -63,6 +68,11 @@ impl Asked {
     /// The number of the page of a long list, from 1.
     fn page(&self) -> usize {
         self.query.get("page").parse().unwrap_or(1).clamp(1, 1_000_000)
+    }
+
+    /// Whether the user may make a call of the API.
+    fn may(&self, server: &Server, method: &Method, path: &str) -> bool {
+        may_call(server, self.user.as_deref(), method, path).is_ok()
     }
 
     fn user_name(&self) -> String {
@@ -130,6 +140,43 @@ pub async fn show(call: Call) -> Reply {
     reply.header(SET_COOKIE, &cookie)
 }
 
+const FORM_BYTES_MAX: usize = 4 << 20;
+
+/// POST below /console
+pub async fn act(mut call: Call) -> Result<Reply, Reply> {
+    let text = call.read_body(FORM_BYTES_MAX).await?;
+    let text = String::from_utf8_lossy(&text);
+    if call.path == CHECK {
+        let engine = &call.server.engine;
+        let task = engine.catalog().task(&call.param("task")).cloned();
+        let vars = task.map(|task| task.vars.clone()).unwrap_or_default();
+        return act::check(engine, Some(&vars).filter(|_| call.param("template").is_empty()), &text).await;
+    }
+    if call.path == LOGOUT {
+        return Ok(login::log_out(&call.server, &call.parts).await);
+    }
+    if call.path == COMPLETE {
+        let at = call.param("at").parse().unwrap_or(usize::MAX);
+        return Ok(complete::complete(&call.server.engine, &text, at).await);
+    }
+    let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
+    let sent = Sent {
+        server: call.server.clone(),
+        asked: Asked::of(&call),
+        form: Query(form.collect()),
+        client: call.address(),
+        is_secure: is_secure(&call),
+    };
+    match sent.asked.path.first().map(String::as_str) {
+        Some("login") => sent.log_in().await,
+        Some("acknowledge" | "resolve" | "alerts") => alerts::act(&sent).await,
+        Some("silence" | "end-silence" | "silences") => silences::act(&sent).await,
+        Some("receivers") => receivers::act(&sent).await,
+        Some("tables") => tables::act(&sent).await,
+        _ => sent.carry_out().await,
+    }
+}
+
 fn asset(file: &str) -> Reply {
     use console::frame::AssetKind::{Image, Script, Style};
     let found = file.split_once('/').and_then(|(version, name)| console::asset(version, name));
@@ -155,7 +202,10 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         [] if start::is_fresh(server) => start::start(server, asked, None, None).await,
         [] => alerts::alerts(server, asked).await,
         ["history"] => alerts::history(server, asked).await,
-        ["silences"] => alerts::silences(server, asked, None).await,
+        ["silences", ..] => silences::show(server, asked).await,
+        ["receivers", ..] => receivers::show(server, asked).await,
+        ["routes"] => routing::show(server, asked).await,
+        ["tables", ..] => tables::show(server, asked).await,
         ["tasks"] => tasks::tasks(server, asked).await,
         ["tasks", id] => tasks::task(server, asked, id, None, None).await,
         ["tasks", id, node] => tasks::node(server, id, node).await,
@@ -169,10 +219,8 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         })),
         ["templates", id] => templates::template(server, asked, id).await,
         ["cluster"] => cluster::cluster(own).await,
-        ["start"] => start::start(server, asked, None, None).await,
-        ["login"] => {
-            Ok(Page::new(Place::Other, "Log in", console::login::login(asked.query.get("back"), None)))
-        }
+        ["start", ..] => start::start(server, asked, None, None).await,
+        ["login"] => Ok(login::show(asked)),
         _ => Err(Reply::not_found()),
     }
 }

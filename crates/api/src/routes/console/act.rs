@@ -1,73 +1,27 @@
-//! Carries out what the forms of the pages ask for.
+//! Carries out what the forms for tasks and templates ask for.
 
 use super::form::{Sent, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
-use super::{Asked, complete, is_secure, script, start, tasks};
-use crate::call::Call;
-use crate::guard::{Session, login, may_call};
+use super::{script, start, tasks};
+use crate::guard::may_call;
 use crate::json::compact;
-use crate::pages::{CHECK, COMPLETE, LOGIN, LOGOUT};
-use crate::query;
 use crate::reply::{Content, Reply};
-use crate::routes::{alerts, resolve, silences, tasks as api_tasks};
-use crate::state::Server;
+use crate::routes::tasks as api_tasks;
 use crate::task_request::Request as Definition;
 use catalog::{Dbrp, Status, Var};
 use console::start::Draft;
 use console::task::{New, Script};
 use console::trial::Tried;
-use console::url::{Query, page};
-use console::{Frame, Place};
+use console::url::page;
 use engine::Engine;
-use http::header::SET_COOKIE;
-use http::request::Parts;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const FORM_BYTES_MAX: usize = 4 << 20;
-
-/// POST below /console
-pub async fn act(mut call: Call) -> Result<Reply, Reply> {
-    let text = call.read_body(FORM_BYTES_MAX).await?;
-    let text = String::from_utf8_lossy(&text);
-    if call.path == CHECK {
-        let engine = &call.server.engine;
-        let task = engine.catalog().task(&call.param("task")).cloned();
-        let vars = task.map(|task| task.vars.clone()).unwrap_or_default();
-        return check(engine, Some(&vars).filter(|_| call.param("template").is_empty()), &text).await;
-    }
-    if call.path == LOGOUT {
-        return Ok(log_out(&call.server, &call.parts).await);
-    }
-    if call.path == COMPLETE {
-        let at = call.param("at").parse().unwrap_or(usize::MAX);
-        return Ok(complete::complete(&call.server.engine, &text, at).await);
-    }
-    let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
-    let sent = Sent {
-        server: call.server.clone(),
-        asked: Asked::of(&call),
-        form: Query(form.collect()),
-        client: call.address(),
-        is_secure: is_secure(&call),
-    };
-    sent.carry_out().await
-}
-
 impl Sent {
-    async fn carry_out(&self) -> Result<Reply, Reply> {
+    pub async fn carry_out(&self) -> Result<Reply, Reply> {
         let path: Vec<&str> = self.asked.path.iter().map(String::as_str).collect();
         match path[..] {
-            ["login"] => self.log_in().await,
-            ["acknowledge"] => self.acknowledge().await,
-            ["resolve"] => self.resolve().await,
-            ["silence"] => self.silence().await,
-            ["end-silence"] => {
-                let path = format!("/kapacitor/v1/alerts/silences/{}", self.form.get("id"));
-                self.ask(Method::DELETE, &path, Value::Null, silences::delete).await?;
-                Ok(Reply::see_other("/console/silences"))
-            }
             ["tasks", id] => self.change_task(id).await,
             ["templates", id] => self.change_template(id).await,
             ["edit"] => self.create_task().await,
@@ -100,75 +54,6 @@ impl Sent {
     async fn reload(&self, id: &str) -> Result<(), Reply> {
         let path = format!("/kapacitor/v1/tasks/{id}/reload");
         self.ask(Method::POST, &path, Value::Null, api_tasks::reload).await
-    }
-
-    async fn log_in(&self) -> Result<Reply, Reply> {
-        let back = back(&self.form);
-        if !self.server.settings.auth.required {
-            return Ok(Reply::see_other(back));
-        }
-        match login(&self.server, self.form.get("name"), self.form.get("password"), self.client).await {
-            Ok(user) => {
-                let made = self.server.engine.make_subscription_key().await;
-                made.map_err(|error| Reply::error(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()))?;
-                let cookie = Session::begin(user).cookie(&self.server, self.is_secure);
-                Ok(Reply::see_other(back).header(SET_COOKIE, &cookie.unwrap_or_default()))
-            }
-            Err(refusal) => {
-                let (status, problem) = match refusal.status {
-                    // With its own status, the browser would ask for a password by itself.
-                    StatusCode::UNAUTHORIZED => {
-                        (StatusCode::FORBIDDEN, "Incorrect user name or password.".to_owned())
-                    }
-                    other => (other, refusal.error_text()),
-                };
-                let frame = Frame { title: "Log in", place: Place::Other, user: None, is_live: false };
-                let content = console::login::login(back, Some(&problem));
-                Ok(Reply::new(status, Content::Page, console::page(&frame, &content)))
-            }
-        }
-    }
-
-    async fn acknowledge(&self) -> Result<Reply, Reply> {
-        let body = json!({
-            "matchers": self.form.all("match").collect::<Vec<_>>(),
-            "undo": self.form.get("undo") == "true",
-            "author": self.asked.user_name(),
-        });
-        let path = "/kapacitor/v1/alerts/acknowledge";
-        self.ask(Method::POST, path, body, alerts::acknowledge).await?;
-        Ok(Reply::see_other(back(&self.form)))
-    }
-
-    async fn resolve(&self) -> Result<Reply, Reply> {
-        let matchers: Vec<&str> = self.form.all("match").collect();
-        let body = json!({"matchers": matchers, "author": self.asked.user_name()});
-        let path = "/kapacitor/v1/alerts/resolve";
-        self.ask(Method::POST, path, body, resolve::resolve).await?;
-        Ok(Reply::see_other(back(&self.form)))
-    }
-
-    async fn silence(&self) -> Result<Reply, Reply> {
-        let matchers = self.form.get("match").lines().map(str::trim).filter(|line| !line.is_empty());
-        let matchers: Vec<&str> = matchers.collect();
-        let body = json!({
-            "matchers": matchers,
-            "duration": self.form.get("duration"),
-            "comment": self.form.get("comment"),
-            "author": self.asked.user_name(),
-        });
-        let path = "/kapacitor/v1/alerts/silences";
-        match self.ask(Method::POST, path, body, silences::create).await {
-            Ok(()) => {
-                let made: Vec<(&str, &str)> = matchers.iter().map(|matcher| ("made", *matcher)).collect();
-                Ok(Reply::see_other(&page(&["silences"], &made)))
-            }
-            Err(refusal) if refusal.status == StatusCode::BAD_REQUEST => {
-                let refused = Some((self.form.clone(), refusal.error_text()));
-                Ok(super::alerts::silences(&self.server, &self.asked, refused).await?.reply(&self.asked))
-            }
-            Err(refusal) => Err(refusal),
-        }
     }
 
     /// Creates the task that the page for new alerts has written.
@@ -279,37 +164,8 @@ impl Sent {
     }
 }
 
-/// Ends the session on all members. The browser forgets it whatever becomes of that.
-async fn log_out(server: &Server, parts: &Parts) -> Reply {
-    let ended = match Session::of(server, parts).await {
-        Ok(Some(session)) => session.end(server).await.map_err(|error| error.to_string()),
-        Ok(None) => Ok(()),
-        Err(refusal) => Err(refusal.error_text()),
-    };
-    let reply = ended.map_or_else(
-        |error| {
-            let text = format!(
-                "You are logged out in this browser, but the server could not record it: {error}. If someone may have a copy of your cookie, change your password: this ends all your sessions."
-            );
-            Reply::error(StatusCode::SERVICE_UNAVAILABLE, &text)
-        },
-        |()| Reply::see_other(LOGIN),
-    );
-    reply.header(SET_COOKIE, &Session::no_cookie())
-}
-
-/// The page that a form names. Others are not ours.
-fn back(form: &Query) -> &str {
-    let back = form.get("back");
-    if back == "/console" || back.starts_with("/console/") || back.starts_with("/console?") {
-        back
-    } else {
-        "/console"
-    }
-}
-
 /// Checks a script for the editor. See [`script::check`].
-async fn check(engine: &Engine, vars: Option<&BTreeMap<String, Var>>, text: &str) -> Result<Reply, Reply> {
+pub async fn check(engine: &Engine, vars: Option<&BTreeMap<String, Var>>, text: &str) -> Result<Reply, Reply> {
     let checked = engine.check_script(|| compact(&script::check(engine, text, vars).json(text))).await;
     Ok(Reply::new(StatusCode::OK, Content::Json, checked.map_err(|error| api_tasks::failed(&error))?))
 }

@@ -56,3 +56,13 @@ pub fn changed_meanwhile(what: &str) -> String {
         "Someone has changed this {what} since you opened it. Your script is below: save it again to overwrite their version."
     )
 }
+
+/// The page that a form names. Others are not ours.
+pub fn back(form: &Query) -> &str {
+    let back = form.get("back");
+    if back == "/console" || back.starts_with("/console/") || back.starts_with("/console?") {
+        back
+    } else {
+        "/console"
+    }
+}

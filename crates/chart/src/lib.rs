@@ -1,0 +1,44 @@
+//! Charts of values over time, as SVG for the console and as PNG for notifications.
+
+mod axes;
+mod draw;
+
+pub use axes::{number, unit_of};
+pub use draw::{png, svg};
+
+use model::{Level, Time};
+
+/// Lines that a chart can tell apart. Further ones are drawn in grey.
+pub const COLORS: usize = 8;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Chart {
+    /// What is plotted, such as a field's name. It also decides the unit: see [`unit_of`].
+    pub title: String,
+    pub lines: Vec<Line>,
+    pub thresholds: Vec<Threshold>,
+    /// Level changes of an alert, in order of time. The time between them is shaded.
+    pub changes: Vec<Change>,
+    /// The present, at which the time axis ends. Without it, the axis ends at the latest point.
+    pub now: Option<Time>,
+}
+
+/// One group's values.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Line {
+    pub name: String,
+    /// In order of time. A value that is not finite leaves a gap.
+    pub points: Vec<(Time, f64)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Threshold {
+    pub level: Level,
+    pub value: f64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Change {
+    pub time: Time,
+    pub level: Level,
+}
