@@ -1,4 +1,4 @@
-// Line numbers, marks at mistakes while somebody types, completion and formatting.
+// Line numbers, marks at mistakes while somebody types, completion, formatting, and a warning about unsaved changes.
 // @ts-check
 
 import { complete, type } from "./complete.js";
@@ -86,4 +86,22 @@ export function edit(editor) {
   });
   if (editor.dataset.complete) complete(editor, text, editor.dataset.complete);
   number();
+  protect(text);
+}
+
+/**
+ * Has the browser ask before it leaves a page with an unsaved script. Sending the script's own form does not lose it.
+ * @param {HTMLTextAreaElement} text
+ */
+function protect(text) {
+  /** @type {SubmitEvent | undefined} */
+  let submitted;
+  text.form?.addEventListener("submit", (event) => (submitted = event));
+  addEventListener("beforeunload", (event) => {
+    // "Format" and "Try" prevent the default, and stay on the page.
+    const isSent = submitted !== undefined && !submitted.defaultPrevented;
+    submitted = undefined;
+    const isUnsaved = text.value !== text.defaultValue || text.form?.hasAttribute("data-unsaved");
+    if (isUnsaved && !isSent) event.preventDefault();
+  });
 }

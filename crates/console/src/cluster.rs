@@ -55,8 +55,8 @@ pub struct Lane {
     pub topic: String,
     pub handler: String,
     pub queued: usize,
-    /// Age in nanoseconds, if this member makes the deliveries.
-    pub oldest: Option<i64>,
+    /// Age of the oldest one, in nanoseconds.
+    pub oldest: i64,
     pub error: String,
 }
 
@@ -115,7 +115,7 @@ fn waiting(cluster: &Cluster) -> Markup {
             @for (what, waiting) in &cluster.waiting { li { (bytes(*waiting)) " of " (what) } }
             li.meta { "Writers are throttled above " (bytes(cluster.waiting_max)) "." }
         }
-        @if cluster.handlers.is_empty() { p { "No notifications are queued." } } @else {
+        @if cluster.handlers.is_empty() { p.empty { "No notifications are queued." } } @else {
             div.scroll role="region" aria-label="Queued notifications" tabindex="0" {
                 table.stack {
                     thead { tr { th { "Handler" } th { "Topic" } th.number { "Alerts" } th { "Oldest" } th { "Last failure" } } }
@@ -123,7 +123,7 @@ fn waiting(cluster: &Cluster) -> Markup {
                         th scope="row" { (shown(&lane.handler)) }
                         td data-label="Topic" { (short(&lane.topic, 80)) }
                         td.number data-label="Alerts" { (count(lane.queued as u64)) }
-                        td data-label="Oldest" { @if let Some(oldest) = lane.oldest { (span(oldest)) } }
+                        td data-label="Oldest" { (span(lane.oldest)) }
                         td.wide { span.error { (short(&lane.error, 300)) } }
                     } } }
                 }

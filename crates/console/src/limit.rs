@@ -32,10 +32,18 @@ pub fn in_script(value: &Value) -> String {
         Value::Float(number) if number.fract() == 0.0 => format!("{number:.1}"),
         Value::Float(number) => number.to_string(),
         Value::Int(number) => number.to_string(),
-        Value::Str(text) => crate::start::quote(text),
+        Value::Str(text) => quote(text),
         Value::Bool(truth) => if *truth { "TRUE" } else { "FALSE" }.to_owned(),
         other => crate::text::value(other),
     }
+}
+
+/// A string of a script. A backslash could end up before the quote and escape it, so such texts have three quotes.
+pub fn quote(text: &str) -> String {
+    if text.contains('\\') && !text.contains("'''") && !text.ends_with('\'') {
+        return format!("'''{text}'''");
+    }
+    format!("'{}'", text.replace('\'', "\\'"))
 }
 
 /// The value of a field in line protocol.

@@ -1,13 +1,19 @@
-//! From a fresh server to a first alert, for somebody who has never seen TICKscript: send data, choose a value, say how
-//! much is too much and who is told. The page writes the script.
+//! The rule builder, for somebody who has never seen TICKscript: send data, choose a rule and a measurement, and fill in
+//! a form. Every rule becomes a script, which is previewed on recent data and then enabled.
+
+mod library;
+mod simple;
+mod source;
+
+pub use source::{Measurement, Rule};
 
 use crate::editor::{Problem, editor};
-use crate::limit;
-use crate::text::{count, short, shown, value};
-use crate::trial::{self, Tried};
+use crate::text::{count, short, shown};
+use crate::trial::{self, FORM, Tried};
 use crate::url::{Query, page, with_query};
+use library::Template;
 use maud::{Markup, html};
-use model::Value;
+use source::{Errors, remark};
 
 /// Measurements that the page lists.
 const MEASUREMENTS_MAX: usize = 200;
@@ -22,6 +28,10 @@ pub struct Start {
     pub query: Query,
     /// Methods of scripts that send alerts without further options.
     pub receivers: Vec<&'static str>,
+    /// The library: names and scripts.
+    pub templates: &'static [(&'static str, &'static str)],
+    /// The server retains recent points of the chosen measurement.
+    pub is_retained: bool,
     /// Mistakes in the script.
     pub problems: Vec<Problem>,
     pub draft: Option<Draft>,
@@ -33,40 +43,16 @@ pub struct Start {
     pub may_write: bool,
 }
 
-/// A task as the reader has sent it.
+/// A task as the reader has sent it, or as it was created.
 pub struct Draft {
     pub id: String,
     pub script: String,
-    /// Why it was not made. `None` if it was only tried.
+    /// Why it was not made. `None` if it was tried or created.
     pub refusal: Option<String>,
 }
 
-/// A measurement that was written to the server.
-#[derive(Clone, Debug, Default)]
-pub struct Measurement {
-    pub db: String,
-    pub rp: String,
-    pub name: String,
-    pub points: u64,
-    /// With the values that were seen last.
-    pub tags: Vec<(String, String)>,
-    pub fields: Vec<(String, Value)>,
-}
-
-/// What the first alert is about.
-pub struct Choice<'s> {
-    pub measurement: &'s Measurement,
-    pub field: &'s str,
-    pub last: &'s Value,
-    limit: Value,
-    query: &'s Query,
-}
-
-/// The name of a field of the form, and what is wrong there.
-type Mistake = (&'static str, String);
-
 impl Start {
-    fn chosen(&self) -> Option<&Measurement> {
+    pub fn chosen(&self) -> Option<&Measurement> {
         let is_it = |one: &&Measurement| {
             [("db", &one.db), ("rp", &one.rp), ("measurement", &one.name)]
                 .into_iter()
@@ -75,144 +61,32 @@ impl Start {
         self.measurements.iter().find(is_it)
     }
 
-    /// `None` until a field, a limit and a receiver are chosen.
-    pub fn choice(&self) -> Option<Choice<'_>> {
-        self.checked()?.ok()
+    /// `None` for the simple threshold.
+    fn template(&self) -> Option<Template> {
+        let (name, script) = self.templates.iter().find(|(name, _)| *name == self.query.get("rule"))?;
+        Template::read(name, script)
     }
 
-    /// `None` until the form was sent.
-    fn checked(&self) -> Option<Result<Choice<'_>, Mistake>> {
-        let (measurement, query) = (self.chosen()?, &self.query);
-        let (field, last) = measurement.fields.iter().find(|(name, _)| name == query.get("field"))?;
-        Some(match limit::parse(query.get("limit"), last) {
-            Err(why) => Err(("limit", why)),
-            Ok(_) if query.get("to") == "post" && !is_url(query.get("url")) => Err((
-                "url",
-                "Enter the URL to post the alerts to, such as https://example.com/alerts.".to_owned(),
-            )),
-            Ok(limit) => Ok(Choice { measurement, field, last, limit, query }),
-        })
-    }
-}
-
-fn is_url(url: &str) -> bool {
-    let Some((scheme, rest)) = url.split_once("://") else { return false };
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let place = authority.rsplit_once('@').map_or(authority, |(_, place)| place);
-    // An IPv6 address has colons of its own.
-    let port = place.rsplit_once(':').filter(|_| !place.ends_with(']'));
-    let (host, port) = port.map_or((place, Ok(0)), |(host, port)| (host, port.parse::<u16>()));
-    ["http", "https"].contains(&scheme)
-        && !host.is_empty()
-        && port.is_ok()
-        && !url.contains(char::is_whitespace)
-}
-
-impl Choice<'_> {
-    /// The name of the task.
-    pub fn id(&self) -> String {
-        let plain = |text: &str| -> String {
-            text.chars()
-                .map(|char| if char.is_ascii_alphanumeric() || "-_.".contains(char) { char } else { '_' })
-                .collect()
-        };
-        match self.query.get("id") {
-            "" => format!("{}_{}", plain(&self.measurement.name), plain(self.field)),
-            id => id.to_owned(),
-        }
+    /// `None` until the form is complete and valid.
+    pub fn rule(&self) -> Option<Rule> {
+        self.checked().0
     }
 
-    fn operator(&self) -> &'static str {
-        match (self.last, self.query.get("is")) {
-            (Value::Str(_) | Value::Bool(_), _) | (_, "equal") => "==",
-            (_, "below") => "<",
-            _ => ">",
-        }
+    fn checked(&self) -> (Option<Rule>, Errors) {
+        let (query, mut errors) = (&self.query, Errors::default());
+        let rule = self.chosen().and_then(|measurement| {
+            let rule = match self.template() {
+                Some(template) if library::is_sent(query) => {
+                    Some(template.rule(measurement, query, &mut errors))
+                }
+                Some(_) => return None,
+                None => simple::rule(measurement, query, &mut errors),
+            };
+            let receiver = source::receiver(query, &self.receivers, &mut errors);
+            rule.map(|rule| Rule { script: rule.script + &receiver, ..rule })
+        });
+        (rule.filter(|_| errors.0.is_empty()), errors)
     }
-
-    pub fn script(&self) -> String {
-        let Measurement { db, rp, name, .. } = self.measurement;
-        let groups: Vec<String> = self.query.all("group").map(quote).collect();
-        let group = if groups.is_empty() {
-            String::new()
-        } else {
-            format!("\n        .groupBy({})", groups.join(", "))
-        };
-        // Points without a policy get one as soon as `default-retention-policy` is set.
-        let policies = if rp.is_empty() { vec!["", "autogen"] } else { vec![&**rp] };
-        let dbrps: String =
-            policies.iter().map(|rp| format!("dbrp {}.{}\n\n", reference(db), reference(rp))).collect();
-        let field = reference(self.field);
-        let message = format!(
-            "{{{{ .ID }}}} is {{{{ .Level }}}}: {} is {{{{ index .Fields {} }}}}",
-            self.field.replace("{{", "{ {"),
-            tick::quote(self.field)
-        );
-        let receiver = match self.query.get("to") {
-            "" => String::new(),
-            "post" => format!("\n        .post({})", quote(self.query.get("url"))),
-            method => format!("\n        .{method}()"),
-        };
-        format!(
-            "{dbrps}stream
-    // The points to watch. Each group has its own alert.
-    |from()
-        .measurement({}){group}
-    |alert()
-        .id('{{{{ .TaskName }}}}:{{{{ .Group }}}}')
-        .crit(lambda: {field} {} {})
-        .message({})
-        // Notify only when the level changes, not for every point.
-        .stateChangesOnly()
-        .topic({}){receiver}
-",
-            quote(name),
-            self.operator(),
-            limit::in_script(&self.limit),
-            quote(&message),
-            quote(&self.id()),
-        )
-    }
-
-    /// A value that causes the alert, and one that ends it.
-    fn test_values(&self) -> [Value; 2] {
-        let plus = |by: i64| match self.limit {
-            Value::Int(limit) => Value::Int(limit.saturating_add(by)),
-            Value::Float(limit) => Value::Float(limit + by as f64),
-            Value::Bool(limit) => Value::Bool(limit ^ (by != 0)),
-            _ if by == 0 => self.limit.clone(),
-            _ => Value::str(""),
-        };
-        match self.operator() {
-            "==" => [plus(0), plus(1)],
-            "<" => [plus(-1), plus(0)],
-            _ => [plus(1), plus(0)],
-        }
-    }
-
-    /// A point with a value, as line protocol.
-    fn point(&self, value: &Value) -> String {
-        let tags: String = self.query.all("group").map(|tag| format!(",{}=test", escape(tag))).collect();
-        let measurement = escape(&self.measurement.name).replace("\\=", "=");
-        format!("{measurement}{tags} {}={}", escape(self.field), limit::in_line(value))
-    }
-}
-
-/// A string of a script. A backslash could end up before the quote and escape it, so such texts have three quotes.
-pub(crate) fn quote(text: &str) -> String {
-    if text.contains('\\') && !text.contains("'''") && !text.ends_with('\'') {
-        return format!("'''{text}'''");
-    }
-    format!("'{}'", text.replace('\'', "\\'"))
-}
-
-fn reference(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\\\""))
-}
-
-/// Escapes a name for line protocol.
-fn escape(name: &str) -> String {
-    name.replace(',', "\\,").replace('=', "\\=").replace(' ', "\\ ")
 }
 
 /// A word of a shell.
@@ -220,20 +94,34 @@ fn word(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 
+/// The builder with a rule and a measurement, and an empty form.
+fn address(rule: &str, measurement: Option<&Measurement>) -> String {
+    let [db, rp, name] = measurement.map_or([""; 3], |one| [&*one.db, &*one.rp, &*one.name]);
+    page(&["start"], &[("rule", rule), ("db", db), ("rp", rp), ("measurement", name)])
+}
+
 pub fn start(start: &Start) -> Markup {
+    let (rule, errors) = start.checked();
+    let made = start.query.get("made");
     html! {
         h1 { "From data to an alert" }
         (permission(start.may_change))
         ol.steps {
             li { h2 { "Send data" } (send(start)) }
+            li { h2 { "Choose a rule" } (rules(start)) }
             li { h2 { "Choose what to watch" } (choose(start)) }
             @if let Some(measurement) = start.chosen() {
-                li id=[start.choice().is_none().then_some("next")] data-mine {
-                    h2 { "Set a threshold" }
-                    (ask(start, measurement))
+                li id=[rule.is_none().then_some("next")] data-mine[!measurement.fields.is_empty()] {
+                    h2 { "Configure the rule" }
+                    (configure(start, measurement, &errors))
+                }
+                @if let Some(rule) = &rule {
+                    li #next data-mine {
+                        @if made.is_empty() { (enable(start, rule)) } @else { (watch(start, measurement, rule, made)) }
+                        section #tried { @if let Some(result) = &start.tried { (trial::tried(result)) } }
+                    }
                 }
             }
-            @if let Some(choice) = start.choice() { (finish(start, &choice)) }
         }
     }
 }
@@ -286,16 +174,34 @@ fn who_writes(start: &Start) -> Markup {
     }
 }
 
+fn rules(start: &Start) -> Markup {
+    let chosen = start.templates.iter().map(|(name, _)| *name).find(|name| *name == start.query.get("rule"));
+    let card = |name: &str, title: &str, about: &str| {
+        html! { li {
+            a href={ (address(name, start.chosen())) @if start.chosen().is_some() { "#next" } }
+                aria-current=[(chosen.unwrap_or_default() == name).then_some("true")] {
+                b { (title) } " " span.meta { (about) }
+            }
+        } }
+    };
+    html! {
+        ul.rules {
+            (card("", "Simple threshold", simple::ABOUT))
+            @for (name, script) in start.templates { (card(name, &library::title(name), library::about(script))) }
+        }
+    }
+}
+
 fn choose(start: &Start) -> Markup {
     let chosen = start.chosen().map(|one| (&one.db, &one.rp, &one.name));
     html! {
-        @if start.measurements.is_empty() { p.meta { "The measurements that arrive are listed here." } } @else {
+        @if start.measurements.is_empty() { p.empty { "The measurements that arrive are listed here." } } @else {
             div.scroll role="region" aria-label="Measurements" tabindex="0" {
                 table.stack {
                     thead { tr { th { "Measurement" } th { "Database" } th.number { "Points" } th { "Fields" } } }
                     tbody { @for one in start.measurements.iter().take(MEASUREMENTS_MAX) { tr {
                         th scope="row" {
-                            a href=(page(&["start"], &[("db", &one.db), ("rp", &one.rp), ("measurement", &one.name)]))
+                            a href={ (address(start.query.get("rule"), Some(one))) "#next" }
                                 aria-current=[(chosen == Some((&one.db, &one.rp, &one.name))).then_some("true")] { (short(&one.name, 60)) }
                         }
                         td { (shown(&one.db)) @if !one.rp.is_empty() { "." (shown(&one.rp)) } }
@@ -310,132 +216,102 @@ fn choose(start: &Start) -> Markup {
     }
 }
 
-fn ask(start: &Start, measurement: &Measurement) -> Markup {
+fn configure(start: &Start, measurement: &Measurement, errors: &Errors) -> Markup {
     let query = &start.query;
-    let grouped: Vec<&str> = query.all("group").collect();
-    let checked = start.checked();
-    let is = match checked.as_ref().and_then(|checked| checked.as_ref().ok()).map(Choice::operator) {
-        Some("==") => "equal",
-        _ => query.get("is"),
-    };
-    let mistake = checked.and_then(Result::err);
-    let mistake = |field: &str| mistake.as_ref().filter(|(wrong, _)| *wrong == field).map(|(_, why)| why);
-    // Unless the reader has chosen, each host has an alert of its own.
-    let is_grouped = |tag: &str| {
-        let is_first = query.get("field").is_empty();
-        grouped.contains(&tag) || is_first
-    };
     html! {
         @if measurement.fields.is_empty() {
-            p { "The fields are not known yet. They appear with the next points." }
+            p.empty { "The fields are not known yet. They appear with the next points." }
         } @else {
             form.box method="get" action="/console/start#next" {
                 @for (name, value) in [("db", &measurement.db), ("rp", &measurement.rp), ("measurement", &measurement.name)] {
                     input type="hidden" name=(name) value=(value);
                 }
-                p { "Alert when "
-                    label { span.hidden { "Field" } select name="field" {
-                        @for (name, last) in &measurement.fields {
-                            option value=(name) selected[name == query.get("field")] {
-                                (short(name, 60)) " (last " (short(&value(last), 30)) ")"
-                            }
-                        }
-                    } }
-                    " is "
-                    label { span.hidden { "Comparison" } select name="is" {
-                        option value="above" { "above" }
-                        option value="below" selected[is == "below"] { "below" }
-                        option value="equal" selected[is == "equal"] { "equal to" }
-                    } }
-                    " "
-                    label { span.hidden { "Threshold" }
-                        input name="limit" size="8" required value=(query.get("limit")) placeholder="90"
-                            aria-invalid=[mistake("limit").map(|_| "true")];
-                        (remark(mistake("limit")))
-                    }
+                @match start.template() {
+                    Some(template) => (template.fields(measurement, query, errors)),
+                    None => (simple::fields(measurement, query, errors)),
                 }
-                @if !measurement.tags.is_empty() {
-                    fieldset { legend { "One alert for each" }
-                        @for (tag, last) in &measurement.tags { label.check {
-                            input type="checkbox" name="group" value=(tag) checked[is_grouped(tag)];
-                            " " (shown(tag)) " " span.meta { "such as " (short(last, 40)) }
-                        } }
-                    }
-                }
-                p { "Notify "
-                    label { span.hidden { "Receiver" } select name="to" {
-                        option value="" { "nobody, only show it here" }
-                        @for method in &start.receivers { option value=(method) selected[*method == query.get("to")] { (method) } }
-                        option value="post" selected[query.get("to") == "post"] { "a URL, by POST" }
-                    } }
-                    " " label.url { span.hidden { "URL" }
-                        input name="url" type="url" size="30" placeholder="https://…" value=(query.get("url"))
-                            aria-invalid=[mistake("url").map(|_| "true")];
-                        (remark(mistake("url")))
-                    }
-                }
-                p.meta { "Slack, e-mail and other receivers are listed once they are configured: their sections need "
-                    code { "enabled = true" } "." }
-                button { "Generate the script" }
+                (source::receiver_fields(query, &start.receivers, errors))
+                button { "Preview the rule" }
             }
         }
     }
 }
 
-/// What is wrong in a field of a form.
-fn remark(mistake: Option<&String>) -> Markup {
-    html! { @if let Some(why) = mistake { " " span.error role="alert" { (shown(why)) } } }
-}
-
-fn finish(start: &Start, choice: &Choice<'_>) -> Markup {
-    let made = start.query.get("made");
+fn enable(start: &Start, rule: &Rule) -> Markup {
+    let (id, script) =
+        start.draft.as_ref().map_or((&rule.id, &rule.script), |draft| (&draft.id, &draft.script));
+    let refusal = start.draft.as_ref().and_then(|draft| draft.refusal.as_ref());
+    let (action, is_edited) = (start.query.on(&["start"]), script.trim() != rule.script.trim());
     html! {
-        li #next data-mine {
-            @if made.is_empty() { (enable(start, choice)) } @else { (try_it(start, choice, made)) }
+        h2 { "Preview and enable" }
+        form id=(FORM) method="post" action={ (action) "#next" } data-auto[start.is_retained] data-unsaved[is_edited] {
+            p.actions {
+                label { "Name " input name="id" required value=(id) pattern="[\\-._\\p{L}0-9]+" title="Letters, digits, and - . _"; }
+                @if start.may_change { button.primary { "Enable this alert" } }
+                (remark(refusal))
+            }
+            details open[is_edited || refusal.is_some() || !start.problems.is_empty()] {
+                summary { "Show and edit the script" }
+                p { "This is TICKscript, the language of tasks: points flow from " code { "stream" } " downwards, node by node. "
+                    "You can change it now or later." }
+                (editor(script, &start.problems, &page(&["check"], &[]), false))
+            }
+            @if start.may_change { (trial::controls(&start.trials, start.tried.as_ref(), &action)) }
+        }
+        @if !start.is_retained {
+            p.empty { "There is no data to chart yet: the server keeps recent points only of measurements that a running "
+                "task reads. Once you enable the alert, its chart appears here and grows as points arrive." }
         }
     }
 }
 
-fn enable(start: &Start, choice: &Choice<'_>) -> Markup {
-    let (id, script) = match &start.draft {
-        Some(draft) => (draft.id.clone(), draft.script.clone()),
-        None => (choice.id(), choice.script()),
-    };
-    let refusal = start.draft.as_ref().and_then(|draft| draft.refusal.as_ref());
+/// The last step: the task is running.
+fn watch(start: &Start, measurement: &Measurement, rule: &Rule, made: &str) -> Markup {
+    let send = |point: &str| curl(start, (&measurement.db, &measurement.rp), point);
     html! {
-        h2 { "Review and enable the script" }
-        p { "This is TICKscript, the language of tasks: points flow from " code { "stream" } " downwards, node by node. "
-            "You can change it now or later." }
-        form method="post" action={ (start.query.on(&["start"])) "#next" } {
-            label { "Name " input name="id" required value=(id) pattern="[\\-._\\p{L}0-9]+" title="Letters, digits, and - . _"; }
-            (remark(refusal))
-            (editor(&script, &start.problems, &page(&["check"], &[]), false))
-            @if start.may_change {
-                button { "Enable this alert" }
+        h2 { "Watch it" }
+        p.notice role="status" { "The task " a href=(page(&["tasks", made], &[])) { (shown(made)) } " is running." }
+        @if let Some([fires, resolves]) = &rule.test_points {
+            (who_writes(start))
+            p { "Send a point that triggers the alert, and check the " a href="/console" { "alerts" } ":" }
+            pre { code { (shown(&send(fires))) } }
+            p { "An alert fires until its value is back to normal. This point resolves it:" }
+            pre { code { (shown(&send(resolves))) } }
+        }
+        @if let Some(task) = start.draft.as_ref().filter(|_| start.may_change) {
+            form id=(FORM) method="post" data-auto[start.is_retained] {
+                input type="hidden" name="id" value=(task.id);
+                input type="hidden" name="script" value=(task.script);
                 (trial::controls(&start.trials, start.tried.as_ref(), &start.query.on(&["start"])))
             }
         }
-        section #tried { @if let Some(result) = &start.tried { (trial::tried(result)) } }
-    }
-}
-
-fn try_it(start: &Start, choice: &Choice<'_>, made: &str) -> Markup {
-    let Measurement { db, rp, .. } = choice.measurement;
-    let [begin, end] = choice.test_values().map(|value| curl(start, (db, rp), &choice.point(&value)));
-    html! {
-        h2 { "Try it" }
-        p.notice role="status" { "The task " a href=(page(&["tasks", made], &[])) { (shown(made)) } " is running." }
-        (who_writes(start))
-        p { "Send a point that triggers the alert, and check the " a href="/console" { "alerts" } ":" }
-        pre { code { (shown(&begin)) } }
-        p { "An alert fires until its value is back to normal. This point resolves it:" }
-        pre { code { (shown(&end)) } }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Value;
+
+    const TEMPLATE: &str = "// It is slow.
+var measurement string
+
+// The value.
+var value lambda
+
+var crit float
+
+var pending = 5m
+
+var field = 'other'
+
+var groups = ['host']
+
+var data = stream
+
+data
+    |alert()
+";
 
     fn start(field: (&str, Value), query: &[(&str, &str)]) -> Start {
         let measurement = Measurement {
@@ -453,6 +329,8 @@ mod tests {
             measurements: vec![measurement],
             query: Query(query.collect()),
             receivers: vec!["slack"],
+            templates: &[("slow", TEMPLATE)],
+            is_retained: false,
             problems: Vec::new(),
             draft: None,
             trials: Vec::new(),
@@ -464,8 +342,8 @@ mod tests {
 
     fn written(field: (&str, Value), query: &[(&str, &str)]) -> (String, [String; 2]) {
         let start = start(field, query);
-        let choice = start.choice().expect("a choice");
-        (choice.script(), choice.test_values().map(|value| choice.point(&value)))
+        let rule = start.rule().expect("a rule");
+        (rule.script, rule.test_points.expect("two points"))
     }
 
     #[test]
@@ -522,7 +400,7 @@ stream
         let mut start = start(("f", Value::Float(1.0)), &[("limit", "1")]);
         start.measurements[0].rp.clear();
         start.query = start.query.with("rp", "");
-        let script = start.choice().expect("a choice").script();
+        let script = start.rule().expect("a rule").script;
         assert!(
             script.starts_with("dbrp \"telegraf\".\"\"\n\ndbrp \"telegraf\".\"autogen\"\n\nstream\n"),
             "{script}"
@@ -531,26 +409,11 @@ stream
     }
 
     #[test]
-    fn addresses_of_receivers() {
-        for (url, expected) in [
-            ("https://example.com/alerts", true),
-            ("http://u:p@[::1]/x", true),
-            ("http://[::1]:80?a=b:c", true),
-            ("http://127.0.0.1:99999/x", false),
-            ("http://a b/x", false),
-            ("http://", false),
-            ("http://:80", false),
-            ("ftp://a", false),
-        ] {
-            assert_eq!(is_url(url), expected, "{url}");
-        }
-    }
-
-    #[test]
     fn mistakes_are_told_beside_their_field() {
         for (query, expected) in [
             (vec![("limit", "90%")], Some("90% is not a number")),
             (vec![("limit", "")], Some("Set a threshold")),
+            (vec![("limit", "9"), ("to", "exec('x')")], Some("is not configured")),
             (vec![("limit", "9"), ("to", "post")], Some("Enter the URL to post")),
             (vec![("limit", "9"), ("to", "post"), ("url", "example.com")], Some("Enter the URL to post")),
             (vec![("limit", "9"), ("to", "post"), ("url", "https://example.com")], None),
@@ -559,7 +422,58 @@ stream
             let page = super::start(&start).into_string();
             assert_eq!(page.contains("aria-invalid"), expected.is_some(), "{query:?}");
             assert_eq!(page.contains("<textarea"), expected.is_none(), "{query:?}");
-            assert!(page.contains(expected.unwrap_or("Review and enable the script")), "{query:?}: {page}");
+            assert!(page.contains(expected.unwrap_or("Preview and enable")), "{query:?}: {page}");
+        }
+    }
+
+    fn from_template(changed: &[(&str, &str)]) -> Start {
+        let valid =
+            [("var.value", "f"), ("var.crit", "9"), ("var.field", "f"), ("rule", "slow"), ("set", "yes")];
+        start(("f", Value::Float(1.0)), &[changed, &valid].concat())
+    }
+
+    #[test]
+    fn templates_get_the_values_of_their_form() {
+        let rule = from_template(&[("group", "dc"), ("to", "slack")]).rule().expect("a rule");
+        let expected = r#"dbrp "telegraf"."autogen"
+
+// It is slow.
+var measurement = 'disk'
+
+// The value.
+var value = lambda: "f"
+
+var crit = 9.0
+
+var pending = 5m
+
+var field = 'f'
+
+var groups = ['dc']
+
+var data = stream
+
+data
+    |alert()
+        .slack()
+"#;
+        assert_eq!((&*rule.id, &*rule.script), ("disk_slow", expected));
+    }
+
+    #[test]
+    fn invalid_values_of_templates_are_reported_and_kept() {
+        for (name, typed, expected) in [
+            ("var.crit", "90%", "90% is not a number"),
+            ("var.crit", "", "Enter a value."),
+            ("var.pending", "5 minutes", "5 minutes is not a duration"),
+            ("var.value", "1 +", "Invalid expression"),
+            ("var.value", "1) var x = (2", "Invalid expression"),
+            ("var.field", "", "disk has no field other"),
+        ] {
+            let page = super::start(&from_template(&[(name, typed)])).into_string();
+            assert!(page.contains(expected) && !page.contains("<textarea"), "{typed}: {page}");
+            assert!(typed.is_empty() || page.contains(&format!("value=\"{typed}\"")), "{typed}: {page}");
+            assert_eq!(page.matches("aria-invalid").count(), 1, "{typed}: {page}");
         }
     }
 

@@ -4,8 +4,8 @@ use crate::editor::{Problem, editor};
 use crate::graph::{Node, graph};
 use crate::start::permission;
 use crate::tasks::{State, Trend, state};
-use crate::text::{count, moment, rate, short, shown};
-use crate::trial::{Choice, Tried, controls, tried};
+use crate::text::{count, moment, short, shown};
+use crate::trial::{Choice, FORM, Tried, controls, tried};
 use crate::url::page;
 use maud::{Markup, html};
 use model::Time;
@@ -21,7 +21,6 @@ pub struct Task {
     pub kind: &'static str,
     /// As `"db"."rp"`.
     pub dbrps: Vec<String>,
-    pub throughput: f64,
     pub trend: Trend,
     pub nodes: Vec<Node>,
     /// What the table knows of each node.
@@ -67,6 +66,8 @@ pub struct Script {
     pub problems: Vec<Problem>,
     /// What became of a change that the reader wanted.
     pub notice: String,
+    /// The reader has sent it, and it is not stored.
+    pub is_unsaved: bool,
 }
 
 pub fn task(task: &Task) -> Markup {
@@ -92,7 +93,9 @@ fn facts(task: &Task) -> Markup {
         div.facts {
             p {
                 (task.kind) " of " (shown(&task.dbrps.join(", ")))
-                @if task.state == State::Runs { " · " b { (rate(task.throughput)) } " points/s" }
+                @if task.state != State::Disabled {
+                    @if let Some(rate) = task.trend.rate() { " · " b { (rate) } " points/s over the last minute" }
+                }
                 @if task.trend.failed() > 0 { " · " span.error { (count(task.trend.failed())) " errors in the last hour" } }
                 " · changed " (moment(task.modified))
                 @if let Some(template) = &task.template { " · template " (shown(template)) }
@@ -114,7 +117,7 @@ fn switches(task: &Task) -> Markup {
             summary { "Delete" }
             form.box method="post" {
                 p { "The task " b { (shown(&task.id)) } " will be deleted, with its script and node state. Its alerts in named topics remain until you resolve them. No recovery notification is sent for its other alerts." }
-                button name="do" value="delete" { "Delete this task" }
+                button.danger name="do" value="delete" { "Delete this task" }
             }
         }
     }
@@ -177,12 +180,12 @@ fn edit(task: &Task, script: &Script) -> Markup {
             p.meta { "The script belongs to the template "
                 a href=(page(&["templates", template], &[("task", &task.id)])) { (shown(template)) } ", and changes with it." }
         }
-        form method="post" {
+        form id=(FORM) method="post" data-unsaved[script.is_unsaved] {
             input type="hidden" name="modified" value=(task.modified);
             (editor(&script.text, &script.problems, &page(&["check"], &[("task", &task.id)]), is_read_only))
             @if !is_read_only {
                 p.actions {
-                    button name="do" value="save" { "Save" }
+                    button.primary name="do" value="save" { "Save" }
                     button name="do" value="format" { "Format" }
                     span.meta { "Unchanged nodes keep their state." }
                 }
@@ -214,14 +217,14 @@ pub fn new(new: &New) -> Markup {
         (permission(new.may_change))
         @if !new.script.notice.is_empty() { p.error role="alert" { (shown(&new.script.notice)) } }
         p { "If you have never written one, " a href="/console/start" { "let the console generate it" } "." }
-        form method="post" data-mine {
+        form id=(FORM) method="post" data-mine data-unsaved[new.script.is_unsaved] {
             div.filter {
                 label { "Name " input name="id" required value=(new.id) pattern="[\\-._\\p{L}0-9]+" title="Letters, digits, and - . _"; }
                 label { "Database and retention policy " input name="dbrp" placeholder="if the script has none" value=(new.dbrp); }
             }
             (editor(&new.script.text, &new.script.problems, &page(&["check"], &[]), false))
             p.actions {
-                @if new.may_change { button name="do" value="create" { "Save and enable" } }
+                @if new.may_change { button.primary name="do" value="create" { "Save and enable" } }
                 button name="do" value="format" formnovalidate { "Format" }
             }
             @if new.may_change { (controls(&new.trials, new.tried.as_ref(), &page(&["edit"], &[]))) }

@@ -9,6 +9,8 @@ use maud::{Markup, html};
 /// Tasks on one page.
 pub const LENGTH: usize = 50;
 
+const RATE_SECONDS: u64 = 60;
+
 /// Points and errors over the last hour, the latest last.
 #[derive(Clone, Debug, Default)]
 pub struct Trend {
@@ -21,17 +23,15 @@ pub struct Trend {
 pub struct Row {
     pub id: String,
     pub state: State,
-    /// Why it does not run; empty if it does, or is disabled.
+    /// Why it fails; empty if it runs, or is disabled.
     pub error: String,
-    /// Points a second.
-    pub throughput: f64,
     pub trend: Trend,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     Runs,
-    /// It is enabled, and does not run.
+    /// It is enabled, and does not run or fails on every point.
     Fails,
     Disabled,
 }
@@ -62,6 +62,15 @@ impl Trend {
         self.errors.iter().sum::<f32>() as u64
     }
 
+    /// Points a second over the last minute, as a string. `None` until an interval is complete. A shorter period would
+    /// fall between the writes of a client such as Telegraf.
+    pub fn rate(&self) -> Option<String> {
+        let interval = self.interval.max(1);
+        let last = self.points.rchunks(RATE_SECONDS.div_ceil(interval) as usize).next()?;
+        let mean = f64::from(last.iter().sum::<f32>()) / (last.len() as u64 * interval) as f64;
+        Some(if mean > 0.0 && mean < 0.1 { "< 0.1".to_owned() } else { rate(mean) })
+    }
+
     /// The same with half as many values, for a small chart.
     fn halved(&self) -> Trend {
         let halve = |values: &[f32]| values.rchunks(2).rev().map(|pair| pair.iter().sum()).collect();
@@ -85,7 +94,10 @@ pub fn tasks(tasks: &Tasks) -> Markup {
     let total = running + failed + disabled;
     let query = &tasks.query;
     html! {
-        h1 { "Tasks" }
+        div.heading {
+            h1 { "Tasks" }
+            @if tasks.may_change { p.actions { a href="/console/start" { "Rule builder" } a href="/console/edit" { "New task" } } }
+        }
         p.summary role="status" {
             (plural(total, "task"))
             @for (count, state) in [(failed, State::Fails), (running, State::Runs), (disabled, State::Disabled)] {
@@ -97,7 +109,12 @@ pub fn tasks(tasks: &Tasks) -> Markup {
             @if !query.get("state").is_empty() { input type="hidden" name="state" value=(query.get("state")); }
             button { "Filter" }
             @if !query.0.is_empty() { a href="/console/tasks" { "Show all" } }
-            @if tasks.may_change { a.right href="/console/edit" { "New task" } }
+        }
+        @if total == 0 {
+            p.empty {
+                @if query.0.is_empty() { "There are no tasks yet. " a href="/console/start" { "Build a rule" } " from your data." }
+                @else { "No task matches this filter." }
+            }
         }
         @if !tasks.shown.is_empty() {
             div.scroll role="region" aria-label="Tasks" tabindex="0" {
@@ -121,7 +138,14 @@ fn row(task: &Row) -> Markup {
         tr {
             th scope="row" { a href=(page(&["tasks", &task.id], &[])) { (shown(&task.id)) } }
             td { (state(task.state)) @if !task.error.is_empty() { " " span.error { (short(&task.error, 120)) } } }
-            td.number data-label="Points/s" { @if task.state == State::Runs { (rate(task.throughput)) } }
+            td.number data-label="Points/s" {
+                @match task.trend.rate() {
+                    _ if task.state == State::Disabled => {},
+                    Some(rate) => (rate),
+                    None if task.state == State::Runs => span.meta { "measuring" },
+                    None => {},
+                }
+            }
             td.number data-label="Errors/h" { @if task.trend.failed() > 0 { span.error { (count(task.trend.failed())) } } }
             td { @if !task.trend.points.is_empty() { (task.trend.halved().chart()) } }
         }
@@ -130,4 +154,23 @@ fn row(task: &Row) -> Markup {
 
 pub fn state(state: State) -> Markup {
     html! { span class={ "state " (state.name()) } { (state.name()) } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rates_are_averaged_over_a_minute() {
+        for (points, expected) in [
+            (vec![], None),
+            // 48 points every 10 seconds, also if a write slips into the next interval.
+            (vec![144.0], Some("4.8")),
+            (vec![9000.0, 96.0, 192.0], Some("4.8")),
+            (vec![0.0, 1.0, 0.0], Some("< 0.1")),
+            (vec![144.0, 0.0, 0.0], Some("0.0")),
+        ] {
+            assert_eq!(Trend { points, errors: Vec::new(), interval: 30 }.rate().as_deref(), expected);
+        }
+    }
 }

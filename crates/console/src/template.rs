@@ -3,7 +3,7 @@
 use crate::editor::editor;
 use crate::task::Script;
 use crate::text::{moment, shown};
-use crate::trial::{Choice, Tried, controls, tried};
+use crate::trial::{Choice, FORM, Tried, controls, tried};
 use crate::url::page;
 use maud::{Markup, html};
 use model::Time;
@@ -39,12 +39,12 @@ pub fn template(template: &Template) -> Markup {
             @if tasks.len() > TASKS_MAX { " and " (tasks.len() - TASKS_MAX) " more" }
         }
         @if !script.notice.is_empty() { p.notice role="status" { (shown(&script.notice)) } }
-        form method="post" {
+        form id=(FORM) method="post" data-unsaved[script.is_unsaved] {
             input type="hidden" name="modified" value=(template.modified);
             (editor(&script.text, &script.problems, &page(&["check"], &[("template", id)]), !may_change))
             @if *may_change {
                 p.actions {
-                    button name="do" value="save" { "Save" }
+                    button.primary name="do" value="save" { "Save" }
                     button name="do" value="format" { "Format" }
                     span.meta { "Its tasks continue with the new script." }
                 }

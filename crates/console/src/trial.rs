@@ -1,12 +1,17 @@
 //! Trying a script in its editor: the choice of the data, and how the alerts of the changed script differ from those of the
 //! saved one. A new script is compared with none.
 
+pub mod plots;
+
 use crate::alerts::class;
-use crate::text::{moment, plural, short, shown};
+use crate::text::{plural, short, shown};
 use jiff::tz::TimeZone;
 use maud::{Markup, PreEscaped, html};
 use std::collections::BTreeMap;
-use timeline::{Compared, Difference, Episode, drawing};
+use timeline::{Compared, Difference, Episode, Plot, date_and_time, drawing};
+
+/// The id of the form with the script. The choice of groups in a trial's result belongs to it.
+pub const FORM: &str = "editing";
 
 /// Data that can be chosen.
 const CHOICES_MAX: usize = 50;
@@ -37,8 +42,12 @@ pub struct Comparison {
     pub alerts: Vec<Compared>,
     /// A remark on the data.
     pub remark: String,
-    /// The times of the picture are in this zone.
+    /// The times of the timeline and the table are in this zone.
     pub zone: TimeZone,
+    /// The values that the changed script's alerts compared.
+    pub plots: Vec<Plot>,
+    /// The groups that the reader wants charted.
+    pub groups: Vec<String>,
 }
 
 /// The controls, for the form with the script. `action` is the address of the form, `last` the last trial.
@@ -91,8 +100,10 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
             "Over " (shown(data))
             @if !remark.is_empty() { " (" (shown(remark)) ")" }
             "."
-            @if !alerts.is_empty() { " Chart time zone: " (zone.iana_name().unwrap_or("UTC")) "." }
+            @if !alerts.is_empty() { " Time zone of the alerts: " (zone.iana_name().unwrap_or("UTC")) "." }
         }
+        (plots::charts(&comparison.plots, &comparison.groups))
+        (group_choice(comparison))
         @if !alerts.is_empty() {
             div.scroll.timeline role="region" aria-label="Timeline" tabindex="0" {
                 (PreEscaped(drawing(alerts, names, zone, "")))
@@ -107,12 +118,12 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
                         th { @if *is_new { "Level" } @else { "Changed script" } }
                     } }
                     tbody { @for one in differ().take(ROWS_MAX) { tr {
-                        th scope="row" { (short(&one.id, 200)) }
+                        th scope="row" { (shown(&one.id)) }
                         @if !is_new {
                             td { (verb(one.difference, 1)) }
-                            td { (episode(one.old.as_ref())) }
+                            td { (episode(one.old.as_ref(), zone)) }
                         }
-                        td { (episode(one.new.as_ref())) }
+                        td { (episode(one.new.as_ref(), zone)) }
                     } } }
                 }
             }
@@ -121,13 +132,31 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
     }
 }
 
-fn episode(episode: Option<&Episode>) -> Markup {
+fn group_choice(comparison: &Comparison) -> Markup {
+    let groups = plots::groups(&comparison.plots);
+    html! {
+        @if !groups.is_empty() {
+            details.groups {
+                summary { "Choose among " (groups.len()) " groups" }
+                div { @for group in groups { label.check {
+                    input type="checkbox" form=(FORM) name=(plots::GROUP) value=(group)
+                        checked[comparison.groups.iter().any(|one| one == group)];
+                    " " (short(group, 200))
+                } } }
+                button form=(FORM) name="do" value="try" formnovalidate { "Chart these groups" }
+            }
+        }
+    }
+}
+
+/// Its times are written as in the timeline above it, not in the browser's format.
+fn episode(episode: Option<&Episode>, zone: &TimeZone) -> Markup {
     html! {
         @if let Some(episode) = episode {
             span class=(class(episode.level())) { (episode.level_text()) }
-            " since " (moment(episode.from))
+            " since " (date_and_time(episode.from, zone))
             @match episode.to {
-                Some(to) => { " until " (moment(to)) },
+                Some(to) => { " until " (date_and_time(to, zone)) },
                 None => " to the end",
             }
         } @else { "no alert" }

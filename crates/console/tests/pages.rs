@@ -1,11 +1,9 @@
-//! Every page with names that would be markup, leave an attribute or turn a line around.
+//! The pages of tasks and the cluster, with names that would be markup, leave an attribute or turn a line around.
 
-use console::alerts::{Alert, Alerts, Outcome, Told};
 use console::cluster::{Cluster, Lane, Member, Problem as Fault, Shard};
 use console::editor::Problem;
 use console::graph::Node;
-use console::history::{Change, History};
-use console::silences::{Silence, Silences};
+use console::node::History;
 use console::start::{Draft, Measurement, Start};
 use console::task::{Detail, New, Reason, Script, Task};
 use console::tasks::{Row, State, Tasks, Trend};
@@ -17,7 +15,7 @@ use jiff::tz::TimeZone;
 use model::{Level, TagSet, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use timeline::{Compared, Difference, Episode};
+use timeline::{Compared, Difference, Episode, Plot};
 
 /// Ends a script, a text area, an attribute and a tag, and has a control character and one that turns the direction around.
 const EVIL: &str = "</textarea></script><script>alert(1)</script>\" onload=\"x' &lt;\u{1b}[31m\u{202e}\0";
@@ -37,71 +35,7 @@ fn script() -> Script {
         Problem { place: Some((1, 1)), message: evil(), is_warning: false },
         Problem { place: None, message: evil(), is_warning: true },
     ];
-    Script { text: evil(), problems, notice: evil() }
-}
-
-fn alerts() -> Markup {
-    let told = [Outcome::Told, Outcome::Trying(evil()), Outcome::Lost(evil())];
-    let alert = Alert {
-        id: evil(),
-        level: Level::Critical,
-        message: String::new(),
-        since: 0,
-        lasts: 1,
-        tags: vec![(evil(), evil())],
-        topics: vec![evil()],
-        task: evil(),
-        condition: evil(),
-        values: vec![(evil(), evil())],
-        told: Some(told.into_iter().map(|outcome| Told { handler: evil(), outcome }).collect()),
-        silences: vec![evil()],
-        acknowledged: Some((evil(), evil())),
-        inhibited: true,
-        matcher: evil(),
-        in_topics: evil(),
-    };
-    console::alerts::alerts(&Alerts {
-        query: query(),
-        counts: [100; 3],
-        page: 2,
-        shown: vec![alert],
-        may_change: true,
-    })
-}
-
-fn history() -> Markup {
-    let change = Change {
-        id: evil(),
-        time: 0,
-        from: Level::Ok,
-        to: Level::Info,
-        message: evil(),
-        task: evil(),
-        lasted: 0,
-        remarks: vec![evil()],
-        matcher: evil(),
-    };
-    console::history::history(&History { query: query(), total: 1000, page: 1, shown: vec![change] })
-}
-
-fn silences() -> Markup {
-    let silence = Silence {
-        id: evil(),
-        state: "active",
-        matchers: vec![evil()],
-        start: 0,
-        end: 1,
-        author: evil(),
-        comment: evil(),
-    };
-    console::silences::silences(&Silences {
-        all: vec![silence],
-        wanted: query().with("comment", EVIL),
-        matching: Some(1),
-        refused: Some(evil()),
-        made: Some(0),
-        may_change: true,
-    })
+    Script { text: evil(), problems, notice: evil(), is_unsaved: true }
 }
 
 fn trend() -> Trend {
@@ -109,7 +43,7 @@ fn trend() -> Trend {
 }
 
 fn tasks() -> Markup {
-    let row = Row { id: evil(), state: State::Fails, error: evil(), throughput: 1.0, trend: trend() };
+    let row = Row { id: evil(), state: State::Fails, error: evil(), trend: trend() };
     let templates = vec![evil()];
     let (counts, shown) = ([1, 2, 3], vec![row]);
     console::tasks::tasks(&Tasks { query: query(), counts, page: 1, shown, templates, may_change: true })
@@ -117,6 +51,14 @@ fn tasks() -> Markup {
 
 fn choices() -> Vec<Choice> {
     vec![Choice { value: evil(), name: evil() }]
+}
+
+fn plots() -> Vec<Plot> {
+    let mut plot = Plot::new(EVIL);
+    for group in [EVIL, "other"] {
+        plot.add(group, 1, 1.5);
+    }
+    vec![plot]
 }
 
 fn tried(is_new: bool) -> Tried {
@@ -131,6 +73,8 @@ fn tried(is_new: bool) -> Tried {
             alerts: vec![alert],
             remark: evil(),
             zone: TimeZone::UTC,
+            plots: plots(),
+            groups: vec![evil()],
         }),
     }
 }
@@ -144,7 +88,6 @@ fn task() -> Markup {
         error: evil(),
         kind: "stream",
         dbrps: vec![evil()],
-        throughput: 1.0,
         trend: trend(),
         nodes: vec![node(vec![]), node(vec![0])],
         details: vec![detail(), detail()],
@@ -176,7 +119,7 @@ fn template() -> Markup {
     })
 }
 
-fn node() -> Markup {
+fn node(history: Option<Result<History, String>>) -> Markup {
     let row = model::Row {
         name: EVIL.into(),
         tags: TagSet::new([(EVIL, EVIL)]),
@@ -185,7 +128,17 @@ fn node() -> Markup {
     };
     let names = || vec![evil()];
     let (parents, children, results) = (names(), names(), vec![(1, Arc::new(row))]);
-    console::node::node(&console::node::Node { task: evil(), name: evil(), parents, children, results })
+    console::node::node(&console::node::Node {
+        task: evil(),
+        name: evil(),
+        parents,
+        children,
+        results,
+        thresholds: vec![(evil(), vec![(Level::Warning, 1.0)])],
+        query: query().with("line", EVIL),
+        periods: choices(),
+        history,
+    })
 }
 
 fn cluster() -> Markup {
@@ -214,11 +167,11 @@ fn cluster() -> Markup {
         }],
         waiting: vec![("points", 1)],
         waiting_max: 1,
-        handlers: vec![Lane { topic: evil(), handler: evil(), queued: 1, oldest: Some(1), error: evil() }],
+        handlers: vec![Lane { topic: evil(), handler: evil(), queued: 1, oldest: 1, error: evil() }],
     })
 }
 
-fn start(made: &str) -> Markup {
+fn start(rule: &str, made: &str) -> Markup {
     let measurement = Measurement {
         db: evil(),
         rp: evil(),
@@ -231,7 +184,9 @@ fn start(made: &str) -> Markup {
         address: evil(),
         user: Some(evil()),
         measurements: vec![measurement],
-        query: query().with("made", made),
+        query: query().with("made", made).with("rule", rule).with("set", "yes").with("var.topic", EVIL),
+        templates: &[("t", "// About.\nvar topic string\nvar field = 'x'\nstream|from()|alert()\n")],
+        is_retained: true,
         receivers: vec!["slack"],
         problems: script().problems,
         draft: Some(Draft { id: evil(), script: evil(), refusal: Some(evil()) }),
@@ -254,18 +209,18 @@ fn hostile_names_are_texts_on_every_page() {
         may_change: true,
     });
     for (name, content) in [
-        ("alerts", alerts()),
-        ("history", history()),
-        ("silences", silences()),
         ("tasks", tasks()),
         ("task", task()),
         ("new", new),
         ("template", template()),
         ("not tried", console::trial::tried(&not_tried)),
-        ("node", node()),
+        ("node", node(None)),
+        ("history of a node", node(Some(Ok(History { plots: plots(), remark: evil() })))),
+        ("no history", node(Some(Err(evil())))),
         ("cluster", cluster()),
-        ("start", start("")),
-        ("made", start(EVIL)),
+        ("start", start("", "")),
+        ("library", start("t", "")),
+        ("made", start("", EVIL)),
         ("login", console::login::login(EVIL, Some(EVIL))),
         ("failed", console::frame::failed(EVIL, EVIL)),
     ] {

@@ -21,6 +21,7 @@ use engine::tasks::TaskView;
 use limits::{Failure, permanent};
 use member::task_stats::TaskStats;
 use model::Name;
+use offline::plots::Plots;
 use pipeline::Shard;
 use pipeline::nodes::query::Query;
 use pipeline::task::{Restored, Task};
@@ -58,6 +59,8 @@ struct Prepared {
     data: Data,
     /// Collects the alerts, if requested.
     timeline: Option<Timeline>,
+    /// Filled by the probes of a trial.
+    plots: Plots,
 }
 
 /// The outcome of a replay, with its alerts if requested.
@@ -236,7 +239,8 @@ impl Jobs {
         let (task, definition) = self.engine.build_for_replay(stored, &new.id).await?;
         let sources =
             self.engine.host.effects.read_sources(&task).await.map_err(|why| TaskError::Start(why.into()))?;
-        Ok(Prepared { topics: self.topics_of_replay(&task), task, definition, sources, data, timeline: None })
+        let topics = self.topics_of_replay(&task);
+        Ok(Prepared { topics, task, definition, sources, data, timeline: None, plots: Plots::default() })
     }
 
     /// Allows a batch task to read every database that its queries name, since a replay does not run them.
@@ -300,7 +304,7 @@ impl Jobs {
         prepared: Prepared,
         job: Arc<Job>,
     ) -> Result<Played, Failure> {
-        let Prepared { task, sources, topics, data, timeline, .. } = prepared;
+        let Prepared { task, sources, topics, data, timeline, plots, .. } = prepared;
         let mut shard = self.shard_of_replay(&task);
         for (node, content) in sources {
             shard.set_source(&task.id, &node, content);
@@ -317,7 +321,7 @@ impl Jobs {
             }
         };
         let times = if new.recording_time { Times::Recorded } else { Times::From(shard::clock::wall()) };
-        let world = ReplayWorld::new(self.engine.clone(), &new, job, timeline);
+        let world = ReplayWorld::new(self.engine.clone(), &new, job, timeline, plots);
         let recorder = Recorder::new(world, topics, new.executes);
         let player = Player::new(shard, task, recorder, times);
         let played = tokio::task::spawn_blocking(move || play(file, player).map_err(Failure::permanent));

@@ -5,7 +5,7 @@ use model::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use timeline::{Compared, Difference};
+use timeline::{Compared, Difference, Plot};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ReplayData {
@@ -48,6 +48,9 @@ pub struct Trial {
     pub saved: Option<Task>,
     pub changed: Task,
     pub data: TrialData,
+    /// The node whose output is plotted, instead of all alerts.
+    #[serde(skip)]
+    pub node: Option<String>,
 }
 
 /// How the alerts of the two scripts differ.
@@ -59,4 +62,7 @@ pub struct Comparison {
     pub alerts: Vec<Compared>,
     /// A remark on the data, such as that it covers less time than requested.
     pub remark: String,
+    /// The values of the changed script. They are not sent, so a recording on another member has none.
+    #[serde(skip)]
+    pub plots: Vec<Plot>,
 }

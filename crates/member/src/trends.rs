@@ -45,6 +45,11 @@ impl Trend {
             self.samples.reserve_exact(SAMPLES_MAX);
             self.last = interval - 1;
         }
+        // A timer that fires early samples the same interval twice. An empty sample would look like an outage.
+        if let Some(last) = self.samples.back_mut().filter(|_| interval == self.last) {
+            *last = Sample { points: last.points + sample.points, errors: last.errors + sample.errors };
+            return;
+        }
         // The machine may have slept.
         let missed = (interval - self.last - 1).clamp(0, SAMPLES_MAX as i64 - 1);
         for sample in (0..missed).map(|_| Sample::default()).chain([sample]) {
@@ -143,6 +148,11 @@ mod tests {
         assert_eq!(points(&all), [5.0, 0.0, 1.0, 2.0, 13.0, 20.0]);
         all.add(&trend(&[(500, 7.0)]));
         assert_eq!(points(&all), [7.0], "what is older than an hour is gone");
+    }
+
+    #[test]
+    fn an_interval_has_one_sample() {
+        assert_eq!(points(&trend(&[(10, 144.0), (11, 140.0), (11, 4.0)])), [144.0, 144.0]);
     }
 
     #[test]

@@ -12,6 +12,7 @@ pub mod input;
 pub mod library;
 mod notation;
 mod past;
+pub mod plots;
 mod probe;
 mod run;
 mod script;

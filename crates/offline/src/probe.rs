@@ -82,24 +82,25 @@ pub struct Probe {
     pub seen: Option<Arc<Mutex<Seen>>>,
 }
 
-impl Probe {
-    pub fn attach(self, graph: &mut Graph, node: usize) {
-        let at = graph.nodes.len();
-        graph.nodes[node].children.push(at);
-        graph.nodes.push(GraphNode {
-            kind: &KIND,
-            number: graph.nodes[at - 1].number + 1,
-            definition: Box::new(self),
-            calls: String::new(),
-            parents: vec![node],
-            children: Vec::new(),
-            taps: Vec::new(),
-            provides: graph.nodes[node].provides,
-            quiet: true,
-            span: Default::default(),
-        });
-    }
+/// Adds a node that reads the output of `node` and has none of its own.
+pub fn attach(graph: &mut Graph, node: usize, definition: Box<dyn Definition>) {
+    let at = graph.nodes.len();
+    graph.nodes[node].children.push(at);
+    graph.nodes.push(GraphNode {
+        kind: &KIND,
+        number: graph.nodes[at - 1].number + 1,
+        definition,
+        calls: String::new(),
+        parents: vec![node],
+        children: Vec::new(),
+        taps: Vec::new(),
+        provides: graph.nodes[node].provides,
+        quiet: true,
+        span: Default::default(),
+    });
+}
 
+impl Probe {
     fn rows(&self, cx: &Cx<'_>, rows: &Rows) {
         for row in 0..rows.len() {
             let (time, tags) = (rows.times[row], rows.tags.get(row, cx.series));

@@ -1,7 +1,7 @@
 //! Scripts: read, given their variables, and compiled as a server does.
 
 use crate::agents::{self, Configured};
-use crate::probe::{Probe, Seen};
+use crate::probe::{Probe, Seen, attach};
 use crate::world::Outbox;
 use catalog::{Var, VarKind};
 use model::Name;
@@ -161,7 +161,7 @@ impl Script {
                 outbox: told.contains(&node).then(|| outbox.clone()),
                 seen: weighed.contains(&node).then(|| seen.entry(node).or_default().clone()),
             };
-            probe.attach(&mut graph, node);
+            attach(&mut graph, node, Box::new(probe));
         }
         let dbrps = self.places().iter().map(|(db, rp)| (db.as_str().into(), rp.as_str().into())).collect();
         let task = Task::build(self.id(), dbrps, graph, &server, 1).map_err(|why| self.refused(why))?;

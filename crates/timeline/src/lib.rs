@@ -1,12 +1,14 @@
-//! When the alerts of a run were not OK, how two versions of a script differ in that, and a picture of it. For
-//! `kapacitor what-if` and the console.
+//! When the alerts of a run were not OK, how two versions of a script differ in that, and a picture of it, and the
+//! values that the run computed. For `kapacitor what-if` and the console.
 
 mod compare;
 mod episodes;
 mod markup;
+mod plot;
 mod svg;
 
 pub use compare::{Compared, Difference, compare};
 pub use episodes::{Episode, Timeline};
 pub use markup::escape;
-pub use svg::{drawing, svg};
+pub use plot::{Plot, Series, worst_changes};
+pub use svg::{date_and_time, drawing, svg};

@@ -10,15 +10,17 @@ use std::fmt::Write;
 /// Alerts that have a row of their own.
 const ROWS_MAX: usize = 200;
 
-/// Characters of an id that are shown.
-const ID_CHARS_MAX: usize = 40;
+/// Characters of an id that fit on the line above its bars.
+const ID_CHARS_MAX: usize = 140;
 
 const WIDTH: f64 = 1000.0;
 /// Where the time line begins and ends.
-const LEFT: f64 = 290.0;
+const LEFT: f64 = 16.0;
 const RIGHT: f64 = 980.0;
 const TOP: f64 = 76.0;
-const ROW: f64 = 44.0;
+/// Height of the line with the id, and of the space below the bars.
+const LABEL: f64 = 18.0;
+const GAP: f64 = 8.0;
 /// Height of a bar.
 const BAR: f64 = 14.0;
 
@@ -42,7 +44,10 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
     compared.iter().for_each(|one| rows.entry(one.id.as_str()).or_default().push(one));
     let left_out = rows.len().saturating_sub(ROWS_MAX);
     let scale = Scale::of(compared);
-    let height = TOP + ROW * rows.len().clamp(1, ROWS_MAX) as f64 + if left_out > 0 { 40.0 } else { 20.0 };
+    let has_old = !names[0].is_empty();
+    let second_bar = if has_old { BAR + 2.0 } else { 0.0 };
+    let row = LABEL + second_bar + BAR + GAP;
+    let height = TOP + row * rows.len().clamp(1, ROWS_MAX) as f64 + if left_out > 0 { 40.0 } else { 20.0 };
     let [old, new] = names.map(escape);
     let (title, legend) = match old.is_empty() {
         true => (format!("Alerts of {new}"), String::new()),
@@ -63,15 +68,12 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
         scale.draw(&mut out, zone, height);
     }
     for (at, (id, alerts)) in rows.iter().take(ROWS_MAX).enumerate() {
-        let top = TOP + ROW * at as f64;
-        let mut shown: String = id.chars().take(ID_CHARS_MAX).collect();
-        if shown.len() < id.len() {
-            shown.push('…');
-        }
+        let top = TOP + row * at as f64;
         let _ = writeln!(out, "<g><title>{}</title>", escape(id));
-        let _ = writeln!(out, "<text x=\"16\" y=\"{}\">{}</text>", top + 20.0, escape(&shown));
+        let _ = writeln!(out, "<text x=\"16\" y=\"{}\">{}</text>", top + 12.0, escape(&shortened(id)));
+        let top = top + LABEL;
         for one in alerts {
-            for (version, episode, top) in [(&old, &one.old, top), (&new, &one.new, top + BAR + 2.0)] {
+            for (version, episode, top) in [(&old, &one.old, top), (&new, &one.new, top + second_bar)] {
                 if let Some(episode) = episode {
                     scale.bar(&mut out, episode, version, top, zone);
                 }
@@ -83,6 +85,16 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
         let _ = writeln!(out, "<text x=\"16\" y=\"{}\">… and {left_out} more alerts</text>", height - 14.0);
     }
     out + "</svg>\n"
+}
+
+/// Drops the middle of a long id. Its end usually tells it from the others.
+fn shortened(id: &str) -> String {
+    let chars: Vec<char> = id.chars().collect();
+    if chars.len() <= ID_CHARS_MAX {
+        return id.to_owned();
+    }
+    let (head, tail) = (&chars[..ID_CHARS_MAX / 3], &chars[chars.len() - ID_CHARS_MAX * 2 / 3..]);
+    head.iter().chain(&['…']).chain(tail).collect()
 }
 
 /// The picture in a sentence.
@@ -146,8 +158,7 @@ impl Scale {
             let x = self.x(*from);
             let width = (self.x(to.unwrap_or(self.to)) - x).max(2.0);
             let until = to.map_or_else(|| "the end".to_owned(), |to| shown(to, zone, "%H:%M:%S"));
-            let title =
-                format!("{version}: {level} from {} to {until}", shown(*from, zone, "%Y-%m-%d %H:%M:%S"));
+            let title = format!("{version}: {level} from {} to {until}", date_and_time(*from, zone));
             let _ = write!(
                 out,
                 "<g><title>{title}</title><rect class=\"{level}\" x=\"{x}\" y=\"{top}\" width=\"{width:.1}\" height=\"{BAR}\"/>"
@@ -170,6 +181,11 @@ fn letter(level: Level) -> &'static str {
     &level.name()[..1]
 }
 
+/// A time as the picture writes it, for texts beside it.
+pub fn date_and_time(time: Time, zone: &TimeZone) -> String {
+    shown(time, zone, "%Y-%m-%d %H:%M:%S")
+}
+
 fn shown(time: Time, zone: &TimeZone, format: &str) -> String {
     let time = Timestamp::from_nanosecond(i128::from(time)).unwrap_or_default();
     time.to_zoned(zone.clone()).strftime(format).to_string()
@@ -179,6 +195,17 @@ fn shown(time: Time, zone: &TimeZone, format: &str) -> String {
 mod tests {
     use super::*;
     use crate::{Timeline, compare};
+
+    #[test]
+    fn long_ids_keep_the_host_name() {
+        let usual = "disk_used_percent:device=nvme0n1p2,fstype=ext4,host=db17.example.com,mode=rw,path=/var";
+        let huge = format!("{}:host=db18", "x".repeat(300));
+        let mut new = Timeline::default();
+        [usual, &huge].into_iter().for_each(|id| new.change(id, 1, Level::Critical));
+        let picture = svg(&compare(&Timeline::default(), &new), ["", "new"], &TimeZone::UTC);
+        assert!(picture.contains(&format!(">{usual}</text>")), "{picture}");
+        assert!(picture.contains("x…x") && picture.contains("x:host=db18</text>"), "{picture}");
+    }
 
     #[test]
     fn pictures_are_xml_whatever_ids_hold() {

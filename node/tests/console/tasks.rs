@@ -10,7 +10,7 @@ use thirtyfour::prelude::*;
 async fn a_person_gets_from_the_first_page_to_an_alert() -> Result {
     let Some(driver) = start_driver() else { return Ok(()) };
     let site = Site::new();
-    let _server = site.start();
+    let server = site.start();
     let browser = Browser::start(&driver, &site).await;
 
     // The page shows data as soon as it arrives, and writes the script.
@@ -24,39 +24,41 @@ async fn a_person_gets_from_the_first_page_to_an_alert() -> Result {
     browser.type_in("input[name=limit]", "90").await?;
     browser.picture("start").await?;
     browser.type_in("input[name=limit]", "%").await?;
-    browser.click("button", "Generate the script").await?;
+    browser.click("button", "Preview the rule").await?;
     browser.sees("[role=alert]", "90% is not a number").await;
     browser.type_in("input[name=limit]", "\u{e003}").await?;
-    browser.click("button", "Generate the script").await?;
-    browser.sees("#next h2", "Review and enable the script").await;
+    browser.click("button", "Preview the rule").await?;
+    browser.sees("#next h2", "Preview and enable").await;
+    browser.sees("#next .empty", "no data to chart yet").await;
+    browser.click("summary", "Show and edit the script").await?;
     browser.picture("script").await?;
     browser.click("button", "Enable this alert").await?;
     let command = browser.sees("#next pre", "used_percent=91").await.text().await?;
     let end = browser.sees("#next pre", "used_percent=90").await.text().await?;
-    browser.open("/console").await?;
-    browser.sees(".summary", "No alerts.").await;
 
-    // An alert appears on the open page.
-    let sent = Command::new("sh").args(["-c", &command]).output().expect("a shell");
-    assert!(sent.status.success(), "{command}: {sent:?}");
-    browser.sees(".alert h2", "used_percent is 91").await;
-    browser.sees(".why", "used_percent was 91").await;
-    browser.click(".alert button", "Acknowledge").await?;
-    browser.sees(".badge", "Acknowledged").await;
-    browser.click(".alert a", "Silence").await?;
-    browser.click("button", "Silence").await?;
-    browser.click("nav a", "Alerts").await?;
-    browser.sees(".badge", "Silenced").await;
-    browser.click(".alert a", "History").await?;
-    browser.sees("td", "CRITICAL").await;
-    let sent = Command::new("sh").args(["-c", &end]).output().expect("a shell");
-    assert!(sent.status.success(), "{end}: {sent:?}");
-    browser.sees("td", "CRITICAL → OK").await;
-    browser.click("[data-label=Task] a", "disk_used_percent").await?;
+    // The commands fire and resolve the alert, and the chart follows on the open page.
+    for (command, level) in [(command, "CRITICAL"), (end, "OK")] {
+        let sent = Command::new("sh").args(["-c", &command]).output().expect("a shell");
+        assert!(sent.status.success(), "{command}: {sent:?}");
+        until_async(level, async || {
+            let events = server.request("GET", "/kapacitor/v1/alerts/topics/disk_used_percent/events", "");
+            events.body.contains(&format!("is {level}: used_percent"))
+        })
+        .await;
+    }
+    browser.sees("#tried h2", "1 alert").await;
+    browser.sees("#tried figcaption", "used_percent").await;
+    browser.click("#next a", "disk_used_percent").await?;
     browser.click("summary", "Delete").await?;
     browser.click("button", "Delete this task").await?;
     browser.sees(".summary", "0 tasks").await;
     browser.driver.quit().await
+}
+
+/// WebDriver accepts the real prompt by itself, so this sends the event that precedes it.
+async fn asks_before_leaving(browser: &Browser) -> Result<bool> {
+    let script = "return !dispatchEvent(new Event('beforeunload', {cancelable: true}))";
+    browser.driver.execute(script, Vec::new()).await?.convert()
 }
 
 /// Some hosts of which one is in trouble.
@@ -106,7 +108,7 @@ async fn a_task_is_watched_and_changed() -> Result {
     (30..60).for_each(|second| write_points(&server, second));
     browser.sees("p", "The last 100 points").await;
     browser.sees("td", "host=web4").await;
-    browser.sees(".plot figcaption", "share").await;
+    browser.sees(".charts figcaption", "share").await;
     browser.picture("node").await?;
 
     // A new script is tried over what another task has received.
@@ -120,12 +122,38 @@ async fn a_task_is_watched_and_changed() -> Result {
     browser.click("button", "Try").await?;
     browser.sees("#tried th", "web4").await;
 
-    browser.open("/console").await?;
-    browser.sees(".alert", "web4 is busy").await;
-    browser.picture("alerts").await?;
+    // The browser asks before it leaves the unsaved script.
+    assert!(asks_before_leaving(&browser).await?);
+
+    // A template of the library is previewed on the same data.
+    browser.open("/console/start").await?;
+    browser.click("th a", "cpu").await?;
+    browser.click(".rules a", "above a threshold for some time").await?;
+    browser.sees(".variable label", "warn").await;
+    for (name, value) in
+        [("value", "usage"), ("warn", "90"), ("crit", "97"), ("pending", "\u{e003}\u{e003}5s")]
+    {
+        let input = browser.driver.find(By::Name(format!("var.{name}"))).await?;
+        input.send_keys(format!("\u{e010}{value}")).await?;
+    }
+    browser.click("button", "Preview the rule").await?;
+    browser.sees("#tried figcaption", "value").await;
+    browser.sees("#tried th", "web4").await;
+    browser.picture("builder").await?;
+    browser.click("#tried summary", "4 groups").await?;
+    for host in ["web1", "web2"] {
+        browser.click("#tried label", host).await?;
+    }
+    browser.click("#tried button", "Chart these groups").await?;
+    until_async("the chart of two groups", async || {
+        let text = async { browser.driver.find(By::Css("#tried figure")).await?.text().await }.await;
+        text.is_ok_and(|text| text.contains("web1") && !text.contains("web4"))
+    })
+    .await;
 
     // A mistake is marked while somebody types. What is typed stays when the rest of the page changes.
-    browser.click(".alert a", "cpu").await?;
+    browser.open("/console/tasks/cpu").await?;
+    assert!(!asks_before_leaving(&browser).await?);
     browser.sees(".graph text", "eval2").await;
     browser.picture("task").await?;
     let script = browser.driver.find(By::Css("#script")).await?;
@@ -165,12 +193,14 @@ async fn a_task_is_watched_and_changed() -> Result {
     browser.sees("#tried th", "web2").await;
     browser.picture("try").await?;
     assert_eq!(script.prop("value").await?, Some(changed));
+    assert!(asks_before_leaving(&browser).await?);
     script.clear().await?;
     script.send_keys("stream\n    |from()\n    |log()").await?;
     script.send_keys("\u{e00c}").await?;
     browser.click("#edit button", "Save").await?;
     browser.sees("#edit .notice", "Saved").await;
     browser.sees(".graph text", "log2").await;
+    assert!(!asks_before_leaving(&browser).await?);
 
     browser.open("/console/tasks").await?;
     browser.sees("th a", "cpu").await;

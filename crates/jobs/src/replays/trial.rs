@@ -8,13 +8,14 @@ use crate::recordings::{EMPTY, new_id};
 use crate::registry::Job;
 use crate::requests::{Comparison, NewReplay, ReplayData, Trial, TrialData};
 use alert::Topics;
-use catalog::{Task, TaskKind};
+use catalog::{Selector, Task, TaskKind};
 use engine::TaskError;
+use offline::plots::Plots;
 use recording::Folder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use timeline::{Compared, Difference, Timeline, compare};
+use timeline::{Compared, Difference, Plot, Timeline, compare};
 use tokio::time::timeout;
 
 /// Timeout for waiting behind other trials and recordings.
@@ -56,7 +57,7 @@ impl Comparison {
         for one in alerts.iter_mut().filter(|one| one.id.len() > ID_BYTES_MAX) {
             one.id = format!("{}…", alert::clip(&one.id, ID_BYTES_MAX));
         }
-        Ok(Comparison { counts, alerts, remark: String::new() })
+        Ok(Comparison { counts, alerts, ..Comparison::default() })
     }
 }
 
@@ -73,6 +74,14 @@ impl Drop for TemporaryRecording {
         // If removal fails, the next start cleans up.
         let _ = self.folder.remove(&self.id);
     }
+}
+
+/// The values that a run records.
+#[derive(Clone, Copy)]
+enum Plotted<'n> {
+    Nothing,
+    Alerts,
+    Node(&'n str),
 }
 
 /// Stops a replay when its caller is cancelled.
@@ -110,13 +119,30 @@ impl Jobs {
             TrialData::Recording(id) => self.finished_recording(id)?.member,
             TrialData::Last(_) => me,
         };
-        let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone() });
+        let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone(), node: None });
         let limit = QUEUE_TIMEOUT + TRIAL_TIMEOUT + RESPONSE_MARGIN;
         let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| match member == me {
             true => TaskError::invalid(why),
             false => TaskError::Invalid(format!("member {}: {why}", self.member_name(member))),
         });
         Ok(reply?.compared)
+    }
+
+    /// True if the server retains recent points of a measurement, because a running task reads it.
+    pub fn retains(&self, measurement: &Selector) -> bool {
+        !self.received(std::slice::from_ref(measurement)).is_empty()
+    }
+
+    /// Computes the output of a node again from recent data. This is a trial of the task's own script.
+    pub async fn plot_node(
+        &self,
+        who: &str,
+        task: &Task,
+        node: &str,
+        past: Duration,
+    ) -> Result<Comparison, TaskError> {
+        let (who, node, data) = (who.to_owned(), Some(node.to_owned()), TrialData::Last(past));
+        self.try_here(Trial { who, saved: None, changed: task.clone(), data, node }).await
     }
 
     /// Runs both scripts on this member, which has the data.
@@ -136,7 +162,7 @@ impl Jobs {
     }
 
     async fn run_both(&self, trial: Trial, job: &Job) -> Result<Comparison, TaskError> {
-        let Trial { saved, changed, data, .. } = trial;
+        let Trial { saved, changed, data, node, .. } = trial;
         let mut recorded = None;
         let data = match data {
             TrialData::Recording(id) => ReplayData::Recording(id),
@@ -164,13 +190,14 @@ impl Jobs {
             executes: false,
         };
         let old = match &saved {
-            Some(saved) => self.alerts_of(&replay, saved, folder).await?,
+            Some(saved) => self.alerts_of(&replay, saved, folder, Plotted::Nothing).await?.0,
             None => Timeline::default(),
         };
-        let new = self.alerts_of(&replay, &changed, folder).await?;
+        let plotted = node.as_deref().map_or(Plotted::Alerts, Plotted::Node);
+        let (new, plots) = self.alerts_of(&replay, &changed, folder, plotted).await?;
         let compared = tokio::task::block_in_place(|| Comparison::of(&old, &new))?;
         let remark = recorded.as_ref().map_or_else(String::new, |recorded| recorded.remark.clone());
-        Ok(Comparison { remark, ..compared })
+        Ok(Comparison { remark, plots, ..compared })
     }
 
     async fn record_for_trial(
@@ -209,18 +236,49 @@ impl Jobs {
         Ok(recorded)
     }
 
-    async fn alerts_of(&self, new: &NewReplay, task: &Task, folder: &Folder) -> Result<Timeline, TaskError> {
+    async fn alerts_of(
+        &self,
+        new: &NewReplay,
+        task: &Task,
+        folder: &Folder,
+        plotted: Plotted<'_>,
+    ) -> Result<(Timeline, Vec<Plot>), TaskError> {
         let jobs = self.weak.upgrade().ok_or_else(stopped)?;
         let running = self.local.replays.begin(&new.id, "replays")?;
         let job = running.job.clone();
         let _stop = StopOnDrop(job.clone());
         let prepared = self.prepare_replay(new, task, folder).await?;
+        let prepared = self.engine.compile(|| self.with_probes(prepared, plotted)).await?;
+        let plots = prepared.plots.clone();
         // Topics without handlers.
         let prepared =
             Prepared { topics: Topics::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
         let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
-        Ok(alerts.unwrap_or_default())
+        Ok((alerts.unwrap_or_default(), plots.take()))
+    }
+
+    /// Builds the task again, with probes that record its values.
+    fn with_probes(&self, prepared: Prepared, plotted: Plotted<'_>) -> Result<Prepared, TaskError> {
+        let node = match plotted {
+            Plotted::Nothing => return Ok(prepared),
+            Plotted::Alerts => None,
+            Plotted::Node(name) => {
+                let at = prepared.task.names.iter().position(|node| **node == *name);
+                Some(at.ok_or_else(|| TaskError::Invalid(format!("the saved script has no node {name}")))?)
+            }
+        };
+        let server = self.engine.host.recovery.tasks.server();
+        // Probes need the graph itself, so this must be a copy that nothing else refers to.
+        let built =
+            prepared.definition.build(&server, 1).map_err(|why| TaskError::Invalid(why.to_string()))?;
+        let Some(pipeline::Task { id, dbrps, mut graph, zone, .. }) = Arc::into_inner(built) else {
+            return Ok(prepared);
+        };
+        let plots = Plots::attach(&mut graph, node);
+        let mut task = pipeline::Task::build(id, dbrps, graph, &server, 1).map_err(TaskError::Invalid)?;
+        task.zone = zone;
+        Ok(Prepared { task: Arc::new(task), plots, ..prepared })
     }
 }
 

@@ -8,6 +8,7 @@ use effects::influx::parts::Parts;
 use engine::Engine;
 use line::Precision;
 use model::{Event, Time};
+use offline::plots::Plots;
 use pipeline::node::{Answer, Call, Log, Request, Write};
 use pipeline::nodes::influxdb_out::Refused;
 use pipeline::nodes::{http_post, influxdb_out};
@@ -28,6 +29,7 @@ pub struct ReplayWorld {
     agents: ReplayAgents,
     /// Collects the alerts of a trial.
     pub timeline: Option<Timeline>,
+    plots: Plots,
 }
 
 impl ReplayWorld {
@@ -36,9 +38,10 @@ impl ReplayWorld {
         new: &NewReplay,
         job: Arc<Job>,
         timeline: Option<Timeline>,
+        plots: Plots,
     ) -> ReplayWorld {
         let (id, real_clock, agents) = (new.id.clone(), new.real_clock, ReplayAgents::default());
-        ReplayWorld { engine, id, job, real_clock, started: None, agents, timeline }
+        ReplayWorld { engine, id, job, real_clock, started: None, agents, timeline, plots }
     }
 
     fn influx(&self) -> Arc<Clusters> {
@@ -77,6 +80,7 @@ impl World for ReplayWorld {
     fn event(&mut self, event: &Arc<Event>) {
         if let Some(timeline) = &mut self.timeline {
             timeline.add(event);
+            self.plots.mark(event);
         }
     }
 

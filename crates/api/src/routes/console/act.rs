@@ -6,7 +6,7 @@ use super::{script, start, tasks};
 use crate::guard::may_call;
 use crate::json::compact;
 use crate::reply::{Content, Reply};
-use crate::routes::tasks as api_tasks;
+use crate::routes::{tables as api_tables, tasks as api_tasks};
 use crate::task_request::Request as Definition;
 use catalog::{Dbrp, Status, Var};
 use console::start::Draft;
@@ -15,6 +15,7 @@ use console::trial::Tried;
 use console::url::page;
 use engine::Engine;
 use http::{Method, StatusCode};
+use offline::library::TABLE;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -56,7 +57,17 @@ impl Sent {
         self.ask(Method::POST, &path, Value::Null, api_tasks::reload).await
     }
 
-    /// Creates the task that the page for new alerts has written.
+    /// Creates the library's table of thresholds if a script reads it, as `kapacitor library install` does.
+    async fn create_table_for(&self, script: &str) -> Result<(), Reply> {
+        let exists = self.server.engine.catalog().tables().contains_key(TABLE);
+        if exists || !script.contains(&format!("'table://{TABLE}'")) {
+            return Ok(());
+        }
+        let path = format!("/kapacitor/v1/tables/{TABLE}");
+        self.ask(Method::PATCH, &path, json!({"rows": {}}), api_tables::update).await
+    }
+
+    /// Creates the task that the rule builder has written.
     async fn create_first(&self) -> Result<Reply, Reply> {
         let (id, script) = (self.form.get("id").to_owned(), lines(self.form.get("script")));
         let (mut refusal, mut tried) = (None, None);
@@ -64,8 +75,15 @@ impl Sent {
             let task = unsaved(&id, Vec::new(), BTreeMap::new());
             tried = Some(self.try_script(&task, None, &script).await);
         } else {
-            match self.create(json!({"id": id, "script": script, "status": "enabled"})).await {
-                Ok(()) => return Ok(Reply::see_other(&self.asked.query.with("made", &id).on(&["start"]))),
+            let created = async {
+                self.create_table_for(&script).await?;
+                self.create(json!({"id": id, "script": script, "status": "enabled"})).await
+            };
+            match created.await {
+                Ok(()) => {
+                    let page = self.asked.query.with("made", &id).on(&["start"]);
+                    return Ok(Reply::see_other(&page));
+                }
                 Err(error) => refusal = Some(error.error_text()),
             }
         }
@@ -165,7 +183,11 @@ impl Sent {
 }
 
 /// Checks a script for the editor. See [`script::check`].
-pub async fn check(engine: &Engine, vars: Option<&BTreeMap<String, Var>>, text: &str) -> Result<Reply, Reply> {
+pub async fn check(
+    engine: &Engine,
+    vars: Option<&BTreeMap<String, Var>>,
+    text: &str,
+) -> Result<Reply, Reply> {
     let checked = engine.check_script(|| compact(&script::check(engine, text, vars).json(text))).await;
     Ok(Reply::new(StatusCode::OK, Content::Json, checked.map_err(|error| api_tasks::failed(&error))?))
 }

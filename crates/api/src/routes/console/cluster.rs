@@ -6,7 +6,6 @@ use crate::state::Server;
 use console::Place;
 use console::cluster::{Cluster, Lane, Member, Problem, Shard};
 use engine::status::{ClusterStatus, MemberView, Severity, State};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const LANES_MAX: usize = 100;
@@ -40,7 +39,7 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
             ("loopback points queued for tasks", waiting.loopback as u64),
         ],
         waiting_max: stats.queue_bytes_max as u64,
-        handlers: lanes(server, &stats.lanes),
+        handlers: lanes(server),
     };
     Ok(Page::new(Place::Cluster, "Cluster", console::cluster::cluster(&shown)).live())
 }
@@ -66,27 +65,20 @@ fn member(status: &ClusterStatus, member: &MemberView) -> Member {
     }
 }
 
-/// The alerts that wait for handlers, of all members. Only the member that makes the deliveries knows their age.
-fn lanes(server: &Server, own: &[handler::LaneStats]) -> Vec<Lane> {
-    let catalog = server.engine.catalog();
-    let mut errors: BTreeMap<(&str, &str), &str> = BTreeMap::new();
-    let failing = catalog.failing();
-    for ((topic, _), handlers) in &failing {
-        errors.extend(handlers.iter().map(|(handler, failing)| ((*topic, *handler), failing.error.as_str())));
-    }
-    let waiting = catalog.lanes().filter(|(_, _, lane)| !lane.pending.is_empty());
-    let lane = |(topic, handler, lane): (&model::Name, &model::Name, &catalog::LaneState)| Lane {
-        topic: topic.to_string(),
-        handler: handler.to_string(),
-        queued: lane.pending.len(),
-        oldest: own
-            .iter()
-            .find(|own| own.topic == *topic && own.handler == *handler)
-            .and_then(|own| own.oldest)
-            .map(|oldest| i64::try_from(oldest.as_nanos()).unwrap_or(i64::MAX)),
-        error: errors.get(&(&**topic, &**handler)).map_or_else(String::new, |error| (*error).to_owned()),
+/// The notifications that are queued for handlers, on all members.
+fn lanes(server: &Server) -> Vec<Lane> {
+    let (catalog, now) = (server.engine.catalog(), engine::clock::wall());
+    let lane = |(topic, handler, lane): (&model::Name, &model::Name, &catalog::LaneState)| {
+        let (created, error) = catalog.queue_head(lane)?;
+        Some(Lane {
+            topic: topic.to_string(),
+            handler: handler.to_string(),
+            queued: lane.pending.len(),
+            oldest: now.saturating_sub(created),
+            error: error.to_owned(),
+        })
     };
-    let mut lanes: Vec<Lane> = waiting.map(lane).collect();
+    let mut lanes: Vec<Lane> = catalog.lanes().filter_map(lane).collect();
     lanes.sort_by_key(|lane| std::cmp::Reverse(lane.queued));
     lanes.truncate(LANES_MAX);
     lanes

@@ -39,7 +39,7 @@ pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>
     let severity = if compiled.is_ok() { Severity::Warning } else { Severity::Error };
     let found = found.into_iter().filter(|found| found.severity == severity).map(|found| Mistake {
         span: (found.span != Span::default()).then_some((found.span.start as usize, found.span.end as usize)),
-        message: found.help.map_or(found.message.clone(), |help| format!("{}; {help}", found.message)),
+        message: with_help(found.message, found.help),
         is_warning: severity == Severity::Warning,
     });
     let mut mistakes: Vec<Mistake> = found.collect();
@@ -54,6 +54,12 @@ pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>
         mistakes.push(Mistake { span, message, is_warning: false });
     }
     Checked { mistakes, formatted: ide::format(script).ok() }
+}
+
+/// Warnings are whole sentences, and the compiler's errors are not.
+fn with_help(message: String, help: Option<String>) -> String {
+    let separator = if message.ends_with(['.', '?']) { " " } else { "; " };
+    help.map_or_else(|| message.clone(), |help| format!("{message}{separator}{help}"))
 }
 
 impl Checked {
@@ -112,11 +118,11 @@ pub async fn edited(
             if notice.is_empty() {
                 notice = error.to_string();
             }
-            return Script { notice, ..unchanged(&text) };
+            return Script { notice, is_unsaved: true, ..unchanged(&text) };
         }
     };
     let text = if notice.is_empty() { formatted.unwrap_or(text) } else { text };
-    Script { text, problems, notice }
+    Script { text, problems, notice, is_unsaved: true }
 }
 
 /// A script that was tried.
@@ -127,11 +133,11 @@ pub async fn tried(
 ) -> Result<Script, Reply> {
     let checked = engine.check_script(|| check(engine, &text, vars).problems(&text)).await;
     let problems = checked.map_err(|error| failed(&error))?;
-    Ok(Script { text, problems, notice: String::new() })
+    Ok(Script { text, problems, notice: String::new(), is_unsaved: true })
 }
 
 pub fn unchanged(text: &str) -> Script {
-    Script { text: text.to_owned(), problems: Vec::new(), notice: String::new() }
+    Script { text: text.to_owned(), problems: Vec::new(), notice: String::new(), is_unsaved: false }
 }
 
 /// Names and values of a task's variables.

@@ -1,11 +1,11 @@
-//! Gathers what the way to the first alert needs: the data that arrives, and who can be told.
+//! Gathers what the rule builder needs: the data that arrives, the templates and the receivers.
 
 use super::{Asked, Page, script, trial};
 use crate::guard::may_call;
 use crate::reply::Reply;
 use crate::routes::tasks::failed;
 use crate::state::Server;
-use catalog::TaskKind;
+use catalog::{Selector, TaskKind};
 use console::Place;
 use console::start::{Draft, Measurement, Start};
 use console::trial::Tried;
@@ -26,6 +26,8 @@ pub async fn start(
     draft: Option<Draft>,
     tried: Option<Tried>,
 ) -> Result<Page, Reply> {
+    let made = server.engine.catalog().task(asked.query.get("made")).cloned();
+    let made = made.map(|task| Draft { id: task.id.to_string(), script: task.script.clone(), refusal: None });
     let mut start = Start {
         address: asked.address.clone(),
         user: asked.user.as_ref().map(|user| user.name.to_string()),
@@ -33,18 +35,27 @@ pub async fn start(
         query: asked.query.clone(),
         receivers: server.engine.ready_receivers(),
         problems: Vec::new(),
-        draft,
+        templates: offline::library::TEMPLATES,
+        is_retained: false,
+        draft: draft.or(made),
         trials: trial::choices(server, Some(TaskKind::Stream)),
         tried,
         may_change: asked.may_change,
         may_write: may_call(server, asked.user.as_deref(), &Method::POST, "/write").is_ok(),
     };
+    start.is_retained = start.chosen().is_some_and(|Measurement { db, rp, name, .. }| {
+        let measurement = Some(name.as_str().into());
+        server.jobs.retains(&Selector { db: db.as_str().into(), rp: rp.as_str().into(), measurement })
+    });
+    if !start.is_retained {
+        start.trials.retain(|choice| trial::period(&choice.value).is_none());
+    }
     if asked.query.get("made").is_empty()
-        && let Some(id) = start.choice().map(|choice| choice.id())
+        && let Some(id) = start.rule().map(|rule| rule.id)
     {
         start.query = start.query.with("id", &free(server, id));
     }
-    let written = start.choice().map(|choice| choice.script());
+    let written = start.rule().map(|rule| rule.script);
     let sent = start.draft.as_ref().map(|draft| draft.script.clone());
     if let Some(written) = sent.or(written) {
         let engine = &server.engine;

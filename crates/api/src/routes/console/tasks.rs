@@ -7,15 +7,18 @@ use crate::state::Server;
 use catalog::{Dbrp, Status};
 use console::Place;
 use console::graph::Node;
+use console::node::History;
 use console::task::{Detail, Reason, Script};
 use console::tasks::{Row, State, Trend};
 use console::trial::Tried;
 use engine::TaskView;
 use engine::definition::compile_script;
 use engine::trends::{INTERVAL, Trend as Samples};
+use offline::plots::Compared;
 use pipeline::graph::Graph;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 /// Reasons that the page of a task has.
 const REASONS_MAX: usize = 50;
@@ -26,6 +29,12 @@ fn state(view: &TaskView) -> State {
         Status::Enabled if view.executing() && !view.is_failing() => State::Runs,
         Status::Enabled => State::Fails,
     }
+}
+
+/// The ids of the enabled tasks that do not run, or that fail on every point.
+pub async fn failing(server: &Server) -> Vec<String> {
+    let views = server.engine.task_views().await;
+    views.iter().filter(|view| state(view) == State::Fails).map(|view| view.task.id.to_string()).collect()
 }
 
 fn trend(samples: Option<&Samples>) -> Trend {
@@ -55,7 +64,6 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         id: view.task.id.to_string(),
         state: *state,
         error: if *state == State::Disabled { String::new() } else { view.error() },
-        throughput: view.throughput,
         trend: trend(trends.get(&*view.task.id)),
     };
     let shown = shown.iter().map(row).collect();
@@ -108,7 +116,6 @@ pub async fn task(
         error: view.error(),
         kind: task.kind.name(),
         dbrps: task.dbrps.iter().map(place).collect(),
-        throughput: view.throughput,
         trend: trend(trends.get(id)),
         nodes,
         details,
@@ -170,7 +177,7 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
     }
 }
 
-pub async fn node(server: &Arc<Server>, id: &str, name: &str) -> Result<Page, Reply> {
+pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> Result<Page, Reply> {
     let running = server.engine.running_task(id);
     let Some(running) = running else {
         // Without a run there are no results.
@@ -184,7 +191,17 @@ pub async fn node(server: &Arc<Server>, id: &str, name: &str) -> Result<Page, Re
     let names = |nodes: &[usize]| {
         nodes.iter().filter(|&&node| node > 0).map(|&node| running.names[node].to_string()).collect()
     };
+    let near = Compared::near(&running.graph, Some(at)).into_iter();
+    let history = match trial::period(asked.query.get("data")) {
+        Some(past) => Some(history(server, asked, id, name, past).await),
+        None => None,
+    };
+    let may_try = trial::may_try(server, asked).is_ok();
     let shown = console::node::Node {
+        thresholds: near.map(|(_, compared)| (compared.title(), compared.constants)).collect(),
+        query: asked.query.clone(),
+        periods: trial::periods().filter(|_| may_try).collect(),
+        history,
         task: id.to_owned(),
         name: name.to_owned(),
         parents: names(&graph.parents),
@@ -192,7 +209,24 @@ pub async fn node(server: &Arc<Server>, id: &str, name: &str) -> Result<Page, Re
         results: results.into_iter().filter_map(|result| Some((result.since.0, result.row?))).collect(),
     };
     let title = format!("{name} of {id}");
-    Ok(Page::new(Place::Tasks, &title, console::node::node(&shown)).live())
+    let page = Page::new(Place::Tasks, &title, console::node::node(&shown));
+    // A history is too expensive to compute for every update.
+    Ok(if shown.history.is_none() { page.live() } else { page })
+}
+
+async fn history(
+    server: &Server,
+    asked: &Asked,
+    id: &str,
+    node: &str,
+    past: Duration,
+) -> Result<History, String> {
+    trial::may_try(server, asked)?;
+    let task = server.engine.stored_task(id).map_err(|error| error.to_string())?;
+    // Without authentication, a page does not know who asks, so the limit of one trial at a time applies to the node.
+    let who = asked.user.as_ref().map_or_else(|| format!("{id}/{node}"), |user| user.name.to_string());
+    let tried = server.jobs.plot_node(&who, &task, node, past).await.map_err(|error| error.to_string())?;
+    Ok(History { plots: tried.plots, remark: tried.remark })
 }
 
 pub fn new(new: console::task::New) -> Page {

@@ -1,10 +1,12 @@
 //! Tries a script that is not saved, with the permissions of recordings and replays.
 
+use super::Asked;
 use super::form::Sent;
 use crate::clients::network;
 use crate::guard::may_call;
 use crate::state::Server;
 use catalog::{Dbrp, JobStatus, Recording, Status, Task, TaskKind, Var};
+use console::trial::plots::GROUP;
 use console::trial::{Choice, Comparison, Tried};
 use http::Method;
 use jiff::tz::TimeZone;
@@ -39,10 +41,25 @@ pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
     };
     // The server keeps the points that running tasks read.
     let has_past = kind != Some(TaskKind::Stream) || catalog.runs().next().is_some();
-    let past = PAST.iter().filter(|_| has_past);
-    let past =
-        past.map(|(minutes, name)| Choice { value: format!("{LAST}{minutes}"), name: (*name).to_owned() });
-    past.chain(recordings.into_iter().map(of_recording)).collect()
+    periods().filter(|_| has_past).chain(recordings.into_iter().map(of_recording)).collect()
+}
+
+/// The choices of recent data.
+pub fn periods() -> impl Iterator<Item = Choice> {
+    PAST.iter().map(|(minutes, name)| Choice { value: format!("{LAST}{minutes}"), name: (*name).to_owned() })
+}
+
+/// The length of the period with this [`Choice::value`].
+pub fn period(value: &str) -> Option<Duration> {
+    let minutes: u64 = value.strip_prefix(LAST)?.parse().ok()?;
+    PAST.iter().any(|(known, _)| *known == minutes).then(|| Duration::from_secs(minutes * 60))
+}
+
+/// A trial needs the permissions of recordings and replays.
+pub fn may_try(server: &Server, asked: &Asked) -> Result<(), String> {
+    let may = |path: &&str| may_call(server, asked.user.as_deref(), &Method::POST, path);
+    let paths = ["/kapacitor/v1/recordings/stream", "/kapacitor/v1/replays"];
+    paths.iter().try_for_each(may).map_err(|refusal| refusal.error_text())
 }
 
 /// A task without a script that is not stored. It may have no name yet.
@@ -73,21 +90,17 @@ impl Sent {
             let why = "The data is no longer available. Reload the page and choose other data.".to_owned();
             return Tried { data: String::new(), outcome: Err(why) };
         };
-        let minutes = value.strip_prefix(LAST).and_then(|minutes| minutes.parse::<u64>().ok());
-        let data = match minutes {
-            Some(minutes) => TrialData::Last(Duration::from_secs(minutes * 60)),
+        let data = match period(&value) {
+            Some(past) => TrialData::Last(past),
             None => TrialData::Recording(value.replacen(RECORDING, "", 1)),
         };
-        let may = ["/kapacitor/v1/recordings/stream", "/kapacitor/v1/replays"]
-            .iter()
-            .try_for_each(|path| may_call(server, user, &Method::POST, path));
         let who = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
-        let outcome = match may {
+        let outcome = match may_try(server, &self.asked) {
             Ok(()) => {
                 let tried = server.jobs.try_script(&who, task, saved, script, &data).await;
                 tried.map_err(|error| error.to_string())
             }
-            Err(refusal) => Err(refusal.error_text()),
+            Err(why) => Err(why),
         };
         let shown = |compared: jobs::Comparison| Comparison {
             is_new: saved.is_none(),
@@ -95,6 +108,8 @@ impl Sent {
             counts: compared.counts,
             alerts: compared.alerts,
             remark: compared.remark,
+            plots: compared.plots,
+            groups: self.form.all(GROUP).map(str::to_owned).collect(),
             zone: TimeZone::get(self.form.get("zone")).unwrap_or(TimeZone::UTC),
         };
         Tried { data: name, outcome: outcome.map(shown) }

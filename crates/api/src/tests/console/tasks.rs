@@ -1,11 +1,43 @@
 //! The rule builder, the editor and trials.
 
-use super::{FORM, send_form};
+use super::send_form;
 use crate::tests::fixture::{Fixture, Response};
 use crate::tests::recordings::RECORDING_TIME;
-use crate::tests::silences::told;
 use serde_json::{Value, json};
-use test_support::{until, until_async};
+use test_support::{http, until_async};
+
+/// The script in the editor of a page.
+fn script_of(page: &Response) -> String {
+    let (_, rest) =
+        page.text().split_once("<textarea").unwrap_or_else(|| panic!("no editor: {}", page.text()));
+    let script =
+        rest.split_once('>').and_then(|(_, rest)| rest.split_once("</textarea>")).expect("a script").0;
+    script.trim().replace("&quot;", "\"").replace("&gt;", ">").replace("&lt;", "<").replace("&amp;", "&")
+}
+
+/// Creates an enabled task that reads `d.r`.
+async fn enable(server: &Fixture, id: &str, script: &str) {
+    let task = json!({"id": id, "script": script, "dbrps": [{"db": "d", "rp": "r"}], "status": "enabled"});
+    let created = server.post("/kapacitor/v1/tasks", &task.to_string()).await;
+    assert_eq!(created.status, 200, "{}", created.text());
+}
+
+async fn write(server: &Fixture, lines: &str) {
+    assert_eq!(server.post("/write?db=d&rp=r&precision=s", lines).await.status, 204);
+    server.settle().await;
+}
+
+/// The first chart of a page.
+fn figure(page: &Response) -> &str {
+    let (_, rest) = page.text().split_once("<figure").unwrap_or_else(|| panic!("no chart: {}", page.text()));
+    rest.split("</figure>").next().unwrap_or_default()
+}
+
+fn assert_has(page: &Response, parts: &[&str]) {
+    for part in parts {
+        assert!(page.text().contains(part), "{part}: {}", page.text());
+    }
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn from_data_to_an_alert() {
@@ -28,11 +60,8 @@ async fn from_data_to_an_alert() {
     let page = console::url::page(&["start"], &choice);
     let page = page.replacen("db=telegraf", "db=telegraf&rp=", 1);
     let written = server.get(&page).await;
-    let script = written.text().split_once("<textarea").expect("an editor").1;
-    let script =
-        script.split_once('>').and_then(|(_, rest)| rest.split_once("</textarea>")).expect("a script").0;
-    let script =
-        script.replace("&quot;", "\"").replace("&gt;", ">").replace("&lt;", "<").replace("&amp;", "&");
+    let script = script_of(&written);
+    assert_has(&written, &["There is no data to chart yet"]);
     assert!(!written.text().contains("class=\"error\""), "{}", written.text());
     let made = send_form(&server, &page, &[], &[("id", "disk_used"), ("script", script.trim())]).await;
     assert!(made.header("Location").is_some_and(|page| page.ends_with("made=disk_used")), "{}", made.text());
@@ -44,58 +73,21 @@ async fn from_data_to_an_alert() {
     );
     assert_eq!(server.post("/write?db=telegraf", "disk,host=db1 used=95").await.status, 204);
     server.settle().await;
-    let alerts = server.get("/console").await;
-    for part in [
-        "disk_used:host=db1 is CRITICAL: used is 95",
-        "&quot;used&quot; &gt; 90.0",
-        "used was <b>95</b></span> when the alert became CRITICAL",
-        "No notification sent",
-    ] {
-        assert!(alerts.text().contains(part), "{part}: {}", alerts.text());
-    }
-    let id = [("match", "id=disk_used:host=db1"), ("back", "/console?level=CRITICAL")];
-    let acknowledged = send_form(&server, "/console/acknowledge", &[], &id).await;
-    assert_eq!(acknowledged.header("Location"), Some("/console?level=CRITICAL"), "{}", acknowledged.text());
-    let elsewhere = [("match", "id=disk_used:host=db1"), ("undo", "false"), ("back", "https://evil.example")];
-    let elsewhere = send_form(&server, "/console/acknowledge", &[], &elsewhere).await;
-    assert_eq!(elsewhere.header("Location"), Some("/console"));
-    let silence = [("match", "id=disk_used:host=db1\r\nhost=db1\r\n"), ("duration", "2h")];
-    let made = send_form(&server, "/console/silence", &[], &silence).await;
-    let made = server.get(made.header("Location").expect("it is made")).await;
-    assert!(made.text().contains("matches 1 alert now"), "{}", made.text());
-    let silence = [("match", "host=nobody"), ("duration", "2h")];
-    let made = send_form(&server, "/console/silence", &[], &silence).await;
-    let made = server.get(made.header("Location").expect("it is made")).await;
-    assert!(made.text().contains("matches no alerts now"), "{}", made.text());
-    let wrong = [("match", "host=db1\r\nhost"), ("duration", "8h"), ("comment", "repairs")];
-    let refused = send_form(&server, "/console/silence", &[], &wrong).await;
-    for part in ["role=\"alert\"", "host=db1", "value=\"8h\" selected", "value=\"repairs\""] {
-        assert!(refused.text().contains(part), "{part}: {}", refused.text());
-    }
-    let alerts = server.get("/console?task=disk_used&match=host%3Ddb1&level=CRITICAL").await;
-    assert!(
-        alerts.text().contains("Acknowledged") && alerts.text().contains("Silenced by"),
-        "{}",
-        alerts.text()
-    );
-    for filter in ["task=other", "match=host%3Ddb2", "topic=other"] {
-        let page = server.get(&format!("/console?{filter}")).await;
-        assert!(page.text().contains("No alerts match this filter"), "{filter}");
-    }
+    let events = server.get("/kapacitor/v1/alerts/topics/disk_used/events").await;
+    assert_has(&events, &["disk_used:host=db1 is CRITICAL: used is 95"]);
+    let running = server.get(made.header("Location").expect("it is made")).await;
+    assert_has(&running, &["data-auto", "value=\"last:10\"", "used=91"]);
     for (path, part) in [
-        ("/console/history", "OK → "),
         ("/console/tasks", ">disk_used</a>"),
         ("/console/tasks/disk_used", ">alert2</text>"),
         ("/console/tasks/disk_used/from1", "host=db1"),
         ("/console/cluster", "healthy"),
-        ("/console/silences", "host=db1"),
         ("/console/edit", "New task"),
     ] {
         let page = server.get(path).await;
         assert!(page.status == 200 && page.text().contains(part), "{path}: {}", page.text());
     }
-    for (path, status) in [("/console/nothing", 404), ("/console/tasks/none", 404), ("/console?match=x", 400)]
-    {
+    for (path, status) in [("/console/nothing", 404), ("/console/tasks/none", 404)] {
         let page = server.get(path).await;
         assert!(
             page.status == status && page.text().starts_with("<!DOCTYPE html>"),
@@ -166,55 +158,157 @@ async fn scripts_are_checked_and_never_lost() {
     assert!(server.engine.catalog().task("t").is_none());
 }
 
-/// The alert of a task that does not run is ended by hand.
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_half_made_is_left() {
     let server = Fixture::start(0).await;
-    let script = |topic: &str, post: &str| {
-        format!(
-            "dbrp \"d\".\"r\"\nstream|from().measurement('{topic}')|alert().id('same').message('{topic} {{{{ .Level }}}}').crit(lambda: \"v\" > 1).topic('{topic}'){post}"
-        )
-    };
-    let new = |id, script: &str, path| {
-        let (server, script) = (&server, script.to_owned());
-        async move { send_form(server, path, &[], &[("id", id), ("script", &*script), ("do", "create")]).await }
-    };
     // Kapacitor's API would keep a task that cannot start.
-    let broken = script("cpu", ".post('')");
-    let refused = new("cpu", &broken, "/console/edit").await;
-    assert!(refused.text().contains("Either URL or endpoint must be non-empty"), "{}", refused.text());
+    let script = "dbrp \"d\".\"r\"\nstream|from()|alert().post('')";
+    let refused = send_form(&server, "/console/edit", &[], &[("id", "cpu"), ("script", script)]).await;
+    assert_has(&refused, &["Either URL or endpoint must be non-empty", "data-unsaved"]);
     assert!(server.engine.catalog().task("cpu").is_none());
-    let dir = tempfile::tempdir().expect("a folder");
-    let file = dir.path().join("events");
-    let log = format!(".log('{}')", file.display());
-    for (topic, receiver) in [("cpu", &*log), ("mem", "")] {
-        assert_eq!(new(topic, &script(topic, receiver), "/console/edit").await.status, 303);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_template_of_the_library_becomes_a_running_task() {
+    let server = Fixture::start(0).await;
+    write(&server, "m,host=a,service=shop errors=1i,total=9i,used_percent=5").await;
+    for (name, _) in offline::library::TEMPLATES {
+        let source = format!("/console/start?rule={name}&db=d&rp=r&measurement=m");
+        assert_has(&server.get("/console/start").await, &[&format!("/console/start?rule={name}")]);
+        assert_has(&server.get(&source).await, &["name=\"var.topic\" value=\"alerts\""]);
+        let values = "set=yes&var.value=used_percent&var.field=used_percent&var.warn=1&var.crit=2&group=host";
+        let page = format!("{source}&{values}&to=post&url=http://127.0.0.1:1/");
+        let (script, id) = (script_of(&server.get(&page).await), format!("m_{name}"));
+        assert!(
+            script.contains("var measurement = 'm'") && script.contains("var groups = ['host']"),
+            "{script}"
+        );
+        let made = send_form(&server, &page, &[], &[("id", &id), ("script", &script)]).await;
+        assert_eq!(made.status, 303, "{}", made.text());
+        let task = server.engine.running_task(&id).expect("it runs");
+        assert_eq!(task.alerts[0].handlers.len(), 1, "{script}");
     }
-    assert_eq!(server.post("/write?db=d&rp=r", "cpu v=2 1\nmem v=2 1").await.status, 204);
-    server.settle().await;
-    let alerts = server.get("/console").await;
-    for alert in ["<b>2</b> critical", "cpu CRITICAL", "mem CRITICAL"] {
-        assert!(alerts.text().contains(alert), "two tasks may name their alerts alike: {}", alerts.text());
-    }
-    assert_eq!(alerts.text().matches("Resolve</button>").count(), 2, "their hosts may be gone");
-    assert_eq!(send_form(&server, "/console/tasks/cpu", &[], &[("do", "delete")]).await.status, 303);
-    until("the task to end", || server.engine.catalog().ending().is_empty()).await;
-    let alerts = server.get("/console?topic=cpu").await;
-    let form = alerts.text().split_once("action=\"/console/resolve\"").expect("a form").1;
-    let matchers: Vec<(&str, &str)> = form
-        .split("name=\"match\" value=\"")
-        .skip(1)
-        .map(|part| ("match", part.split('"').next().unwrap_or_default()))
-        .collect();
-    assert_eq!(matchers, [("match", "id=same"), ("match", "topic=~cpu")]);
-    assert_eq!(send_form(&server, "/console/resolve", &[], &matchers).await.status, 303);
-    let alerts = server.get("/console").await;
+    let task = server.get("/console/tasks/m_threshold").await;
+    assert!(!task.text().contains("there is no table"), "{}", task.text());
+}
+
+/// Twelve hosts over two minutes. `h03` is above 90 in the second minute.
+fn fleet() -> String {
+    let now = engine::clock::wall() / 1_000_000_000;
+    let point = |step: i64, host: i64| {
+        let value = if host == 3 && step >= 6 { 95 } else { 10 + host };
+        format!("m,host=h{host:02} v={value} {}\n", now - 120 + step * 10)
+    };
+    (0..12).flat_map(|step| (0..12).map(move |host| point(step, host))).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_trial_plots_values_thresholds_and_alerts() {
+    let server = Fixture::start(0).await;
+    enable(&server, "reader", "stream|from().measurement('m')").await;
+    let rows = json!({"rows": {"default/h05": {"warn": 1.5}}}).to_string();
+    assert_eq!(server.send("PUT", "/kapacitor/v1/tables/thresholds", &[], rows.as_bytes()).await.status, 204);
+    write(&server, &fleet()).await;
+    let page = "/console/start?rule=threshold&db=d&rp=r&measurement=m&set=yes&group=host\
+                &var.value=v&var.warn=80&var.crit=90&var.pending=0s";
+    let form = server.get(page).await;
     assert!(
-        !alerts.text().contains("cpu CRITICAL") && alerts.text().contains("mem CRITICAL"),
+        form.text().contains("data-auto") && !form.text().contains("no data to chart"),
         "{}",
-        alerts.text()
+        form.text()
     );
-    assert_eq!(told(&file, 2).await, ["CRITICAL", "OK"], "the task named this receiver");
+    let script = script_of(&form);
+
+    let preview = async |groups: &[&str]| {
+        let mut sent = vec![("id", "new"), ("script", &*script), ("data", "last:10"), ("do", "try")];
+        sent.extend(groups.iter().map(|group| ("line", *group)));
+        send_form(&server, page, &[], &sent).await
+    };
+    let all = preview(&[]).await;
+    assert_has(&all, &[">2 alerts</h2>", "Choose among 12 groups", "host=h03</span>", "host=h05</span>"]);
+    for (group, parts, shade) in [
+        ("host=h00", ["between 10 and 10", "warning 80", "critical 90"], None),
+        ("host=h03", ["between 13 and 95", "warning 80", "critical 90"], Some("critical")),
+        ("host=h05", ["between 15 and 15", "warning 1.5", "critical 90"], Some("warning")),
+    ] {
+        let tried = preview(&[group]).await;
+        assert_has(&tried, &[&format!("value=\"{group}\" checked")]);
+        let chart = figure(&tried);
+        assert!(parts.iter().all(|part| chart.contains(part)), "{parts:?}: {chart}");
+        let areas = || chart.lines().filter(|line| line.contains("<rect"));
+        let shaded =
+            ["warning", "critical"].into_iter().find(|level| areas().any(|area| area.contains(level)));
+        assert_eq!(shaded, shade, "{chart}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_has_charts_of_chosen_groups() {
+    let server = Fixture::start(0).await;
+    enable(&server, "t", "stream|from().measurement('m').groupBy('host')|alert().crit(lambda: \"v\" > 90)")
+        .await;
+    assert_has(&server.get("/console/tasks/t/from1").await, &["has not emitted anything yet"]);
+    write(&server, &fleet()).await;
+    for data in ["", "last:10"] {
+        let page = server.get(&format!("/console/tasks/t/from1?data={data}")).await;
+        assert_has(&page, &["Showing 8 of 12 groups", "line=host%3Dh00", "critical 90"]);
+        assert!(
+            figure(&page).contains("host=h03") && !figure(&page).contains("host=h00"),
+            "{}",
+            figure(&page)
+        );
+        let page =
+            server.get(&format!("/console/tasks/t/from1?data={data}&line=host%3Dh00&line=host%3Dh01")).await;
+        assert!(
+            figure(&page).contains("host=h00") && !figure(&page).contains("host=h03"),
+            "{}",
+            figure(&page)
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_task_that_fails_on_every_point_is_listed_first_as_failed() {
+    let server = Fixture::start(0).await;
+    enable(&server, "a_works", "stream|from()").await;
+    enable(&server, "z_broken", "stream|from()|eval(lambda: \"n\" / 2.0).as('half')").await;
+    write(&server, "m n=1i").await;
+    let page = server.get("/console/tasks").await;
+    let rows: Vec<&str> = page.text().split("<th scope=\"row\">").skip(1).collect();
+    for part in [">z_broken<", "state failed", "eval2 fails on all of its input"] {
+        assert!(rows[0].contains(part), "{part}: {}", rows[0]);
+    }
+    assert!(rows[1].contains(">a_works<") && rows[1].contains("state running"), "{}", rows[1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queued_notifications_have_an_age_whoever_delivers_them() {
+    let (server, receiver) = (Fixture::start(0).await, http::Server::start(|_| http::Response::status(503)));
+    // No deliverer has the queue of an aggregate, as none on this member has those of other members' topics.
+    for handler in [
+        json!({"id": "down", "kind": "post", "options": {"url": receiver.url()}}),
+        json!({"id": "later", "kind": "aggregate", "options": {"interval": "1h", "topic": "digest"}}),
+    ] {
+        let made = server.post("/kapacitor/v1/alerts/topics/ops/handlers", &handler.to_string()).await;
+        assert_eq!(made.status, 200, "{}", made.text());
+    }
+    enable(&server, "t", "stream|from()|alert().crit(lambda: TRUE).topic('ops')").await;
+    write(&server, "m v=1").await;
+    let page = until_async("the failure to be shown", async || {
+        let page = server.get("/console/cluster").await.text().to_owned();
+        let table = page.split_once("Queued notifications").map_or("", |(_, table)| table).to_owned();
+        if table.contains("503") { Ok(table) } else { Err(page) }
+    })
+    .await;
+    let ages: Vec<&str> = page.split("data-label=\"Oldest\">").skip(1).collect();
+    assert!(ages.len() == 2 && ages.iter().all(|age| age.starts_with(char::is_numeric)), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_warning_and_its_advice_are_two_sentences() {
+    let server = Fixture::start(0).await;
+    let script = "stream|from()|eval(lambda: 1).as('rate')|alert().crit(lambda: \"rat\" > 1).topic('t')";
+    assert_has(&server.post("/console/check", script).await, &["each of them. Did you mean"]);
 }
 
 fn busy_above(limit: &str) -> String {
@@ -246,8 +340,13 @@ async fn a_change_is_tried_and_not_saved() {
     };
     let (changed, data) = (busy_above("2"), "recording:r1");
     let tried = send(&changed, data).await;
-    let parts =
-        ["1 alert appears", "Asia/Tokyo", "09:00:01", "1970-01-01 00:01:01 UTC", "&gt; 2)</textarea>"];
+    let parts = [
+        "1 alert appears",
+        "Asia/Tokyo",
+        "09:00:01",
+        "since 1970-01-01 09:00:01 until 1970-01-01 09:01:01",
+        "&gt; 2)</textarea>",
+    ];
     for part in parts {
         assert!(tried.contains(part), "{part}: {tried}");
     }

@@ -1,0 +1,215 @@
+//! Rules from the template library: a form for a template's variables, and its script with their values filled in.
+
+use super::source::{Errors, Measurement, Rule, group_fields, groups, reference};
+use crate::limit::{self, quote};
+use crate::text::{short, value};
+use crate::url::Query;
+use maud::{Markup, html};
+use model::Value;
+use tick::ValueType;
+use tick::ast::{Expr, ExprKind};
+
+/// The variables that the builder's other steps and fields set.
+const MEASUREMENT: &str = "measurement";
+const GROUPS: &str = "groups";
+
+/// The variables that name a field.
+const FIELDS: [&str; 3] = ["field", "errors", "total"];
+
+/// The variables that most rules leave as they are.
+const ADVANCED: [&str; 4] = ["row", "filter", "topic", "runbook"];
+
+/// The parameter that tells a sent form from a new one.
+const SENT: &str = "set";
+
+pub struct Template {
+    name: &'static str,
+    script: &'static str,
+    variables: Vec<Variable>,
+}
+
+struct Variable {
+    name: String,
+    kind: ValueType,
+    default: Option<Expr>,
+    description: String,
+    /// The position in the script after its name. The declaration ends with that line.
+    name_end: usize,
+}
+
+/// What a template detects.
+pub fn about(script: &str) -> &str {
+    script.lines().next().unwrap_or_default().trim_start_matches("// ")
+}
+
+/// `disk_full_soon` as `Disk full soon`.
+pub fn title(name: &str) -> String {
+    let mut chars = name.chars().map(|char| if char == '_' { ' ' } else { char });
+    chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
+}
+
+pub fn is_sent(query: &Query) -> bool {
+    !query.get(SENT).is_empty()
+}
+
+fn numeric_fields(measurement: &Measurement) -> impl Iterator<Item = &(String, Value)> {
+    measurement.fields.iter().filter(|(_, last)| matches!(last, Value::Float(_) | Value::Int(_)))
+}
+
+/// An expression as it is typed into the form.
+fn as_typed(expr: &Expr) -> String {
+    match &expr.kind {
+        ExprKind::String { value, .. } => value.clone(),
+        ExprKind::Lambda(body) => tick::format_expr(body),
+        _ => tick::format_expr(expr),
+    }
+}
+
+impl Variable {
+    fn parameter(&self) -> String {
+        format!("var.{}", self.name)
+    }
+
+    fn is_field(&self) -> bool {
+        FIELDS.contains(&&*self.name)
+    }
+
+    /// What the reader has typed, or else the default.
+    fn text(&self, query: &Query) -> Option<String> {
+        let typed = query.get(&self.parameter()).trim();
+        if typed.is_empty() { self.default.as_ref().map(as_typed) } else { Some(typed.to_owned()) }
+    }
+
+    /// The value as a script has it. The error is for the reader.
+    fn literal(&self, measurement: &Measurement, query: &Query) -> Result<String, String> {
+        match &*self.name {
+            MEASUREMENT => return Ok(quote(&measurement.name)),
+            GROUPS => return Ok(format!("[{}]", groups(query))),
+            _ => {}
+        }
+        let text = self.text(query).ok_or("Enter a value.")?;
+        let is_known = measurement.fields.iter().any(|(name, _)| *name == text);
+        match self.kind {
+            ValueType::String if self.is_field() && !is_known => {
+                Err(format!("{} has no field {text}: choose one.", measurement.name))
+            }
+            ValueType::String => Ok(quote(&text)),
+            ValueType::Float => {
+                limit::parse(&text, &Value::Float(0.0)).map(|number| limit::in_script(&number))
+            }
+            ValueType::Duration => match tick::duration::parse_influx(&text) {
+                Ok(nanos) if nanos >= 0 => Ok(tick::duration::format_influx(nanos)),
+                _ => Err(format!("{text} is not a duration: enter a value such as 30s, 5m or 1h.")),
+            },
+            ValueType::Lambda if is_known => Ok(format!("lambda: {}", reference(&text))),
+            ValueType::Lambda => {
+                let source = text.strip_prefix("lambda:").unwrap_or(&text);
+                let invalid =
+                    |error: tick::Diagnostic| format!("Invalid expression: {}", error.one_line(source));
+                Ok(format!("lambda: {}", tick::format_expr(&*tick::parse_lambda(source).map_err(invalid)?)))
+            }
+            // The review step reports a value that does not compile.
+            _ => Ok(text),
+        }
+    }
+
+    fn input(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
+        let (name, text) = (self.parameter(), self.text(query));
+        let (invalid, about) = (errors.invalid(&name), format!("about-{}", self.name));
+        let is_required = self.default.is_none();
+        // An expression without a default is the value to watch, which is usually one field.
+        let suggests = is_required && self.kind == ValueType::Lambda;
+        html! {
+            div.variable {
+                label for=(name) { code { (self.name) } }
+                @if self.is_field() {
+                    select id=(name) name=(name) required aria-invalid=[invalid] aria-describedby=(about) {
+                        option value="" { "Choose a field" }
+                        @for (field, last) in numeric_fields(measurement) {
+                            option value=(field) selected[text.as_ref() == Some(field)] {
+                                (short(field, 60)) " (last " (value(last)) ")"
+                            }
+                        }
+                    }
+                } @else {
+                    input id=(name) name=(name) value=[&text] required[is_required] list=[suggests.then_some("fields")]
+                        spellcheck="false" autocapitalize="off" aria-invalid=[invalid] aria-describedby=(about);
+                }
+                p id=(about) { span.meta { (self.description) } (errors.remark(&name)) }
+            }
+        }
+    }
+}
+
+impl Template {
+    /// `None` if the script is invalid.
+    pub fn read(name: &'static str, script: &'static str) -> Option<Template> {
+        let program = tick::parse(script).ok()?;
+        // Variables that hold nodes have no static type.
+        let variables = tick::declared_vars(&program).into_iter().filter_map(|declared| {
+            Some(Variable {
+                name: declared.name.name.clone(),
+                kind: declared.value_type?,
+                default: declared.default.cloned(),
+                description: declared.description,
+                name_end: declared.name.span.end as usize,
+            })
+        });
+        Some(Template { name, script, variables: variables.collect() })
+    }
+
+    /// The script ends with its alert node, as all templates do.
+    pub fn rule(&self, measurement: &Measurement, query: &Query, errors: &mut Errors) -> Rule {
+        let (mut script, mut copied) = (measurement.dbrps(), 0);
+        for variable in &self.variables {
+            match variable.literal(measurement, query) {
+                Ok(literal) => {
+                    let (before, rest) = self.script.split_at(variable.name_end);
+                    script += &format!("{} = {literal}", &before[copied..]);
+                    copied = before.len() + rest.find('\n').unwrap_or(rest.len());
+                }
+                Err(why) => errors.add(&variable.parameter(), why),
+            }
+        }
+        script += &self.script[copied..];
+        let id = match query.get("id") {
+            "" => measurement.task_id(self.name),
+            id => id.to_owned(),
+        };
+        Rule { id, script, test_points: None }
+    }
+
+    /// The tags that the template groups by, of those that the measurement has.
+    fn usual_groups(&self, measurement: &Measurement) -> Vec<String> {
+        let default =
+            self.variables.iter().find(|one| one.name == GROUPS).and_then(|one| one.default.as_ref());
+        let Some(ExprKind::List(tags)) = default.map(|default| &default.kind) else { return Vec::new() };
+        tags.iter()
+            .map(as_typed)
+            .filter(|tag| measurement.tags.iter().any(|(known, _)| known == tag))
+            .collect()
+    }
+
+    pub fn fields(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
+        let own = self.variables.iter().filter(|one| ![MEASUREMENT, GROUPS].contains(&&*one.name));
+        let (advanced, basic): (Vec<_>, Vec<_>) = own.partition(|one| ADVANCED.contains(&&*one.name));
+        let is_changed = |one: &&Variable| one.text(query) != one.default.as_ref().map(as_typed);
+        let usual = self.usual_groups(measurement);
+        let is_grouped = |tag: &str| match is_sent(query) {
+            true => query.all("group").any(|one| one == tag),
+            false => usual.is_empty() || usual.iter().any(|one| one == tag),
+        };
+        html! {
+            input type="hidden" name="rule" value=(self.name);
+            input type="hidden" name=(SENT) value="yes";
+            p { (about(self.script)) }
+            @for variable in basic { (variable.input(measurement, query, errors)) }
+            datalist #fields { @for (field, _) in numeric_fields(measurement) { option value=(reference(field)) {} } }
+            (group_fields(measurement, is_grouped))
+            details open[advanced.iter().any(is_changed)] {
+                summary { "Filter, topic and runbook" }
+                @for variable in &advanced { (variable.input(measurement, query, errors)) }
+            }
+        }
+    }
+}

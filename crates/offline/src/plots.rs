@@ -1,0 +1,198 @@
+//! Records the values that a run computes, for charts: what alerts compare with their thresholds, or the output of a node.
+
+use crate::probe::attach;
+use model::{Event, Level, Mask, Name, Rows, Time, Value};
+use parking_lot::Mutex;
+use pipeline::edge::Message;
+use pipeline::graph::Graph;
+use pipeline::node::{AnyNode, Build, Cx, Definition, Node};
+use pipeline::nodes::alert::Alert;
+use pipeline::rowwise::{Expression, compile_lambda};
+use pipeline::state::States;
+use std::any::Any;
+use std::sync::Arc;
+use tick::ast::{BinaryOp, Expr, ExprKind};
+use timeline::Plot;
+
+/// Limits both the alerts and the fields that are plotted.
+const PLOTS_MAX: usize = 6;
+
+/// The plots of one run. Clones share them.
+#[derive(Clone, Default)]
+pub struct Plots(Arc<Mutex<Recorded>>);
+
+#[derive(Default)]
+struct Recorded {
+    /// With the names of their nodes.
+    alerts: Vec<(Name, Plot)>,
+    fields: Vec<Plot>,
+}
+
+/// The value that an alert's conditions compare, and its thresholds.
+#[derive(Clone)]
+pub struct Compared {
+    value: Arc<Expr>,
+    /// Thresholds that are the same for all points.
+    pub constants: Vec<(Level, f64)>,
+    /// Thresholds that come with each point, as from a table.
+    fields: Vec<(Level, String)>,
+}
+
+impl Compared {
+    /// The alerts that are `node` or read its output, or all alerts, with their positions in the graph.
+    pub fn near(graph: &Graph, node: Option<usize>) -> Vec<(usize, Compared)> {
+        let is_near = |at: &usize| node.is_none_or(|node| *at == node || graph.nodes[*at].parents == [node]);
+        let compared = |at: usize| {
+            let definition: &dyn Any = &*graph.nodes[at].definition;
+            Some((at, Compared::of(definition.downcast_ref()?)?))
+        };
+        (0..graph.nodes.len()).filter(is_near).filter_map(compared).take(PLOTS_MAX).collect()
+    }
+
+    fn of(alert: &Alert) -> Option<Compared> {
+        use BinaryOp::{Ge, Gt, Le, Lt};
+        let found = alert.thresholds()?;
+        let value = tick::format_expr(&found.value);
+        let field = |(level, rule): (Level, &Arc<Expr>)| {
+            let ExprKind::Binary { op: Gt | Ge | Lt | Le, left, right, .. } = &rule.kind else { return None };
+            let ExprKind::Reference(field) = &right.kind else { return None };
+            (tick::format_expr(left) == value).then(|| (level, field.clone()))
+        };
+        let fields = alert.rules().filter_map(field).collect();
+        Some(Compared { value: found.value, constants: found.levels, fields })
+    }
+
+    /// The name of the field, or else the expression.
+    pub fn title(&self) -> String {
+        match &self.value.kind {
+            ExprKind::Reference(field) => field.clone(),
+            _ => tick::format_expr(&self.value),
+        }
+    }
+}
+
+impl Plots {
+    /// Adds probes to a graph that is not built yet. With a `node`, they record its numeric fields and the alerts
+    /// [near](Compared::near) it. Without one, they record all alerts.
+    pub fn attach(graph: &mut Graph, node: Option<usize>) -> Plots {
+        let plots = Plots::default();
+        for (slot, (at, compared)) in Compared::near(graph, node).into_iter().enumerate() {
+            plots.0.lock().alerts.push((graph.name(at).into(), Plot::new(&compared.title())));
+            let parent = graph.nodes[at].parents[0];
+            attach(graph, parent, Box::new(Probe { plots: plots.clone(), alert: Some((slot, compared)) }));
+        }
+        if let Some(node) = node {
+            attach(graph, node, Box::new(Probe { plots: plots.clone(), alert: None }));
+        }
+        plots
+    }
+
+    /// Marks the level of an event in the plot of its alert node.
+    pub fn mark(&self, event: &Event) {
+        let mut recorded = self.0.lock();
+        if let Some((_, plot)) = recorded.alerts.iter_mut().find(|(node, _)| *node == event.node) {
+            plot.set_level(&event.group, event.state.time, event.state.level);
+        }
+    }
+
+    /// The plots that have points, those of alerts first.
+    pub fn take(&self) -> Vec<Plot> {
+        let Recorded { alerts, mut fields } = std::mem::take(&mut *self.0.lock());
+        let mut plots: Vec<Plot> = alerts.into_iter().map(|(_, plot)| plot).collect();
+        plots.retain(|plot| !plot.groups.is_empty());
+        fields.retain(|field| !field.groups.is_empty() && plots.iter().all(|plot| plot.title != field.title));
+        plots.extend(fields);
+        plots
+    }
+}
+
+#[derive(Clone)]
+struct Probe {
+    plots: Plots,
+    /// The position of the alert's plot, and what it compares. `None` records all numeric fields.
+    alert: Option<(usize, Compared)>,
+}
+
+struct Operator {
+    probe: Probe,
+    value: Option<Expression>,
+}
+
+impl Definition for Probe {
+    fn is_stateful(&self) -> bool {
+        true
+    }
+
+    fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
+        let compile =
+            |(_, compared): &(usize, Compared)| compile_lambda(&compared.value, "the plotted value");
+        let value = self.alert.as_ref().map(compile).transpose()?.map(Expression::new);
+        Ok(Box::new(Operator { probe: self.clone(), value }))
+    }
+}
+
+fn number(value: Option<Value>) -> Option<f64> {
+    match value? {
+        Value::Float(number) => Some(number),
+        Value::Int(number) => Some(number as f64),
+        _ => None,
+    }
+}
+
+impl Operator {
+    fn record(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<lambda::State>,
+        rows: &Rows,
+        group: &dyn Fn(usize) -> u32,
+    ) {
+        let places = (0..rows.len()).map(|row| (cx.group(group(row)).id(), rows.times[row]));
+        let places: Vec<(String, Time)> = places.collect();
+        let Some(((slot, compared), value)) = self.probe.alert.as_ref().zip(self.value.as_ref()) else {
+            return self.record_fields(rows, &places);
+        };
+        // The alert node reports the errors.
+        let mut active = Mask::all(rows.len());
+        let (values, _) = value.column(cx, rows, &[], &mut active, group, states, 0, |state| state);
+        let mut recorded = self.probe.plots.0.lock();
+        let Some((_, plot)) = recorded.alerts.get_mut(*slot) else { return };
+        for (row, (group, time)) in places.iter().enumerate().filter(|(row, _)| active.get(*row)) {
+            let added = number(values.get(row)).and_then(|value| plot.add(group, *time, value));
+            let Some(series) = added else { continue };
+            let of_field = |(level, field): &(Level, String)| Some((*level, number(rows.value(field, row))?));
+            series.thresholds.extend(compared.constants.iter().copied());
+            series.thresholds.extend(compared.fields.iter().filter_map(of_field));
+        }
+    }
+
+    fn record_fields(&self, rows: &Rows, places: &[(String, Time)]) {
+        let plots = &mut self.probe.plots.0.lock().fields;
+        for field in &rows.fields {
+            for (row, (group, time)) in places.iter().enumerate() {
+                let Some(value) = number(field.column.get(row)) else { continue };
+                let at = plots.iter().position(|plot| *plot.title == *field.name).unwrap_or(plots.len());
+                if at == plots.len() && at < PLOTS_MAX {
+                    plots.push(Plot::new(&field.name));
+                }
+                let Some(plot) = plots.get_mut(at) else { break };
+                plot.add(group, *time, value);
+            }
+        }
+    }
+}
+
+impl Node for Operator {
+    type State = lambda::State;
+
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<lambda::State>, inputs: &mut [Message]) -> Message {
+        match &inputs[0] {
+            Message::None => {}
+            Message::Stream(run) => self.record(cx, states, &run.rows, &|row| run.groups[row]),
+            Message::Batches(batches) => {
+                batches.iter().for_each(|batch| self.record(cx, states, &batch.rows, &|_| batch.group));
+            }
+        }
+        Message::None
+    }
+}
