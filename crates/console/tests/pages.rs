@@ -3,6 +3,7 @@
 use console::cluster::{Cluster, Lane, Member, Problem as Fault, Shard};
 use console::editor::Problem;
 use console::graph::Node;
+use console::login::Login;
 use console::node::History;
 use console::start::{Draft, Measurement, Start};
 use console::task::{Detail, New, Reason, Script, Task};
@@ -221,7 +222,10 @@ fn hostile_names_are_texts_on_every_page() {
         ("start", start("", "")),
         ("library", start("t", "")),
         ("made", start("", EVIL)),
-        ("login", console::login::login(EVIL, Some(EVIL))),
+        (
+            "login",
+            console::login::form(&Login { back: EVIL, name: EVIL, problem: Some(EVIL), has_sso: true }),
+        ),
         ("failed", console::frame::failed(EVIL, EVIL)),
     ] {
         let frame = Frame { title: EVIL, place: Place::Other, user: Some(EVIL), is_live: true };
@@ -251,7 +255,7 @@ fn hostile_names_are_texts_on_every_page() {
 fn files_of_pages_have_an_address_for_each_version() {
     let page = page(
         &Frame { title: "", place: Place::Alerts, user: None, is_live: false },
-        &console::login::login("", None),
+        &console::login::form(&Login::default()),
     );
     let (_, rest) = page.split_once("/console/assets/").expect("a file");
     let version = rest.split('/').next().expect("a version");

@@ -450,13 +450,3 @@ async fn the_editor_knows_what_arrives() {
     let about = window.expect("a node")["about"].as_str().expect("a text");
     assert!(about.starts_with("Collects the points of a period"), "{about}");
 }
-
-/// The cookie that a login gives.
-pub async fn log_in(server: &Fixture, name: &str, password: &str) -> Option<String> {
-    let sent = [("name", name), ("password", password), ("back", "/console/tasks")];
-    let answer = send_form(server, "/console/login", &[], &sent).await;
-    let cookie = answer.header("Set-Cookie")?.to_owned();
-    assert!(cookie.contains("HttpOnly; SameSite=Strict"), "{cookie}");
-    assert_eq!(answer.header("Location"), Some("/console/tasks"));
-    cookie.split(';').next().map(str::to_owned)
-}
