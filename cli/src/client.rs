@@ -4,13 +4,16 @@ mod routes;
 
 use std::time::Duration;
 
+use http_client::Tls;
 use reqwest::blocking::{self, RequestBuilder, Response};
 use reqwest::{Method, StatusCode, Url};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::flags::{Flag, Kind, Parsed};
 use crate::printable::{self, Lines};
 use crate::shapes::Changed;
+use crate::surroundings::Surroundings;
 
 pub use routes::{
     FLUX_PAGE, FLUX_TASKS, routes_path, table_path, task_path, template_path, topic_handler_path,
@@ -31,11 +34,25 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
 const NO_USER: &str = "; give a user, as -url http://USER:PASSWORD@HOST:9092 or in KAPACITOR_URL; \
                        write %2F, %3A, %23 and %40 for /, :, # and @ in a password";
 
+pub const CA_FILE: Flag = Flag {
+    name: "caFile",
+    kind: Kind::Text,
+    doc: "A PEM file with the certificate authorities to trust, or with the server's self-signed certificate. Defaults to the KAPACITOR_CA_FILE environment variable, or the system's certificates and SSL_CERT_FILE if not set.",
+};
+
+/// How to verify the server, from the flags before the command and the environment. `unsafe_ssl` is the value of
+/// `KAPACITOR_UNSAFE_SSL`.
+pub fn tls(main: &Parsed, surroundings: &Surroundings, unsafe_ssl: bool) -> Tls {
+    let given = Some(main.text(CA_FILE.name)).filter(|path| !path.is_empty());
+    let ca = given.or(surroundings.ca_file.as_deref()).unwrap_or_default().to_owned();
+    Tls { ca, insecure_skip_verify: unsafe_ssl || main.on("skipVerify"), ..Tls::default() }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     #[error("{0}")]
     Url(String),
-    #[error("cannot prepare TLS: {0}; check the system's certificates")]
+    #[error("cannot prepare TLS: {0}")]
     Tls(String),
     /// The server could not be reached or did not answer.
     #[error("{0}")]
@@ -57,11 +74,11 @@ pub struct Client {
 
 impl Client {
     /// The URL may contain credentials.
-    pub fn new(url: &str, skip_verify: bool) -> Result<Self, ClientError> {
-        Self::with_limit(url, skip_verify, ANSWER_TIMEOUT)
+    pub fn new(url: &str, tls: &Tls) -> Result<Self, ClientError> {
+        Self::with_limit(url, tls, ANSWER_TIMEOUT)
     }
 
-    pub fn with_limit(url: &str, skip_verify: bool, limit: Duration) -> Result<Self, ClientError> {
+    pub fn with_limit(url: &str, tls: &Tls, limit: Duration) -> Result<Self, ClientError> {
         let base = Url::parse(url).map_err(|error| {
             ClientError::Url(match url.contains('@') {
                 // It may be the password that makes it unreadable.
@@ -77,15 +94,15 @@ impl Client {
                 base.scheme()
             )));
         }
-        let mut builder = blocking::Client::builder()
+        let builder = blocking::Client::builder()
             .user_agent("KapacitorClient")
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
-            .timeout(limit)
-            .tls_danger_accept_invalid_certs(skip_verify);
-        if base.scheme() == "http" {
+            .timeout(limit);
+        let builder = match base.scheme() {
             // Plain HTTP must also work on a machine that has no certificates.
-            builder = builder.tls_certs_only([]);
-        }
+            "http" => builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([]),
+            _ => builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?),
+        };
         let http = builder.build().map_err(|error| ClientError::Tls(causes(&error)))?;
         Ok(Self { http, base, limit })
     }
@@ -222,7 +239,7 @@ impl Client {
         let cause = causes(error);
         let text = if cause.contains("certificate") {
             format!(
-                "cannot trust {server}: {cause}; install its certificate authority, or skip the check with -skipVerify"
+                "cannot trust {server}: {cause}; name its certificate or certificate authority with -caFile, or skip the check with -skipVerify"
             )
         } else if error.is_connect() {
             format!(

@@ -41,7 +41,7 @@ mod what_if;
 
 use std::io::{self, Write};
 
-use crate::client::Client;
+use crate::client::{self, Client};
 use crate::complete::Line;
 use crate::flags::{self, Flag, Kind};
 use crate::go;
@@ -109,6 +109,7 @@ const MAIN_FLAGS: &[Flag] = &[
         kind: Kind::Switch,
         doc: "Disable SSL verification (note, this is insecure). Defaults to the KAPACITOR_UNSAFE_SSL environment variable or false if not set.",
     },
+    client::CA_FILE,
 ];
 
 /// A flag of commands that list or show something. It may stand anywhere behind the command.
@@ -164,11 +165,11 @@ fn run(
         return Ok(1);
     };
     if let Some(line) = Line::asked(&main.rest) {
-        return complete::complete(line, surroundings.url.as_deref(), skip_verify, out).map(|()| 0);
+        return complete::complete(line, surroundings, skip_verify, out).map(|()| 0);
     }
     let given = main.text("url");
     let url = if given.is_empty() { surroundings.url.as_deref().unwrap_or(DEFAULT_URL) } else { given };
-    let client = match Client::new(url, main.on("skipVerify") || skip_verify) {
+    let client = match Client::new(url, &client::tls(&main, surroundings, skip_verify)) {
         Ok(client) => client,
         Err(error) => {
             writeln!(err, "{error}")?;

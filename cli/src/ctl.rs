@@ -17,7 +17,7 @@ mod user;
 mod version;
 
 use self::session::{Failure, Session, server_url};
-use crate::client::Client;
+use crate::client::{self, Client};
 use crate::commands::DEFAULT_URL;
 use crate::complete::Line;
 use crate::flags::{self, Flag, Kind, Parsed, Refusal};
@@ -66,6 +66,7 @@ const MAIN_FLAGS: &[Flag] = &[
         kind: Kind::Switch,
         doc: "Disable SSL verification (note, this is insecure). Defaults to the KAPACITOR_UNSAFE_SSL environment variable or false if not set.",
     },
+    client::CA_FILE,
     JSON,
     Flag {
         name: "timeout",
@@ -175,7 +176,7 @@ fn client(main: &Parsed, surroundings: &Surroundings, timeout: Duration) -> Resu
     };
     let given = main.text("url");
     let url = if given.is_empty() { surroundings.url.as_deref().unwrap_or(DEFAULT_URL) } else { given };
-    Ok(Client::with_limit(&server_url(url), main.on("skipVerify") || skip_verify, timeout)?)
+    Ok(Client::with_limit(&server_url(url), &client::tls(main, surroundings, skip_verify), timeout)?)
 }
 
 fn timeout(text: &str) -> Result<Duration, Failure> {

@@ -16,6 +16,8 @@ pub struct Surroundings {
     pub url: Option<String>,
     /// `KAPACITOR_UNSAFE_SSL`.
     pub unsafe_ssl: Option<String>,
+    /// `KAPACITOR_CA_FILE`.
+    pub ca_file: Option<String>,
     /// The name of the user; empty when it is not known.
     pub user: String,
     /// `None` if it cannot be read.
@@ -41,6 +43,7 @@ impl Surroundings {
         Self {
             url: variable("KAPACITOR_URL"),
             unsafe_ssl: variable("KAPACITOR_UNSAFE_SSL"),
+            ca_file: variable("KAPACITOR_CA_FILE"),
             user: variable("USER").or_else(|| variable("LOGNAME")).or_else(user_name).unwrap_or_default(),
             stdin: stdin().as_fd().try_clone_to_owned().ok().map(|input| Arc::new(input.into())),
             colored_output: colors && stdout().is_terminal(),

@@ -238,7 +238,7 @@ fn completion() {
     let topics = r#"{"topics": [{"id": "main:cpu:alert2"}, {"id": "system"}]}"#;
     for (line, answer, expected) in [
         ("kapacitor sh", "", "show\nshow-template\nshow-topic-handler\nshow-topic\n"),
-        ("kapacitor -", "", "-url\n-skipVerify\n"),
+        ("kapacitor -", "", "-url\n-skipVerify\n-caFile\n"),
         ("kapacitor -url ", "", ""),
         ("kapacitor -url $URL help en", "", "enable\n"),
         ("kapacitor define cpu -t", "", "-tick\n-type\n-template\n"),

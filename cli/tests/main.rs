@@ -1,5 +1,6 @@
 //! The integration tests of this package, in one binary.
 
+mod ca_file;
 mod interrupt;
 mod kapacitor;
 mod kapacitorctl;

@@ -195,6 +195,16 @@ pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
 
 pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
     let (http, auth) = (&config.http, &config.auth);
+    let oidc = api::OidcSettings {
+        issuer: auth.oidc_issuer.clone(),
+        client_id: auth.oidc_client_id.clone(),
+        client_secret: auth.oidc_client_secret.clone(),
+        redirect_url: auth.oidc_redirect_url.clone(),
+        scopes: auth.oidc_scopes.clone(),
+        user_claim: auth.oidc_user_claim.clone(),
+        groups_claim: auth.oidc_groups_claim.clone(),
+        ca: auth.oidc_ca.clone(),
+    };
     let settings = api::AuthSettings {
         required: http.auth_enabled,
         users: http.auth_enabled || auth.enabled,
@@ -204,7 +214,25 @@ pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
         admin_password: auth.admin_password.clone(),
         pprof_is_open: http.pprof_enabled,
         enterprise: enterprise(auth)?,
+        proxy: api::TrustedProxy::new(
+            &auth.proxy_addresses,
+            &auth.proxy_user_header,
+            &auth.proxy_groups_header,
+        )?,
+        oidc: api::Oidc::new(oidc)?.map(Arc::new),
+        groups: api::Groups::new(&auth.groups)?,
     };
+    if settings.proxy.is_some() || settings.oidc.is_some() {
+        if !http.auth_enabled {
+            return Err("single sign-on needs [http] auth-enabled = true; without it, nobody has to log in"
+                .to_owned());
+        }
+        if auth.groups.is_empty() {
+            return Err(
+                "single sign-on needs [auth.groups], which gives its users their permissions".to_owned()
+            );
+        }
+    }
     Ok(settings)
 }
 

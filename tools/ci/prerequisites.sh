@@ -2,8 +2,8 @@
 # Installs what the build needs beside a Rust toolchain: a C++ compiler for RocksDB, and libclang, which
 # reads its header. The tests also need nft, with which they cut members off from each other, InfluxDB,
 # Python for agents of user-defined functions, receivers of alerts (mail, Kafka, MQTT, SNMP), amtool,
-# collectd and Prometheus, which send points, and debootstrap for machines to install packages on. Where
-# these cannot be installed, the tests that need them are skipped.
+# collectd and Prometheus, which send points, Node.js for an OpenID provider, and debootstrap for machines
+# to install packages on. Where these cannot be installed, the tests that need them are skipped.
 #
 # usage: prerequisites.sh                  for a build
 #        prerequisites.sh lint             also for the linters (tool.py pins their versions)
@@ -100,6 +100,8 @@ if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     [ -x /usr/sbin/collectd ] || wanted="$wanted collectd-core"
     command -v chromium >/dev/null 2>&1 || wanted="$wanted chromium"
     command -v chromedriver >/dev/null 2>&1 || wanted="$wanted chromium-driver"
+    command -v node >/dev/null 2>&1 || wanted="$wanted nodejs"
+    command -v npm >/dev/null 2>&1 || wanted="$wanted npm"
     command -v prometheus >/dev/null 2>&1 || wanted="$wanted prometheus"
 fi
 if [ "$mode" = test-all ]; then
@@ -123,14 +125,27 @@ install_python_packages() {
         echo "Tests that need the Python packages python-hcl2, grpcio, opentelemetry-exporter-otlp-proto-grpc, schemathesis and pygls are skipped." >&2
 }
 
+# Installs the OpenID provider of node/tests/console/login.rs. Version 9 needs a newer Node.js than Debian has.
+install_oidc_provider() {
+    version=8.8.1
+    folder="$HOME/.cache/farad/oidc-provider-$version"
+    [ -f "$folder/node_modules/oidc-provider/package.json" ] ||
+        npm install --silent --ignore-scripts --no-audit --no-fund --prefix "$folder" "oidc-provider@$version" ||
+        echo "Tests that need npm's oidc-provider are skipped." >&2
+}
+
 # Ends the script when all packages of the system are there.
 finish() {
     tool="$(dirname "$0")/tool.py"
     case "$mode" in
         lint) python3 -B "$tool" --install ruff mypy biome >/dev/null ;;
-        test) install_python_packages ;;
+        test)
+            install_python_packages
+            install_oidc_provider
+            ;;
         test-all)
             install_python_packages
+            install_oidc_provider
             for name in etcd kubernetes-client kubernetes-helm kubernetes-server moto terraform terraform-provider-aws; do
                 python3 -B "$tool" --install "$name" >/dev/null || echo "Tests that need $name are skipped." >&2
             done

@@ -1,19 +1,20 @@
 //! Completion for `kapacitor`: commands and options from their descriptions, IDs from the server.
 
 use super::{COMMANDS, Command, DEFAULT_URL, MAIN_FLAGS, find, flux};
-use crate::client::{BASE, Client, ClientError, FLUX_TASKS, topic_handlers_path};
+use crate::client::{BASE, Client, ClientError, FLUX_TASKS, tls, topic_handlers_path};
 use crate::complete::{Line, awaited};
 use crate::flags::Flag;
+use crate::surroundings::Surroundings;
 use std::io::{self, Write};
 use std::time::Duration;
 
 /// A user who presses Tab does not wait for a server that is away.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Prints what the line may go on with. `url` and `skip_verify` are those of the environment.
+/// Prints what the line may go on with. `skip_verify` comes from the environment.
 pub(super) fn complete(
     line: &str,
-    url: Option<&str>,
+    surroundings: &Surroundings,
     skip_verify: bool,
     out: &mut dyn Write,
 ) -> io::Result<()> {
@@ -39,8 +40,12 @@ pub(super) fn complete(
         (None, ..) if described == "command" => return line.offer(out, names()),
         (None, ..) => described,
     };
-    let url = Some(line.main.text("url")).filter(|url| !url.is_empty()).or(url).unwrap_or(DEFAULT_URL);
-    let client = Client::with_limit(url, skip_verify || line.main.on("skipVerify"), ANSWER_TIMEOUT);
+    let url = Some(line.main.text("url")).filter(|url| !url.is_empty()).or(surroundings.url.as_deref());
+    let client = Client::with_limit(
+        url.unwrap_or(DEFAULT_URL),
+        &tls(&line.main, surroundings, skip_verify),
+        ANSWER_TIMEOUT,
+    );
     let ids = client.and_then(|client| match topic(command, args) {
         Some(topic) => {
             let handlers = client.topic_handlers(&topic_handlers_path(topic), "")?;

@@ -11,7 +11,7 @@ const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "normal, or admin
 const PERMISSIONS: Flag = Flag {
     name: "permissions",
     kind: Kind::Text,
-    doc: "Comma-separated permissions of a normal user: write_points, read_api, api, config_api, all or none.",
+    doc: "Comma-separated permissions of a normal user: write_points, write_alerts, read_api, on_call, api, config_api, all or none.",
 };
 const PASSWORD_FILE: Flag = Flag {
     name: "password-file",

@@ -29,6 +29,7 @@ pub fn surroundings() -> Surroundings {
     Surroundings {
         url: None,
         unsafe_ssl: None,
+        ca_file: None,
         user: "tester".to_owned(),
         stdin: None,
         colored_output: false,

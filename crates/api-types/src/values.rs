@@ -86,7 +86,7 @@ words! {
     HoldReason "lowercase" { Acknowledged Inhibited Silenced Stopped }
     Withheld "kebab-case" { Held Rejoining QueueFull Due }
     UserKind "lowercase" { Normal Admin }
-    Permission "snake_case" { None Api ConfigApi WritePoints ReadApi All }
+    Permission "snake_case" { None Api ConfigApi WritePoints ReadApi OnCall WriteAlerts All }
     ServerLogLevel "UPPERCASE" { Debug Info Error }
     ScriptFormat "lowercase" { Formatted Raw }
     DotView "lowercase" { Attributes Labels }

@@ -2,12 +2,18 @@
 
 pub mod credentials;
 mod enterprise;
+pub mod groups;
+pub mod oidc;
 mod passwords;
 pub mod permissions;
+mod proxy;
 pub mod token;
 
 pub use enterprise::Enterprise;
+pub use groups::Groups;
+pub use oidc::{Oidc, OidcSettings};
 pub use passwords::{PASSWORD_BYTES_MAX, Passwords};
+pub use proxy::TrustedProxy;
 
 use crate::json::compact;
 use crate::reply::{Content, Reply};
@@ -37,6 +43,10 @@ pub struct AuthSettings {
     pub pprof_is_open: bool,
     /// Its users take the place of this server's own.
     pub enterprise: Option<Arc<Enterprise>>,
+    pub proxy: Option<TrustedProxy>,
+    pub oidc: Option<Arc<Oidc>>,
+    /// The permissions of the users of `proxy` and `oidc`.
+    pub groups: Groups,
 }
 
 /// The client of a request, and its user once he is known. Clones share him.

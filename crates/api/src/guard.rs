@@ -1,5 +1,6 @@
 //! Checks requests to the API: credentials, permissions, and a line in the log for each change.
 
+pub mod cookies;
 mod session;
 
 pub use session::Session;
@@ -15,9 +16,11 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use catalog::{Permission, User};
+use engine::clock::wall;
 use engine::{SUBSCRIBER, TaskError};
 use http::request::Parts;
 use http::{Method, StatusCode};
+use model::Time;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +35,13 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Interval at which the user of an answer that goes on is checked again.
 const REVOKED_CHECK: Duration = Duration::from_secs(1);
+
+/// Marks the request of a single sign-on user. This server cannot see a change to their account, so a streaming
+/// response ends at the latest when a session would.
+#[derive(Clone, Copy)]
+struct SignedOn {
+    at: Time,
+}
 
 /// Lets a request through to its route when its user may make it.
 pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Next) -> Response {
@@ -51,6 +61,7 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     let is_silent = permissions::resource(path) == permissions::WRITE || pages::is_typing(path);
     let place = (!is_silent).then(|| (parts.method.clone(), path.to_owned()));
     let (client, session) = (client.address(), parts.extensions.get::<Session>().cloned());
+    let signed_on = parts.extensions.get::<SignedOn>().copied();
     let mut response = next.run(Request::from_parts(parts, body)).await;
     let (Some(user), Some((method, path))) = (user, place) else { return response };
     let Some(reply) = response.extensions_mut().get_mut::<Reply>() else { return response };
@@ -61,7 +72,7 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     if reply.stream.is_some() {
         reply.end_stream_after(async move {
             let is_over = || session.as_ref().is_some_and(|session| session.is_ended(&server));
-            while !is_over() && is_still_allowed(&server, &user, &method, &path).await {
+            while !is_over() && is_still_allowed(&server, &user, signed_on, &method, &path).await {
                 tokio::time::sleep(REVOKED_CHECK).await;
             }
         });
@@ -70,7 +81,16 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
 }
 
 /// False once the user is gone, has another password or has lost the permission.
-async fn is_still_allowed(server: &Server, user: &User, method: &Method, path: &str) -> bool {
+async fn is_still_allowed(
+    server: &Server,
+    user: &User,
+    signed_on: Option<SignedOn>,
+    method: &Method,
+    path: &str,
+) -> bool {
+    if let Some(SignedOn { at }) = signed_on {
+        return wall() < at + session::AGE_MAX;
+    }
     // Without an answer nothing is known to have changed.
     let Ok(now) = known(server, &user.name).await else { return true };
     now.is_some_and(|now| now.hash == user.hash && permissions::check(&now, method, path).is_ok())
@@ -82,8 +102,16 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     if is_page && pages::is_open_page(parts.uri.path()) {
         return Ok(None);
     }
+    if let Some(user) = proxy_user(server, parts)? {
+        parts.extensions.insert(SignedOn { at: wall() });
+        let method = if is_page { &Method::GET } else { &parts.method };
+        return permit(client, Arc::new(user), method, parts.uri.path()).map(Some);
+    }
     if is_page && let Some(session) = Session::of(server, parts).await? {
         let user = session.user.clone();
+        if session.is_external() {
+            parts.extensions.insert(SignedOn { at: session.begun });
+        }
         parts.extensions.insert(session);
         return permit(client, user, &Method::GET, parts.uri.path()).map(Some);
     }
@@ -101,7 +129,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     let user = match credentials {
         Credentials::Password { name, password } => login(server, &name, &password, client.address()).await?,
         Credentials::Bearer(token) => {
-            let now = engine::clock::wall() / 1_000_000_000;
+            let now = wall() / 1_000_000_000;
             let name = token::user_of(&token, &server.settings.auth.shared_secret, now)
                 .map_err(|error| unauthorized(&error))?;
             known(server, &name).await?.ok_or_else(|| unauthorized("no user exists"))?
@@ -116,6 +144,16 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
         enterprise.check_database(&user, parts).await?;
     }
     Ok(Some(user))
+}
+
+/// The user that a trusted proxy names. Its header from any other address is an error.
+pub fn proxy_user(server: &Server, parts: &Parts) -> Result<Option<User>, Reply> {
+    let auth = &server.settings.auth;
+    let (Some(proxy), Some(client)) = (&auth.proxy, parts.extensions.get::<Client>()) else {
+        return Ok(None);
+    };
+    let user = proxy.user(&parts.headers, client.address(), &auth.groups);
+    user.map_err(|error| refusal(StatusCode::FORBIDDEN, &error))
 }
 
 /// True if the user of a page may make a call of the API. Without users, everybody may.
@@ -157,9 +195,13 @@ pub async fn login(server: &Server, name: &str, password: &str, client: IpAddr) 
     }
 }
 
+async fn know_users(server: &Server) -> Result<(), Reply> {
+    server.engine.know_users().await.map_err(|error| unavailable(&error.to_string()))
+}
+
 /// The user of this name, the same on all members. A member that does not know the users of its cluster yet says so.
 async fn known(server: &Server, name: &str) -> Result<Option<Arc<User>>, Reply> {
-    server.engine.know_users().await.map_err(|error| unavailable(&error.to_string()))?;
+    know_users(server).await?;
     if let Some(enterprise) = &server.settings.auth.enterprise {
         return enterprise.user(name).await;
     }
@@ -188,7 +230,9 @@ fn subscriber(server: &Server, parts: &Parts, token: &str) -> Result<Arc<User>, 
 fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Result<Arc<User>, Reply> {
     client.set_user(user.clone());
     let checked = permissions::check(&user, method, path).map_err(|error| match pages::is_page(path) {
-        true => format!("{} may not use the console: this needs the permission read_api", user.name),
+        true => {
+            format!("{} may not use the console: this needs the permission read_api or on_call", user.name)
+        }
         false => error,
     });
     checked.map(|()| user).map_err(|error| refusal(StatusCode::FORBIDDEN, &error))
@@ -197,7 +241,7 @@ fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Resu
 /// Makes the first administrator, when there is none and the configuration has a password.
 pub async fn make_first_admin(server: Arc<Server>) {
     let settings = &server.settings.auth;
-    if settings.enterprise.is_some() {
+    if settings.enterprise.is_some() || settings.admin_password.is_empty() && settings.groups.has_admin() {
         return;
     }
     loop {

@@ -40,7 +40,7 @@ mod tests;
 mod tls;
 mod var_json;
 
-pub use auth::{AuthSettings, Enterprise};
+pub use auth::{AuthSettings, Enterprise, Groups, Oidc, OidcSettings, TrustedProxy};
 pub use clients::ClientLimits;
 pub use cpu_profile::{CpuProfile, CpuProfileError};
 pub use listen::{Listener, bind};

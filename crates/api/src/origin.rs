@@ -7,6 +7,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 use std::net::IpAddr;
 
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
 /// Types of bodies that a browser sends to another origin without a CORS preflight.
 const UNASKED: [&str; 3] = ["application/x-www-form-urlencoded", "multipart/form-data", "text/plain"];
@@ -64,6 +65,14 @@ impl Origins {
 /// enough where a session is needed: its cookie belongs to the name, so a name that leads here for an attack has none.
 pub fn is_same(headers: &HeaderMap) -> bool {
     headers.get(ORIGIN).is_some_and(|origin| matches!(own_host(origin, headers), Ok(Some(_))))
+}
+
+/// Whether the browser uses HTTPS, to this server or to a proxy in front of it.
+pub fn is_secure(has_tls: bool, headers: &HeaderMap) -> bool {
+    has_tls
+        || headers
+            .get(X_FORWARDED_PROTO)
+            .is_some_and(|scheme| scheme.as_bytes().eq_ignore_ascii_case(b"https"))
 }
 
 struct Unreadable;

@@ -1,9 +1,11 @@
 //! Tells console paths from API paths, and turns errors into console pages.
 
+use crate::auth::oidc::CALLBACK;
 use crate::reply::{Content, Reply};
+use console::login::Login;
 use console::{Frame, Place};
 use http::request::Parts;
-use http::{HeaderName, Method, StatusCode};
+use http::{Method, StatusCode};
 
 /// Checks a script while somebody types.
 pub const CHECK: &str = "/console/check";
@@ -13,9 +15,6 @@ pub const COMPLETE: &str = "/console/complete";
 
 pub const LOGIN: &str = "/console/login";
 pub const LOGOUT: &str = "/console/logout";
-
-/// Browsers say with it whether a link of another site led here.
-const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// True for requests that the editor makes while somebody types. They change nothing.
 pub fn is_typing(path: &str) -> bool {
@@ -28,19 +27,25 @@ pub fn is_page(path: &str) -> bool {
 
 /// Pages for people who are not logged in, and the files that these need.
 pub fn is_open_page(path: &str) -> bool {
-    ["/", LOGIN, LOGOUT].contains(&path) || path.starts_with("/console/assets/")
+    ["/", LOGIN, LOGOUT, "/console/login/sso", CALLBACK].contains(&path)
+        || path.starts_with("/console/assets/")
+}
+
+/// `address` if it is a console page, or else the first page: a login must not redirect to another site.
+pub fn own_page(address: &str) -> &str {
+    let below = address.strip_prefix(console::url::ROOT);
+    if below.is_some_and(|below| below.starts_with(['/', '?'])) { address } else { console::url::ROOT }
+}
+
+pub fn login(status: StatusCode, login: &Login<'_>) -> Reply {
+    let frame = Frame { title: "Log in", place: Place::Other, user: None, is_live: false };
+    Reply::new(status, Content::Page, console::page(&frame, &console::login::form(login)))
 }
 
 /// Leads somebody without a session to the login, and then back. A form is answered with a page that says how
 /// to send it again.
 pub fn log_in_first(parts: &Parts) -> Reply {
     let address = parts.uri.path_and_query().map_or("", |address| address.as_str());
-    let came_from = parts.headers.get(FETCH_SITE).map(|site| site.as_bytes());
-    if parts.method == Method::GET && came_from.is_some_and(|site| site == b"cross-site") {
-        // The browser keeps the cookie back when a link in a mail or a chat leads here. It sends it when this page loads itself.
-        let page = "<!DOCTYPE html><meta http-equiv=\"refresh\" content=\"0\"><title>Farad</title>";
-        return Reply::new(StatusCode::OK, Content::Page, page);
-    }
     if parts.method == Method::POST && !is_typing(parts.uri.path()) {
         let frame = Frame { title: "Logged out", place: Place::Other, user: None, is_live: false };
         // With 401, the browser would ask for a password by itself.

@@ -28,6 +28,7 @@ mod routing;
 mod service_tests;
 mod sideload;
 mod silences;
+mod sso;
 mod storage;
 mod subscriptions;
 mod tables;
@@ -206,6 +207,8 @@ static CONSOLE_ROUTES: &[Route] = &[
     route!(GET "/console" console::show),
     route!(GET "/console/" console::show),
     route!(POST "/console/" console::act),
+    route!(GET "/console/login/sso" sso::start),
+    route!(GET "/console/login/callback" sso::finish),
 ];
 
 /// The routes of the port of `[opentsdb]`. Whoever may write there must not reach the API.

@@ -28,6 +28,17 @@ pub enum Permission {
     WritePoints,
     /// What [`Permission::Api`] allows, as far as it changes nothing.
     ReadApi,
+    /// What [`Permission::ReadApi`] allows, and acknowledging, resolving and silencing alerts.
+    OnCall,
+    /// Posting alerts, as Prometheus does.
+    WriteAlerts,
+}
+
+impl Permission {
+    /// Whether members of cluster version 2 cannot decode it.
+    pub fn needs_version_3(self) -> bool {
+        matches!(self, Permission::OnCall | Permission::WriteAlerts)
+    }
 }
 
 /// Changes of a user. `None` leaves a value as it is.

@@ -11,8 +11,9 @@ const PREFIX: &str = "KAPACITOR";
 
 /// Variables with the prefix that are not configuration: the client's, the launcher's, the
 /// container image's.
-const FOREIGN: [&str; 7] = [
+const FOREIGN: [&str; 8] = [
     "KAPACITOR_URL",
+    "KAPACITOR_CA_FILE",
     "KAPACITOR_UNSAFE_SSL",
     "KAPACITOR_CONFIG_PATH",
     "KAPACITOR_OPTS",

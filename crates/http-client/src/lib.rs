@@ -1,6 +1,7 @@
 //! HTTP clients for everything that Farad calls: certificates, proxies, and what failed calls say.
 
 mod blocked;
+mod listed;
 mod tls;
 
 pub use blocked::{block, send};

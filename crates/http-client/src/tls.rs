@@ -1,14 +1,12 @@
 //! The `ssl-*` settings of the configuration, as rustls takes them.
 
+use crate::listed;
+use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme,
-};
+use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::Verifier;
 use std::sync::Arc;
 
@@ -65,6 +63,9 @@ impl Tls {
         if self.ca.is_empty() {
             let Ok(system) = Verifier::new(provider) else { return Ok(None) };
             check.authorities = Some(Arc::new(system));
+            // The system's verifier reads this file too, and ignores it if it is unusable.
+            let named = std::env::var("SSL_CERT_FILE").ok();
+            check.listed = named.and_then(|path| certificates(&path).ok()).unwrap_or_default();
         } else {
             check.listed = certificates(&self.ca)?;
             let mut roots = RootCertStore::empty();
@@ -99,8 +100,7 @@ fn read(path: &str) -> Result<Vec<u8>, String> {
 struct CertificateCheck {
     /// `None` accepts any certificate.
     authorities: Option<Arc<dyn ServerCertVerifier>>,
-    /// Certificates that are trusted by themselves, too. `openssl req -x509` makes such certificates for servers and marks
-    /// them as authorities, which webpki does not take from a server.
+    /// The certificates of the CA file, which a server may also present as its own.
     listed: Vec<CertificateDer<'static>>,
     /// The name that the certificate must have in place of the host.
     name: Option<ServerName<'static>>,
@@ -118,17 +118,11 @@ impl ServerCertVerifier for CertificateCheck {
     ) -> Result<ServerCertVerified, Error> {
         let Some(authorities) = &self.authorities else { return Ok(ServerCertVerified::assertion()) };
         let name = self.name.as_ref().unwrap_or(name);
-        let verified = authorities.verify_server_cert(cert, intermediates, name, ocsp, now);
-        match &verified {
-            // webpki has checked the time before it says this.
-            Err(Error::InvalidCertificate(CertificateError::Other(OtherError(why))))
-                if matches!(why.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
-                    && self.listed.contains(cert) =>
-            {
-                verify_server_name(&ParsedCertificate::try_from(cert)?, name)?;
-                Ok(ServerCertVerified::assertion())
+        match authorities.verify_server_cert(cert, intermediates, name, ocsp, now) {
+            Err(error) if self.listed.contains(cert) => {
+                listed::verify(cert, name, error).map(|()| ServerCertVerified::assertion())
             }
-            _ => verified,
+            verified => verified,
         }
     }
 

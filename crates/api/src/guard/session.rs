@@ -1,7 +1,9 @@
 //! Sessions of the console. A cookie names the user, signed with a key that all members have. The server only keeps which
 //! sessions have ended before their time. A new password ends all sessions of its user.
+//! The cookie of an OpenID Connect user also has their groups, since no member stores them.
 
-use super::known;
+use super::{cookies, know_users, known};
+use crate::auth::oidc::Identity;
 use crate::reply::Reply;
 use crate::state::Server;
 use base64::Engine;
@@ -9,7 +11,6 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use catalog::User;
 use engine::TaskError;
 use engine::clock::wall;
-use http::header::COOKIE;
 use http::request::Parts;
 use model::Time;
 use ring::hmac;
@@ -23,7 +24,7 @@ const SECOND: Time = 1_000_000_000;
 const IDLE_MAX: Time = 3600 * SECOND;
 
 /// Time that it lasts at all.
-const AGE_MAX: Time = 12 * 3600 * SECOND;
+pub const AGE_MAX: Time = 12 * 3600 * SECOND;
 
 /// Time after which a page gets a new cookie.
 const RENEWAL: Time = 300 * SECOND;
@@ -31,40 +32,88 @@ const RENEWAL: Time = 300 * SECOND;
 #[derive(Clone)]
 pub struct Session {
     pub user: Arc<User>,
+    /// Set for a user of the OpenID provider, who is unrelated to a stored user of the same name.
+    external: Option<External>,
     /// Tells it apart from the other sessions of the user.
-    begun: Time,
+    pub(super) begun: Time,
     until: Time,
+}
+
+#[derive(Clone)]
+struct External {
+    issuer: String,
+    groups: Vec<String>,
 }
 
 impl Session {
     pub fn begin(user: Arc<User>) -> Session {
         let now = wall();
-        Session { user, begun: now, until: now + IDLE_MAX }
+        Session { user, external: None, begun: now, until: now + IDLE_MAX }
+    }
+
+    /// A session of a user of the OpenID provider, with the permissions that their groups have in the configuration.
+    pub fn begin_external(server: &Server, Identity { name, groups }: Identity) -> Session {
+        let auth = &server.settings.auth;
+        let user = Arc::new(auth.groups.user(&name, &groups));
+        let issuer = auth.oidc.as_ref().map(|oidc| oidc.issuer().to_owned()).unwrap_or_default();
+        let external = Some(External { issuer, groups: auth.groups.relevant(groups) });
+        Session { external, ..Session::begin(user) }
+    }
+
+    pub(super) fn is_external(&self) -> bool {
+        self.external.is_some()
     }
 
     /// The session of a request, if it has a valid one.
     pub async fn of(server: &Server, parts: &Parts) -> Result<Option<Session>, Reply> {
-        let (Some(key), Some(token)) = (server.engine.session_key(), token(parts)) else { return Ok(None) };
-        let Some(name) = name(token) else { return Ok(None) };
-        let user = known(server, &name).await?;
-        let session = user.and_then(|user| Session::read(token, &key, wall(), user));
+        let token = cookies::get(parts, NAME);
+        let (Some(key), Some(token)) = (server.engine.session_key(), token) else { return Ok(None) };
+        let Some((name, groups)) = claimed(token) else { return Ok(None) };
+        let unverified = match groups {
+            Some(groups) => {
+                know_users(server).await?;
+                Some(Session::begin_external(server, Identity { name, groups }))
+            }
+            None => known(server, &name).await?.map(Session::begin),
+        };
+        let session = unverified.and_then(|session| session.verified(token, &key, wall()));
         Ok(session.filter(|session| !session.is_ended(server)))
     }
 
-    fn read(token: &str, key: &hmac::Key, now: Time, user: Arc<User>) -> Option<Session> {
+    /// This session with the times of `token`, if that is signed for its user and has not expired.
+    fn verified(self, token: &str, key: &hmac::Key, now: Time) -> Option<Session> {
         let (text, tag) = token.rsplit_once('.')?;
         let mut times = text.split('.').map(str::parse);
         let (begun, until) = (times.next()?.ok()?, times.next()?.ok()?);
         let tag = BASE64_URL_SAFE_NO_PAD.decode(tag).ok()?;
-        hmac::verify(key, signed(text, &user).as_bytes(), &tag).ok()?;
-        (now < until).then_some(Session { user, begun, until })
+        hmac::verify(key, self.signed(text).as_bytes(), &tag).ok()?;
+        (now < until).then_some(Session { begun, until, ..self })
     }
 
+    /// `BEGUN.UNTIL.NAME.TAG`, with `.GROUPS` before the tag for an external user.
     fn token(&self, key: &hmac::Key) -> String {
-        let text =
+        let mut text =
             format!("{}.{}.{}", self.begun, self.until, BASE64_URL_SAFE_NO_PAD.encode(&*self.user.name));
-        let tag = hmac::sign(key, signed(&text, &self.user).as_bytes());
+        if let Some(External { groups, .. }) = &self.external {
+            text.push('.');
+            BASE64_URL_SAFE_NO_PAD.encode_string(serde_json::json!(groups).to_string(), &mut text);
+        }
+        let tag = hmac::sign(key, self.signed(&text).as_bytes());
         format!("{text}.{}", BASE64_URL_SAFE_NO_PAD.encode(tag))
+    }
+
+    /// The password hash or the issuer is signed but not sent, so that changing it ends the session.
+    fn signed(&self, text: &str) -> String {
+        match &self.external {
+            Some(External { issuer, .. }) => format!("{text}\0{issuer}"),
+            None => format!("{text}.{}", self.user.hash),
+        }
+    }
+
+    /// The cookie after a login. The first login in a cluster creates the key, which needs quorum.
+    pub async fn first_cookie(&self, server: &Server, is_secure: bool) -> Result<String, TaskError> {
+        server.engine.make_subscription_key().await?;
+        Ok(self.cookie(server, is_secure).unwrap_or_default())
     }
 
     /// The header that gives the browser the session. `None` while there is no key.
@@ -94,27 +143,18 @@ impl Session {
     }
 }
 
-fn token(parts: &Parts) -> Option<&str> {
-    let cookies = parts.headers.get_all(COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
-    let mut cookies =
-        cookies.flat_map(|cookies| cookies.split(';')).filter_map(|one| one.trim().split_once('='));
-    cookies.find(|(name, _)| *name == NAME).map(|(_, token)| token)
-}
-
-/// The user that a token names, whoever has made it.
-fn name(token: &str) -> Option<String> {
-    let name = token.split('.').nth(2)?;
-    String::from_utf8(BASE64_URL_SAFE_NO_PAD.decode(name).ok()?).ok()
-}
-
-/// The hash of the password is signed with the text, and not sent.
-fn signed(text: &str, user: &User) -> String {
-    format!("{text}.{}", user.hash)
+/// The user and the groups that a token names, whoever has made it.
+fn claimed(token: &str) -> Option<(String, Option<Vec<String>>)> {
+    let decode = |part: &str| String::from_utf8(BASE64_URL_SAFE_NO_PAD.decode(part).ok()?).ok();
+    match token.split('.').collect::<Vec<_>>()[..] {
+        [_, _, name, _] => Some((decode(name)?, None)),
+        [_, _, name, groups, _] => Some((decode(name)?, Some(serde_json::from_str(&decode(groups)?).ok()?))),
+        _ => None,
+    }
 }
 
 fn cookie(token: &str, is_secure: bool) -> String {
-    let secure = if is_secure { "; Secure" } else { "" };
-    format!("{NAME}={token}; Path=/console; HttpOnly; SameSite=Strict{secure}")
+    cookies::set(NAME, token, console::url::ROOT, is_secure)
 }
 
 #[cfg(test)]
@@ -128,10 +168,10 @@ mod tests {
     #[test]
     fn a_session_ends_with_its_time_its_user_and_the_password() {
         let key = |text: &str| hmac::Key::new(hmac::HMAC_SHA256, text.as_bytes());
-        let token = Session { user: user("a"), begun: 100, until: 200 }.token(&key("k"));
+        let token = Session { user: user("a"), external: None, begun: 100, until: 200 }.token(&key("k"));
         let read = |token: &str, secret: &str, now, hash: Option<&str>| {
-            assert_eq!(name(token).as_deref(), Some("ann.ö"));
-            hash.and_then(|hash| Session::read(token, &key(secret), now, user(hash))).is_some()
+            assert_eq!(claimed(token), Some(("ann.ö".to_owned(), None)));
+            hash.and_then(|hash| Session::begin(user(hash)).verified(token, &key(secret), now)).is_some()
         };
         assert!(read(&token, "k", 199, Some("a")));
         for (secret, now, hash) in
@@ -142,7 +182,7 @@ mod tests {
         let longer = token.replacen("200", "900", 1);
         assert!(!read(&longer, "k", 199, Some("a")), "the time is signed");
         for token in ["", ".", "..", "1.2.3.4", "a.b.c.d"] {
-            assert!(Session::read(token, &key("k"), 1, user("a")).is_none(), "{token}");
+            assert!(Session::begin(user("a")).verified(token, &key("k"), 1).is_none(), "{token}");
         }
     }
 }

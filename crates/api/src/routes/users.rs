@@ -3,6 +3,7 @@
 use super::recordings::read;
 use super::tasks::failed;
 use crate::auth::PASSWORD_BYTES_MAX;
+use crate::auth::permissions::{ALL, NAMES, parse};
 use crate::call::{Call, named};
 use crate::go_json::member;
 use crate::json::{link, strings};
@@ -21,17 +22,6 @@ const PREFIX: &str = "/kapacitor/v1/users/";
 
 /// The fields of lists.
 const FIELDS: &str = "link name permissions type";
-
-/// The names of permissions.
-const PERMISSIONS: [(&str, Permission); 4] = [
-    ("api", Permission::Api),
-    ("config_api", Permission::ConfigApi),
-    ("write_points", Permission::WritePoints),
-    ("read_api", Permission::ReadApi),
-];
-
-/// Together these three are called `all`.
-const ALL: [Permission; 3] = [Permission::Api, Permission::ConfigApi, Permission::WritePoints];
 
 const NAME_BYTES_MAX: usize = 256;
 
@@ -64,7 +54,7 @@ fn shown(call: &Call, name: &str) -> Result<Reply, Reply> {
 
 fn view(user: &User) -> api_types::User {
     let has = |permission| user.permissions.contains(permission);
-    let names = PERMISSIONS.iter().filter(|(_, permission)| user.permissions.contains(permission));
+    let names = NAMES.iter().filter(|(_, permission)| user.permissions.contains(permission));
     api_types::User {
         link: link("self", &format!("{BASE}/users/{}", user.name)),
         name: user.name.to_string(),
@@ -172,20 +162,6 @@ fn permissions(body: &Value) -> Result<Option<BTreeSet<Permission>>, Reply> {
         Some(Value::Array(names)) => names,
         Some(_) => return Err(Reply::bad_request("permissions must be a list, such as [\"api\"]")),
     };
-    let mut permissions = BTreeSet::new();
-    for name in names {
-        let name = name.as_str().unwrap_or_default();
-        match PERMISSIONS.iter().find(|(known, _)| *known == name) {
-            Some((_, permission)) => drop(permissions.insert(*permission)),
-            None if name == "all" => permissions.extend(ALL),
-            None if name == "none" => {}
-            None => {
-                let known = r#""none", "api", "config_api", "write_points", "read_api" and "all""#;
-                let name = tick::quote(name);
-                let text = format!("invalid permissions: unknown permission {name}; there are {known}");
-                return Err(Reply::bad_request(&text));
-            }
-        }
-    }
-    Ok(Some(permissions))
+    let permissions = parse(names.iter().map(|name| name.as_str().unwrap_or_default()));
+    permissions.map(Some).map_err(|error| Reply::bad_request(&format!("invalid permissions: {error}")))
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use test_support::{LIMIT, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-fn guarded(settings: Settings) -> Settings {
+pub fn guarded(settings: Settings) -> Settings {
     let auth = AuthSettings {
         required: true,
         users: true,
@@ -17,7 +17,7 @@ fn guarded(settings: Settings) -> Settings {
         shared_secret: "shared".into(),
         admin_password: "secret".into(),
         pprof_is_open: true,
-        enterprise: None,
+        ..AuthSettings::default()
     };
     Settings { auth, ..settings }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{minutes, seconds};
+use super::{minutes, seconds, texts};
 use crate::setting::tables;
 use crate::size::Size;
 
@@ -47,6 +47,33 @@ tables! {
         meta_key "meta-key": String = "";
         /// Skips verification of the meta node's certificate. Insecure.
         meta_insecure_skip_verify "meta-insecure-skip-verify": bool = false;
+        /// Addresses or CIDR networks of the proxies that may send proxy-user-header.
+        proxy_addresses "proxy-addresses": Vec<String> = Vec::new(), own, commas;
+        /// Header in which an authenticating proxy names the user, such as X-Forwarded-User. Enables single
+        /// sign-on through that proxy.
+        proxy_user_header "proxy-user-header": String = "", own;
+        /// Header in which the proxy lists the user's groups, separated by commas.
+        proxy_groups_header "proxy-groups-header": String = "", own;
+        /// Issuer URL of an OpenID Connect provider. Enables single sign-on to the console.
+        oidc_issuer "oidc-issuer": String = "", own;
+        /// Client ID that is registered with the provider.
+        oidc_client_id "oidc-client-id": String = "", own;
+        /// Client secret; empty for a public client.
+        oidc_client_secret "oidc-client-secret": String = "", own, redacted;
+        /// Redirect URL that is registered with the provider, ending in /console/login/callback. If empty, it
+        /// is derived from the address that the browser uses.
+        oidc_redirect_url "oidc-redirect-url": String = "", own;
+        /// Scopes to request in addition to openid. Some providers send groups only for the scope "groups".
+        oidc_scopes "oidc-scopes": Vec<String> = texts(&["profile", "email"]), own, commas;
+        /// Claim with the user's name. If it is missing, email is used, and then sub.
+        oidc_user_claim "oidc-user-claim": String = "preferred_username", own, filled;
+        /// Claim with the user's groups. Dots select a nested claim, as in realm_access.roles.
+        oidc_groups_claim "oidc-groups-claim": String = "groups", own, filled;
+        /// Path of the CA certificates (PEM) of the provider. If empty, those of the system are used.
+        oidc_ca "oidc-ca": String = "", own;
+        /// Permissions of single sign-on users by group, such as sre = ["on_call"]. "admin" makes an
+        /// administrator. The group "*" matches every user.
+        groups "groups": BTreeMap<String, Vec<String>> = BTreeMap::new(), own;
     }
 
     /// The HTTP server: API and writes.

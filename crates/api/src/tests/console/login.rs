@@ -1,5 +1,7 @@
 //! Logins and permissions.
 
+mod sso;
+
 use super::send_form;
 use crate::tests::fixture::Fixture;
 use crate::tests::users;
@@ -10,8 +12,6 @@ async fn pages_need_a_login_and_the_permissions_of_the_api() {
     let server = users::start().await;
     let away = server.get("/console/tasks?q=a").await;
     assert_eq!(away.header("Location"), Some("/console/login?back=%2Fconsole%2Ftasks%3Fq%3Da"));
-    let linked = server.send("GET", "/console", &[("Sec-Fetch-Site", "cross-site")], b"").await;
-    assert!(linked.status == 200 && linked.text().contains("http-equiv=\"refresh\""), "{}", linked.text());
     assert_eq!(log_in(&server, "admin", "wrong").await, None);
     let admin = log_in(&server, "admin", "secret").await.expect("a session");
     let admin = [("Cookie", &*admin)];
@@ -80,4 +80,67 @@ async fn pages_need_a_login_and_the_permissions_of_the_api() {
         303,
         "a new password ends the session"
     );
+}
+
+/// The cookie of a new session, if the password is correct.
+pub async fn log_in(server: &Fixture, name: &str, password: &str) -> Option<String> {
+    let sent = [("name", name), ("password", password), ("back", "/console/tasks")];
+    let response = send_form(server, "/console/login", &[], &sent).await;
+    let cookie = response.header("Set-Cookie")?.to_owned();
+    assert!(cookie.contains("HttpOnly; SameSite=Lax"), "{cookie}");
+    assert_eq!(response.header("Location"), Some("/console/tasks"));
+    cookie.split(';').next().map(str::to_owned)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_login_keeps_the_name_but_not_the_password() {
+    let server = users::start().await;
+    let sent = [("name", "a\"nn"), ("password", "mistyped"), ("back", "/console/tasks")];
+    let response = send_form(&server, "/console/login", &[], &sent).await;
+    let page = response.text();
+    assert!(page.contains("value=\"a&quot;nn\"") && page.contains("value=\"/console/tasks\""), "{page}");
+    assert!(!page.contains("mistyped") && !page.contains("single sign-on"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_call_handles_the_alerts_that_write_alerts_posts() {
+    let server = users::start().await;
+    for permission in ["on_call", "write_alerts"] {
+        let user = json!({"name": permission, "password": "x", "permissions": [permission]});
+        let created = server.post("/kapacitor/v1/users?u=admin&p=secret", &user.to_string()).await;
+        assert!(
+            created.status == 200 && created.text().matches(permission).count() == 3,
+            "{}",
+            created.text()
+        );
+    }
+    let alerts = json!([{"labels": {"alertname": "Down"}}]);
+    let silence = json!({
+        "matchers": [{"name": "alertname", "value": "Down", "isRegex": false}],
+        "startsAt": "2020-01-01T00:00:00Z", "endsAt": "2100-01-01T00:00:00Z", "createdBy": "ann", "comment": "known",
+    });
+    let handler = json!({"id": "h", "kind": "exec", "options": {"prog": "true"}});
+    for (path, body, allowed) in [
+        ("/api/v2/alerts", alerts, "write_alerts"),
+        ("/api/v2/silences", silence, "on_call"),
+        ("/kapacitor/v1/alerts/topics/alertmanager/handlers", handler, ""),
+    ] {
+        for user in ["on_call", "write_alerts"] {
+            let response = server.post(&format!("{path}?u={user}&p=x"), &body.to_string()).await;
+            assert_eq!(
+                response.status,
+                if user == allowed { 200 } else { 403 },
+                "{user} {path}: {}",
+                response.text()
+            );
+        }
+    }
+    for (user, status) in [("on_call", 200), ("write_alerts", 403)] {
+        let cookie = log_in(&server, user, "x").await.expect("a session");
+        assert_eq!(
+            server.send("GET", "/console", &[("Cookie", &cookie)], b"").await.status,
+            status,
+            "{user}"
+        );
+    }
 }

@@ -1,0 +1,57 @@
+//! Requests to the provider, limited in time and size. Redirects are not followed, because requests carry secrets.
+
+use futures::future::BoxFuture;
+use http_client::{Tls, root_cause};
+use oauth2::url::Url;
+use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
+use reqwest::RequestBuilder;
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+
+pub struct Transport(reqwest::Client);
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot reach the provider: {0}")]
+pub struct Unreachable(String);
+
+impl Transport {
+    pub fn new(ca: &str) -> Result<Transport, String> {
+        http_client::client_without_redirects(&Tls { ca: ca.to_owned(), ..Tls::default() }).map(Transport)
+    }
+
+    pub async fn get<T: DeserializeOwned>(&self, url: &Url, bearer: Option<&str>) -> Result<T, String> {
+        let mut request = self.0.get(url.clone());
+        if let Some(token) = bearer {
+            request = request.bearer_auth(token);
+        }
+        let response = send(request).await.map_err(|error| error.to_string())?;
+        if !response.status().is_success() {
+            return Err(format!("the provider returned {} for {}", response.status(), url.path()));
+        }
+        serde_json::from_slice(response.body())
+            .map_err(|error| format!("the provider's response for {} is invalid: {error}", url.path()))
+    }
+}
+
+impl<'c> AsyncHttpClient<'c> for Transport {
+    type Error = Unreachable;
+    type Future = BoxFuture<'static, Result<HttpResponse, Unreachable>>;
+
+    fn call(&'c self, request: HttpRequest) -> Self::Future {
+        let (parts, body) = request.into_parts();
+        Box::pin(send(self.0.request(parts.method, parts.uri.to_string()).headers(parts.headers).body(body)))
+    }
+}
+
+async fn send(request: RequestBuilder) -> Result<HttpResponse, Unreachable> {
+    let received = http_client::send(request.timeout(TIMEOUT)).await;
+    let received = received.map_err(|error| Unreachable(root_cause(&error)))?;
+    let mut response = HttpResponse::default();
+    *response.status_mut() = received.status();
+    *response.headers_mut() = received.headers().clone();
+    *response.body_mut() = http_client::body(received, RESPONSE_BYTES_MAX).await.map_err(Unreachable)?;
+    Ok(response)
+}
