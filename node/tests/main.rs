@@ -11,6 +11,7 @@ mod migration;
 mod module_cycles;
 mod monitoring;
 mod moving;
+mod notification_links;
 mod notifications;
 mod overrides;
 mod prerequisites;

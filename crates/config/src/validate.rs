@@ -4,6 +4,7 @@
 mod addresses;
 mod discovery;
 mod handlers;
+mod notifications;
 mod secret;
 mod server;
 
@@ -23,6 +24,7 @@ pub(crate) fn validate(config: &Config) -> Findings {
     let mut checks = Checks::default();
     server::check(config, &mut checks);
     handlers::check(config, &mut checks);
+    notifications::check(config, &mut checks);
     discovery::check(config, &mut checks);
     let (in_disabled, errors) =
         checks.problems.into_iter().partition(|problem| is_disabled(config, &problem.key));

@@ -4,6 +4,7 @@
 //! owner of the outbox must read the reports.
 
 mod lane;
+mod probe;
 mod queue;
 mod runner;
 mod stats;
@@ -11,9 +12,9 @@ mod stats;
 pub(crate) use runner::sleep_until;
 pub use stats::LaneStats;
 
-use crate::{Handlers, Retry, Service, ServiceTest, Services, Unusable, service_test};
+use crate::{Handlers, Rendering, Retry, Service, ServiceTest, Services, Unusable, service_test};
 use alert::spec::Options;
-use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
+use alert::{AlertKey, Delivery, DeliveryId, DropReason, HandlerSpec};
 use arc_swap::ArcSwap;
 use lane::Lane;
 use model::{Name, Time};
@@ -136,6 +137,11 @@ impl Deliverer {
         lookup: impl Fn(&str, &str) -> Option<String> + Send + Sync + 'static,
     ) {
         self.shared.handlers.load().services().messages.set(Box::new(lookup));
+    }
+
+    /// Names the source of the charts that `chart-handlers` attach. It gets an alert's topic and ID.
+    pub fn set_chart_source(&self, render: impl Fn(AlertKey) -> Rendering + Send + Sync + 'static) {
+        self.shared.handlers.load().services().charts.set(Box::new(render));
     }
 
     pub fn is_disabled(&self, kind: &str) -> bool {
@@ -344,6 +350,6 @@ pub(crate) fn wall_clock() -> Time {
 }
 
 /// Zero when `to` is not later than `from`.
-fn span(from: Time, to: Time) -> Duration {
+pub(crate) fn span(from: Time, to: Time) -> Duration {
     Duration::from_nanos(u64::try_from(to.saturating_sub(from)).unwrap_or(0))
 }

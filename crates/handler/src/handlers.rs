@@ -34,8 +34,10 @@ mod victorops;
 mod webex;
 mod zenoss;
 
+use crate::charts::ChartSource;
 use crate::destination::{Destination, Destinations};
 use crate::http::{Clients, Endpoints};
+use crate::links::Links;
 use crate::mail::Mailer;
 use crate::message::MessageTemplates;
 use crate::options::Options;
@@ -174,13 +176,14 @@ pub struct Services {
     /// Kinds that are switched off (`-disable-handlers`), and `sideload` if that is.
     pub disabled: BTreeSet<String>,
     pub config: Arc<Config>,
-    /// URL of this server for people, for links in alerts.
+    /// URL of this member's API. Notifications that always have a link use it unless `external-url` is set.
     pub url: String,
     /// Named receivers of `post` (`[[httppost]]`).
     pub endpoints: Endpoints,
     pub clients: Clients,
     pub destinations: Destinations,
     pub messages: MessageTemplates,
+    pub charts: ChartSource,
     pub mailer: Mailer,
     pub kafka: kafka::Clusters,
     pub mqtt: mqtt::Brokers,
@@ -192,6 +195,10 @@ pub struct Services {
 }
 
 impl Services {
+    pub(crate) fn links(&self) -> Links {
+        Links::new(&self.config)
+    }
+
     /// Parses the value of `-disable-handlers`, kinds separated by commas. Kinds that only Kapacitor has are fine.
     ///
     /// # Errors
@@ -247,6 +254,7 @@ impl Handlers {
         let (before, now) = (&self.services, services.config.clone());
         services.destinations = before.destinations.clone();
         services.messages = before.messages.clone();
+        services.charts = before.charts.clone();
         services.routes = before.routes.clone();
         if before.config.smtp == now.smtp {
             services.mailer = before.mailer.clone();

@@ -1,6 +1,7 @@
 //! Alert handlers, which send events to their receivers, and the [`Deliverer`]. It makes sure that
 //! each delivery arrives, in order, and that a dead receiver does not hold up the others.
 
+mod charts;
 pub mod definition;
 pub mod deliver;
 mod deprecation;
@@ -9,10 +10,12 @@ pub mod error;
 mod fallback;
 pub mod handlers;
 pub mod http;
+mod links;
 pub mod mail;
 mod manual;
 mod markup;
 mod message;
+mod multipart;
 mod oauth;
 pub mod options;
 mod overlay;
@@ -25,6 +28,7 @@ mod unusable;
 mod view;
 mod web;
 
+pub use charts::Rendering;
 pub use deliver::{Deliverer, Drained, LaneStats, Report, Settings};
 pub use deprecation::deprecation;
 pub use error::{Cause, DeliveryError, Error};

@@ -56,6 +56,44 @@ with `state-changes-only = true` as well, all alerts of all tasks behave as with
 A topic handler with the option `repeat-interval` sends [reminders](routing.md#reminders).
 
 Options that are [templates](../reference/templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
+
+## Links and charts
+
+Notifications can link to the alert's page in the [console](console.md), and carry its chart. Both are off by default, because they
+change what receivers get. Use the same settings on all members.
+
+    [farad]
+      external-url = \"https://farad.example.com\"
+      chart-handlers = [\"smtp\", \"telegram\"]
+
+`external-url` is the address that people open, usually that of a load balancer. A link has the form
+`https://farad.example.com/console/alert?topic=cpu&id=cpu%2Fdb1`. The summary of an `aggregate` links to the list of its alerts.
+A service test, and a link that would exceed 512 bytes, lead to the list of all alerts.
+
+| Handlers | Where the link is |
+|---|---|
+| `slack` | The title, which is the alert's ID |
+| `googlechat`, `ntfy`, `teams` | A button |
+| `smtp` | At the top of the body |
+| `discord`, `jira`, `sns`, `telegram`, `webex` | The last line of the message |
+| `pushover` | The URL; or the last line, if the option `url` or a runbook is set |
+| `pagerduty`, `pagerduty2` | `client_url`; for `pagerduty2` also a link |
+| `alerta`, `alertmanager`, `incidentio` | The attribute `moreInfo`; `generatorURL`; `source_url` |
+| `bigpanda`, `opsgenie`, `opsgenie2`, `sensu`, `servicenow`, `victorops`, `zenoss` | The custom field `alert_url` |
+
+Other handlers get no link, so the event JSON of `post`, `tcp`, `exec`, `log` and `kafka` stays the same. A receiver can build the
+link from the event's `id`, since `topic` is optional. For the routing tree, see [its templates](routing-tree.md#receivers).
+
+`chart-handlers` may list `discord`, `ntfy`, `pushover`, `smtp`, `telegram` and `webex`. They upload the chart as a PNG with the
+message, so the service needs no access to Farad. Slack's and Teams' webhooks accept no uploads. A notification is sent without its
+chart if:
+
+* The alert has none, as with alerts from Prometheus and the summaries of an `aggregate`.
+* The chart takes longer than `chart-timeout`, 500 ms by default. The member then attaches no charts for 30 seconds.
+* The notification is a retry, or has been queued for 3 seconds longer than `chart-timeout`.
+* The member has used up its allowance of 20 charts, which refills at one every 2 seconds.
+* The service refuses the upload, as an ntfy server without attachments does. The notification is sent again immediately.
+* A Telegram message exceeds the 1,024 characters of a caption.
 ";
 
 pub fn manual() -> String {

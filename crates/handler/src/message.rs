@@ -69,6 +69,11 @@ pub(crate) fn has_no_task(event: &Event) -> bool {
     event.task.is_empty() && event.node.is_empty()
 }
 
+/// Whether an `aggregate` made the event.
+pub(crate) fn is_summary(event: &Event) -> bool {
+    has_no_task(event) && !event.via.is_empty()
+}
+
 /// Marks each occurrence of the event's data. This serves events without a task, or whose task has changed or stopped.
 fn searched(event: &Event) -> Marked {
     let message = event.state.message.as_str();

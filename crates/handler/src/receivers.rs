@@ -7,8 +7,10 @@ mod settings;
 
 pub use file::{parse, read};
 
+use crate::charts::ChartSource;
 use crate::destination::Destination;
 use crate::handlers::{Attempt, Built, Handler, Handlers, Limits, Retry, Services};
+use crate::links::{LABEL, Links};
 use crate::message::MessageTemplates;
 use crate::overlay::Overlay;
 use crate::web::{FAILED, Request, Web, by_status};
@@ -39,7 +41,7 @@ pub fn check(routes: &Routes) -> Findings {
     findings.errors = errors.into_inner();
     let sample = sample();
     for integration in routes.receivers.values().flatten() {
-        let (_, found) = plan(routes, integration, &sample, "http://localhost");
+        let (_, found) = plan(routes, integration, &sample, "http://localhost", &Links::default());
         findings.warnings.extend(found.warnings);
         // Those of `global` are found with each integration.
         let new: Vec<Problem> =
@@ -71,9 +73,12 @@ fn plan(
     routes: &Routes,
     integration: &Integration,
     notification: &Notification,
-    url: &str,
+    member_url: &str,
+    links: &Links,
 ) -> (Plan, Findings) {
-    let (errors, data) = (Problems::default(), Data::new(notification, url));
+    let url = links.base().unwrap_or(member_url);
+    let data = Data::new(notification, url).with_page_url(links.group(notification).unwrap_or_default());
+    let errors = Problems::default();
     let settings = Settings::new(routes, integration, &data, &errors);
     let plan = kinds::plan(&integration.kind, &settings, notification, url);
     let warnings = settings.into_warnings();
@@ -90,9 +95,11 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> Built {
     let Some((integration, routes)) = found else {
         return Ok(Arc::new(Unusable { why: "the routing tree no longer has it".to_owned(), is_off: true }));
     };
-    let sender = Sender { routes, integration, services: shared(services, Services::default()) };
-    let (plan, _) = plan(&sender.routes, &sender.integration, &sample(), sender.external_url());
-    let sample = sender.handler(plan)?;
+    let own =
+        Services { config: services.config.clone(), charts: services.charts.clone(), ..Services::default() };
+    let sender = Sender { routes, integration, links: services.links(), services: shared(services, own) };
+    let (plan, _) = sender.plan(&sample());
+    let sample = sender.handler(plan, None)?;
     Ok(Arc::new(Routed { sender, sample }))
 }
 
@@ -110,17 +117,24 @@ fn shared(services: &Services, own: Services) -> Services {
 struct Sender {
     routes: Arc<Routes>,
     integration: Integration,
+    links: Links,
     services: Services,
 }
 
 impl Sender {
-    fn external_url(&self) -> &str {
-        self.services.url.trim_end_matches("/kapacitor/v1")
+    fn plan(&self, notification: &Notification) -> (Plan, Findings) {
+        let member_url = self.services.url.trim_end_matches("/kapacitor/v1");
+        plan(&self.routes, &self.integration, notification, member_url, &self.links)
     }
 
-    fn handler(&self, plan: Plan) -> Built {
-        let Plan { kind, config, options, message, overlay, webhook, .. } = plan;
+    /// The handler may attach the chart of `charted`. It adds no link, because that is up to the templates.
+    fn handler(&self, plan: Plan, charted: Option<&AlertKey>) -> Built {
+        let Plan { kind, mut config, options, message, overlay, webhook, .. } = plan;
+        config.farad.chart_handlers.clone_from(&self.services.config.farad.chart_handlers);
+        config.farad.chart_timeout = self.services.config.farad.chart_timeout;
         let own = Services {
+            charts: charted
+                .map_or_else(ChartSource::default, |key| self.services.charts.of_alert(key.clone())),
             config: Arc::new(config),
             messages: MessageTemplates::known(message),
             mailer: self.services.mailer.clone(),
@@ -154,13 +168,16 @@ impl Sender {
             false => Notification::of_event(event),
         };
         notification.alerts.retain(|(_, alert)| self.integration.send_resolved || alert.ends.is_none());
-        let (mut plan, findings) = plan(&self.routes, &self.integration, &notification, self.external_url());
+        notification.add_generator_urls(|(topic, id)| self.links.alert(topic, id));
+        let (mut plan, findings) = self.plan(&notification);
         for problem in findings.warnings.iter().filter(|_| plan.has_failed) {
             tracing::warn!(receiver = &*notification.receiver, err = %problem, "a template has failed; sending a plain notification");
         }
         if plan.has_failed || retry.is_plain() {
-            plan.message = template::Marked::new(template::Origin::Value, &event.state.message);
-            plan.details = crate::markup::text_to_html(&event.state.message);
+            let link = self.links.group(&notification).map(|url| format!("\n{LABEL}: {url}"));
+            let text = event.state.message.clone() + &link.unwrap_or_default();
+            plan.message = template::Marked::new(template::Origin::Value, &text);
+            plan.details = crate::markup::text_to_html(&text);
             plan.overlay = Overlay { edits: Vec::new(), ..plan.overlay };
         }
         let (message, details) = (plan.message.text().to_owned(), std::mem::take(&mut plan.details));
@@ -179,7 +196,8 @@ impl Sender {
         };
         // Opsgenie would replace the receiver's priority with that of a higher level.
         let previous_level = if plan.kind == "opsgenie2" { level } else { delivery.previous_level };
-        Ok((self.handler(plan)?, Delivery { event: Arc::new(event), previous_level, ..delivery.clone() }))
+        let handler = self.handler(plan, notification.only_alert())?;
+        Ok((handler, Delivery { event: Arc::new(event), previous_level, ..delivery.clone() }))
     }
 }
 

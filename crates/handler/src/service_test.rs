@@ -7,6 +7,9 @@ use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
+/// The node of a test's event. No alert is behind it.
+pub(crate) const NODE: &str = "service-test";
+
 /// An option of a test: its name, what it sets, and its value unless the user gives another.
 pub type TestOption = (&'static str, Target, Start);
 
@@ -143,7 +146,7 @@ fn event(now: Time) -> Event {
         tags: TagSet::empty(),
         fields: Vec::new(),
         data: Vec::new(),
-        node: "service-test".into(),
+        node: NODE.into(),
         purpose: Purpose::Alert,
         inhibits: None,
         via: Vec::new(),

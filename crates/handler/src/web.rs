@@ -1,11 +1,12 @@
 //! Handlers that tell a web service of an event over HTTP. Each kind only describes its requests.
 
+use crate::charts::{Charts, log_refusal};
 use crate::destination::Destination;
 use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
 use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
 use crate::overlay::Overlay;
 use crate::secrets::HIDDEN;
-use crate::{DeliveryError, Error, Unusable, service_test};
+use crate::{DeliveryError, Error, Unusable, multipart, service_test};
 use alert::Delivery;
 use http_client::{Tls, beginning, retry_after};
 use model::{Row, Time};
@@ -29,13 +30,24 @@ const RESULT_BYTES_MAX: usize = 1 << 20;
 /// Makes the next request from the JSON of a response. `None` ends the attempt.
 type Next = Box<dyn FnOnce(&Value) -> Result<Option<Request>, DeliveryError> + Send>;
 
+/// Makes the variant of a request that uploads a PNG, from its URL and body. `None` if this one cannot have an image.
+type Attach = fn(&str, Value, &[u8]) -> Option<Request>;
+
+enum Encoding {
+    Json,
+    Form,
+    /// The content type and the bytes, which replace the body.
+    Raw(String, Vec<u8>),
+}
+
 pub(crate) struct Request {
     method: Method,
     url: String,
     headers: Vec<(String, String)>,
     /// A form is an object of strings, and null is no body.
     body: Value,
-    is_form: bool,
+    encoding: Encoding,
+    attach: Option<Attach>,
     next: Option<Next>,
     /// If the service rejects it for good, the notification still counts.
     is_optional: bool,
@@ -44,11 +56,27 @@ pub(crate) struct Request {
 impl Request {
     pub fn json(url: impl Into<String>, body: &Value) -> Request {
         let (url, headers, body) = (url.into(), Vec::new(), body.clone());
-        Request { method: Method::POST, url, headers, body, is_form: false, next: None, is_optional: false }
+        let (method, encoding) = (Method::POST, Encoding::Json);
+        Request { method, url, headers, body, encoding, attach: None, next: None, is_optional: false }
     }
 
     pub fn form(url: impl Into<String>, pairs: &[(&str, &str)]) -> Request {
-        Request { is_form: true, ..Request::json(url, &pairs.iter().copied().collect()) }
+        Request { encoding: Encoding::Form, ..Request::json(url, &pairs.iter().copied().collect()) }
+    }
+
+    pub fn raw(url: impl Into<String>, content_type: String, bytes: Vec<u8>) -> Request {
+        Request { encoding: Encoding::Raw(content_type, bytes), ..Request::json(url, &Value::Null) }
+    }
+
+    /// A form with the members of `fields`, and the PNG as the file `file_field`.
+    pub fn multipart(url: impl Into<String>, fields: &Value, file_field: &str, png: &[u8]) -> Request {
+        let (content_type, bytes) = multipart::encode(fields, file_field, png);
+        Request::raw(url, content_type, bytes)
+    }
+
+    /// Says how the service accepts a chart. The variant has the headers of this request, and no next one.
+    pub fn or_with_chart(self, attach: Attach) -> Request {
+        Request { attach: Some(attach), ..self }
     }
 
     pub fn get(url: impl Into<String>) -> Request {
@@ -149,7 +177,8 @@ impl Web {
             key.extend(self.secrets.iter().map(String::as_str));
         }
         let destination = services.destinations.get(&key, rules.serial);
-        Ok(Arc::new(Ready { web: self, client, destination, revise: rules.revise, overlay }))
+        let charts = services.charts.for_kind(self.table, &services.config);
+        Ok(Arc::new(Ready { web: self, client, destination, revise: rules.revise, overlay, charts }))
     }
 }
 
@@ -204,6 +233,7 @@ struct Ready {
     destination: Arc<Destination>,
     revise: Revise,
     overlay: Overlay,
+    charts: Option<Charts>,
 }
 
 impl Handler for Ready {
@@ -217,6 +247,13 @@ impl Handler for Ready {
             let Some(mut request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
             self.overlay.apply(&mut request.body, retry.is_plain());
             request.headers.extend(self.overlay.headers.iter().cloned());
+            if let Some(upload) = self.with_chart(&request, delivery, retry).await {
+                match self.send(upload, ANSWER_BYTES_MAX).await.map_err(hide) {
+                    // Only after a definite refusal is it certain that nobody has the notification.
+                    Err(error) if !error.retryable => log_refusal(self.web.table, &error),
+                    result => return result.map(drop),
+                }
+            }
             loop {
                 let (next, headers, is_optional) =
                     (request.next.take(), request.headers.clone(), request.is_optional);
@@ -242,19 +279,37 @@ impl Handler for Ready {
 }
 
 impl Ready {
+    fn with_chart<'a>(
+        &'a self,
+        request: &Request,
+        delivery: &'a Delivery,
+        retry: &'a Retry,
+    ) -> impl Future<Output = Option<Request>> + use<'a> {
+        // A request is not `Sync`, so the future cannot borrow it.
+        let parts = self.charts.as_ref().zip(request.attach);
+        let parts =
+            parts.map(|how| (how, request.url.clone(), request.body.clone(), request.headers.clone()));
+        async move {
+            let ((charts, attach), url, body, headers) = parts?;
+            let png = charts.png(delivery, retry).await?;
+            Some(Request { headers, ..attach(&url, body, &png)? })
+        }
+    }
+
     async fn send(&self, request: Request, bytes_max: usize) -> Result<Value, DeliveryError> {
         let url = Url::parse(&request.url)
             .map_err(|error| DeliveryError::lasting(FAILED, format!("the URL of the service: {error}")))?;
         let address = url.host_str().unwrap_or_default().to_owned();
         let post = self.client.request(request.method, url);
-        let mut post = match &request.body {
-            Value::Null => post,
-            Value::Object(pairs) if request.is_form => {
+        let mut post = match (request.encoding, &request.body) {
+            (Encoding::Raw(content_type, bytes), _) => post.header("Content-Type", content_type).body(bytes),
+            (_, Value::Null) => post,
+            (Encoding::Form, Value::Object(pairs)) => {
                 let pairs =
                     pairs.iter().map(|(name, value)| (name.as_str(), value.as_str().unwrap_or_default()));
                 post.header("Content-Type", FORM).body(form(&pairs.collect::<Vec<_>>()))
             }
-            json => post.header("Content-Type", "application/json").body(json.to_string()),
+            (_, json) => post.header("Content-Type", "application/json").body(json.to_string()),
         };
         for (name, value) in request.headers {
             post = post.header(name, value);

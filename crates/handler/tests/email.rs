@@ -2,6 +2,7 @@
 
 use crate::common::peer::{Certificate, Peer, has_module};
 use crate::common::{Receiver, Rig, delivery, fast, idempotency_key, spec};
+use crate::links::PAGE;
 use alert::DropReason;
 use config::Config;
 use config::tables::Smtp;
@@ -64,6 +65,43 @@ async fn mails_go_to_whom_the_handler_names() {
     let tested = rig.deliverer.test_service("smtp", body.as_object().expect("an object")).await;
     assert_eq!(tested, Some(Ok(())));
     assert_eq!(server.json().await["body"], "<b>hi</b>");
+}
+
+#[tokio::test]
+async fn mails_have_the_link_and_an_inline_chart() {
+    let Some((mut server, port)) = start(&[]).await else { return };
+    let mut services = services(Smtp { host: "127.0.0.1".into(), port, ..Smtp::default() });
+    crate::charts::enable(Arc::make_mut(&mut services.config), "smtp");
+    let mut rig = Rig::with(fast(), services);
+    crate::charts::provide(&rig);
+    let mut mail = async |number, to: &str, details: &str| {
+        let mut delivery =
+            delivery(number, "e", Level::Critical, &spec("mail", "smtp", json!({ "to": [to] })));
+        Arc::make_mut(&mut delivery.event).state.details = details.into();
+        assert!(rig.deliverer.submit(delivery));
+        assert_eq!(rig.delivered(1).await, [number]);
+        server.json().await
+    };
+    let text = |value: &serde_json::Value| value.as_str().expect("a string").to_owned();
+    let link = format!("<p><a href=\"{}\">Open in Farad</a></p>", PAGE.replace('&', "&amp;"));
+
+    let full = mail(1, "ops@example.com", "<html><BODY class=a><b>hi</b></BODY></html>").await;
+    let (body, image) = (text(&full["body"]), &full["images"][0]);
+    assert_eq!(full["type"], "multipart/related");
+    assert_eq!((&image["bytes"], &image["disposition"]), (&json!(crate::charts::PNG), &json!("inline")));
+    assert!(body.starts_with(&format!("<html><BODY class=a>{link}")), "{body}");
+    assert!(
+        body.contains(&format!("<img src=\"cid:{}\"", text(&image["id"]).trim_matches(['<', '>']))),
+        "{body}"
+    );
+
+    let without = mail(2, "textonly@example.com", "<b>hi</b>").await;
+    assert_eq!((&without["type"], &without["images"]), (&json!("text/html"), &json!([])));
+    assert_eq!(text(&without["body"]).replace('\r', ""), format!("{link}\n<b>hi</b>"), "the details stay");
+
+    let plain = mail(3, "ops@example.com", "spam").await;
+    assert_eq!(plain["type"], "text/plain");
+    assert!(text(&plain["body"]).ends_with(&format!("Open in Farad: {PAGE}")), "{plain}");
 }
 
 #[tokio::test]

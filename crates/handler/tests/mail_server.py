@@ -38,13 +38,22 @@ class Sink:
 
     async def handle_DATA(self, server, session, envelope):
         message = email.message_from_bytes(envelope.content, policy=email.policy.default)
-        if "spam" in message.get_content():
+        body = message.get_body().get_content()
+        images = [
+            {"id": part["Content-ID"], "disposition": part.get_content_disposition(), "bytes": list(part.get_content())}
+            for part in message.walk()
+            if part.get_content_type() == "image/png"
+        ]
+        if images and "textonly@example.com" in envelope.rcpt_tos:
+            return "552 5.7.0 attachments are not accepted"
+        if "spam" in body:
             return "554 5.7.1 content rejected"
         told = {name: message[name] for name in ("From", "To", "Subject", "Message-ID")}
         told.update(
             receivers=envelope.rcpt_tos,
             type=message.get_content_type(),
-            body=message.get_content().strip(),
+            body=body.strip(),
+            images=images,
             hello=session.host_name,
             tls=session.ssl is not None,
             client_port=session.peer[1],

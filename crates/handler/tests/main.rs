@@ -1,11 +1,13 @@
 //! The integration tests of this package, in one binary.
 
+mod charts;
 mod common;
 mod content;
 mod deliver;
 mod email;
 mod kafka;
 mod kinds;
+mod links;
 mod manual;
 mod mqtt;
 mod outbox;

@@ -1,5 +1,7 @@
 //! Opens a member: its store, the shards that the last process left, and its connections to other members.
 
+mod chart_source;
+
 use crate::calls::Calls;
 use crate::cardinality::Cardinality;
 use crate::clustered::{Member, member_id};
@@ -162,6 +164,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         Some(member) => member.clone(),
         None => Standalone::open(&host, me, data_dir.clone(), &mut threads).inspect_err(stopped)?,
     };
+    chart_source::connect(&host, &membership);
     let (reported, flush_requests) = mpsc::channel(1);
     host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
     host.spawn(publisher::run_timers(host.clone(), membership.clone()));

@@ -172,6 +172,27 @@ impl Notification {
         self.alerts.iter().map(|(_, alert)| alert).filter(|alert| alert.ends.is_none())
     }
 
+    /// The topic and id of the alert, if the group has only one.
+    pub fn only_alert(&self) -> Option<&AlertKey> {
+        match &self.alerts[..] {
+            [(key, _)] if !key.0.is_empty() => Some(key),
+            _ => None,
+        }
+    }
+
+    /// Sets the generator URL of each alert that has none, such as that of a task.
+    pub fn add_generator_urls(&mut self, url: impl Fn(&AlertKey) -> Option<String>) {
+        for (key, alert) in &mut self.alerts {
+            if !key.0.is_empty()
+                && alert.generator_url().is_empty()
+                && let Some(url) = url(key)
+            {
+                alert.annotations =
+                    TagSet::new(alert.own_annotations().chain([(GENERATOR_URL, url.as_str())]));
+            }
+        }
+    }
+
     /// The highest level of the firing alerts.
     pub fn level(&self) -> Level {
         self.firing().map(|alert| alert.level).max().unwrap_or(Level::Ok)

@@ -29,6 +29,7 @@ pub struct Data {
     common_labels: Labels,
     common_annotations: Labels,
     external_url: String,
+    page_url: String,
     now: Time,
     arenas: Arenas,
 }
@@ -51,9 +52,15 @@ impl Data {
             common_labels: Labels::new(&notification.common_labels()),
             common_annotations: Labels::new(&notification.common(|alert| &alert.annotations)),
             external_url: external_url.to_owned(),
+            page_url: String::new(),
             now: notification.time,
             arenas: Arenas::default(),
         }
+    }
+
+    /// Sets `.PageURL`, to which the default templates link.
+    pub fn with_page_url(self, page_url: String) -> Data {
+        Data { page_url, ..self }
     }
 }
 
@@ -75,6 +82,7 @@ impl Object for Data {
             "CommonLabels" => Value::Map(&self.common_labels),
             "CommonAnnotations" => Value::Map(&self.common_annotations),
             "ExternalURL" => Value::from(self.external_url.as_str()),
+            "PageURL" => Value::from(self.page_url.as_str()),
             _ => return None,
         })
     }

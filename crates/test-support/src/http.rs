@@ -84,6 +84,26 @@ impl Request {
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_slice(&self.body).expect("a JSON body")
     }
+
+    /// The part with that name of a `multipart/form-data` body, with the part's headers. `None` for any other body.
+    pub fn part(&self, name: &str) -> Option<Request> {
+        let boundary = self.header("content-type")?.strip_prefix("multipart/form-data; boundary=")?;
+        let delimiter = format!("\r\n--{boundary}");
+        let mut rest = self.body.strip_prefix(&delimiter.as_bytes()[2..]).expect("an opening boundary");
+        let mut parts = Vec::new();
+        while rest != b"--\r\n" {
+            let end = rest.windows(delimiter.len()).position(|bytes| bytes == delimiter.as_bytes());
+            let (mut part, after) = rest.split_at(end.expect("a closing boundary"));
+            // The end of the boundary's line takes the place of the request line.
+            let head = Request::read(&mut part).expect("the headers of a part").head;
+            parts.push(Request { head, body: part.to_vec() });
+            rest = &after[delimiter.len()..];
+        }
+        let wanted = format!("name=\"{name}\"");
+        parts.into_iter().find(|part| {
+            part.header("content-disposition").is_some_and(|text| text.split("; ").any(|one| one == wanted))
+        })
+    }
 }
 
 fn read_line(reader: &mut impl BufRead) -> Option<String> {

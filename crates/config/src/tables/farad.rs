@@ -77,6 +77,14 @@ tables! {
         heartbeat_url "heartbeat-url": String = "", own, redacted;
         /// Interval between requests to heartbeat-url.
         heartbeat_interval "heartbeat-interval": Duration = minutes(1), own, filled;
+        /// URL at which people reach Farad, such as https://farad.example.com, without /console. If set,
+        /// notifications link to the page of their alert.
+        external_url "external-url": String = "", own;
+        /// Handlers whose notifications carry a chart of the alert: any of discord, ntfy, pushover, smtp, telegram
+        /// and webex. Also applies to the receivers of the routing tree.
+        chart_handlers "chart-handlers": Vec<String> = Vec::new(), own, commas;
+        /// How long a notification waits for its chart before it is sent without; at most 20s.
+        chart_timeout "chart-timeout": Duration = Duration::from_millis(500), own, filled;
     }
 
     /// Clustering for high availability. Unless enabled is true, only shards and locality-tag apply. Use the same

@@ -2,6 +2,8 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::DeliveryError;
+use crate::links::LABEL;
+use crate::markup::Markup;
 use crate::options::{Options, duration, text, texts, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
@@ -79,6 +81,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let token = options.text_or("token", &table.token)?;
     let prefix = options.text_or("token-prefix", &table.token_prefix)?;
     let prefix = if prefix.is_empty() { "Bearer".to_owned() } else { prefix };
+    let links = services.links();
     Web {
         table: "alerta",
         enabled: table.enabled,
@@ -110,7 +113,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "timeout": timeout,
                 "tags": tags.collect::<Vec<_>>(),
             });
-            let attributes = if retry.is_plain() { Map::new() } else { attributes.render(&about)? };
+            let mut attributes = if retry.is_plain() { Map::new() } else { attributes.render(&about)? };
+            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+                // Alerta shows attributes as HTML.
+                let href = Markup::Html.escape_value(&url, usize::MAX);
+                attributes.entry("moreInfo").or_insert(format!("<a href=\"{href}\">{LABEL}</a>").into());
+            }
             if !attributes.is_empty() {
                 body["attributes"] = Value::Object(attributes);
             }

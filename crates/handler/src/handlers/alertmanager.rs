@@ -35,7 +35,7 @@ const RENEWALS: i64 = 4;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.alertmanager.clone();
     let url = options.text_or("url", &table.url)?;
-    let routes = services.routes.clone();
+    let (routes, links) = (services.routes.clone(), services.links());
     Web {
         table: "alertmanager",
         enabled: table.enabled,
@@ -54,7 +54,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(lifetime))];
             let alerts = ends.into_iter().filter_map(|(alert, ends)| {
                 let Alert { labels, annotations, starts, .. } = alert?;
-                Some(json!({ "labels": pairs(&labels), "annotations": pairs(&annotations), "startsAt": time(starts), "endsAt": time(ends) }))
+                let mut json = json!({ "labels": pairs(&labels), "annotations": pairs(&annotations), "startsAt": time(starts), "endsAt": time(ends) });
+                if let Some(page) = links.page(delivery) {
+                    json["generatorURL"] = page.into();
+                }
+                Some(json)
             });
             Ok(Some(Request::json(below(&url, &["api", "v2", "alerts"])?, &alerts.collect()).bearer(&table.token)))
         }),

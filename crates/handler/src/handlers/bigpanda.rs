@@ -1,6 +1,7 @@
 //! `bigpanda`: an alert in BigPanda.
 
 use super::{Built, Kind, Method, Services};
+use crate::links::FIELD;
 use crate::options::{Options, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
@@ -77,6 +78,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let attributes = Values::parse(options.values("attributes")?)?;
     let automatic = table.auto_attributes.to_lowercase();
     let (sends_tags, sends_fields) = (automatic.contains("tags"), automatic.contains("fields"));
+    let links = services.links();
     Web {
         table: "bigpanda",
         enabled: table.enabled,
@@ -95,6 +97,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "primary_property": primary,
                 "secondary_property": secondary,
                 "app_key": app_key,
+                FIELD: links.page(delivery),
             }));
             if sends_tags {
                 for (name, value) in event.tags.iter() {

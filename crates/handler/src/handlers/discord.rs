@@ -1,6 +1,7 @@
 //! `discord`: an embed in the colour of the level, by a webhook.
 
 use super::{Built, Kind, Method, Services};
+use crate::charts::FILE_NAME;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -65,7 +66,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let title = Text::parse("embedTitle", &options.text_or("embed-title", &table.embed_title)?)?;
     let username = options.text_or("username", &table.username)?;
     let avatar = options.text_or("avatar-url", &table.avatar_url)?;
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     Web {
         table: "discord",
         enabled: table.enabled,
@@ -87,7 +88,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             // Escapes count towards Discord's limits.
             let escaped =
                 |text: &Marked, chars_max| clip(&Markup::Discord.escape(text, chars_max), chars_max);
-            let description = escaped(&messages.with_runbook(&delivery.event, retry), DESCRIPTION_CHARS_MAX);
+            let message = messages.with_runbook(&delivery.event, retry);
+            let description = links
+                .append(delivery, (Markup::Discord, DESCRIPTION_CHARS_MAX), |max| escaped(&message, max));
             if retry.is_plain() {
                 let body = json!({ "embeds": [{ "color": color, "description": description }] });
                 return Ok(Some(Request::json(&table.url, &body)));
@@ -104,9 +107,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "avatar_url": avatar,
                 "embeds": [without_empty(embed)],
             });
-            Ok(Some(Request::json(&table.url, &without_empty(body))))
+            Ok(Some(Request::json(&table.url, &without_empty(body)).or_with_chart(embed_image)))
         }),
         refusal: by_status,
     }
     .build(services)
+}
+
+fn embed_image(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
+    body.pointer_mut("/embeds/0")?["image"] = json!({ "url": format!("attachment://{FILE_NAME}") });
+    Some(Request::multipart(url, &json!({ "payload_json": body }), "files[0]", png))
 }

@@ -33,7 +33,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let webhook = options.text_or("url", &table.url)?;
     let separator = if webhook.contains('?') { '&' } else { '?' };
     let url = format!("{webhook}{separator}messageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD");
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     Web {
         table: "googlechat",
         enabled: table.enabled,
@@ -44,9 +44,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             // Only cards can escape text. In a plain message, a tag could mention everybody.
             let text = Markup::Html.escape(&messages.for_attempt(event, retry), TEXT_CHARS_MAX);
             let mut widgets = vec![json!({ "textParagraph": { "text": text.replace('\n', "<br>") } })];
-            if let Some(url) = event.runbook().filter(|_| !retry.is_plain()) {
-                let button = json!({ "text": "Runbook", "onClick": { "openLink": { "url": url } } });
-                widgets.push(json!({ "buttonList": { "buttons": [button] } }));
+            let button = |(label, url)| json!({ "text": label, "onClick": { "openLink": { "url": url } } });
+            let buttons: Vec<_> = links.buttons(delivery).into_iter().map(button).collect();
+            if !buttons.is_empty() && !retry.is_plain() {
+                widgets.push(json!({ "buttonList": { "buttons": buttons } }));
             }
             let header = json!({ "title": clip(&state.id, TITLE_CHARS_MAX), "subtitle": state.level.name() });
             let body = json!({

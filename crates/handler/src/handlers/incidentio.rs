@@ -33,6 +33,7 @@ const DESCRIPTION_CHARS_MAX: usize = 10_000;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = &services.config.incidentio;
     let (url, token) = (options.text_or("url", &table.url)?, options.text_or("token", &table.token)?);
+    let links = services.links();
     Web {
         table: "incidentio",
         enabled: table.enabled,
@@ -48,7 +49,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "description": summary(state, DESCRIPTION_CHARS_MAX),
                 "status": if state.level == Level::Ok { "resolved" } else { "firing" },
                 "deduplication_key": short_id(&state.id, TITLE_CHARS_MAX),
-                "source_url": event.runbook(),
+                "source_url": links.page(delivery).as_deref().or(event.runbook()),
                 "metadata": metadata,
             });
             Ok(Some(Request::json(&url, &without_empty(body)).bearer(&token)))

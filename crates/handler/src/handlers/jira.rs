@@ -48,7 +48,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     optional.extend(priority.map(|name| ("priority".to_owned(), json!({ "name": name }))));
     let labels: Vec<String> =
         options.texts("labels")?.iter().map(|label| label.replace(char::is_whitespace, "_")).collect();
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     Web {
         table: "jira",
         enabled: table.enabled,
@@ -57,7 +57,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, retry| {
             let (state, previous) = (&delivery.event.state, delivery.previous_level);
             let label = format!("farad-{:032x}", xxhash_rust::xxh3::xxh3_128(state.id.as_bytes()));
-            let text = Markup::Jira.escape(&messages.with_runbook(&delivery.event, retry), TEXT_CHARS_MAX);
+            let message = messages.with_runbook(&delivery.event, retry);
+            let text = links
+                .append(delivery, (Markup::Jira, TEXT_CHARS_MAX), |max| Markup::Jira.escape(&message, max));
             let mut fields = required.clone();
             for (name, value) in optional.iter().filter(|_| !retry.is_plain()) {
                 fields[name] = value.clone();

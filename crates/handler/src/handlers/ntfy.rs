@@ -1,13 +1,16 @@
 //! `ntfy`: a push notification, published as JSON.
 
 use super::{Built, Kind, Method, Services};
+use crate::charts::{FILE_NAME, MEDIA_TYPE};
 use crate::fallback::summary;
+use crate::multipart::field_text;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status, clip};
+use crate::web::{Request, Web, below, by_status, clip};
 use http_client::Tls;
 use model::Level;
-use serde_json::json;
+use reqwest::Url;
+use serde_json::{Value, json};
 
 pub(super) static KIND: Kind = Kind {
     name: "ntfy",
@@ -36,6 +39,7 @@ const TITLE_CHARS_MAX: usize = 250;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.ntfy.clone();
     let topic = options.text_or("topic", &table.topic)?;
+    let links = services.links();
     Web {
         table: "ntfy",
         enabled: table.enabled,
@@ -56,12 +60,27 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "priority": priority,
                 "tags": [icon],
             });
-            if let Some(url) = delivery.event.runbook().filter(|_| !retry.is_plain()) {
-                body["actions"] = json!([{ "action": "view", "label": "Runbook", "url": url }]);
+            let buttons = links.buttons(delivery);
+            if !buttons.is_empty() && !retry.is_plain() {
+                let action = |(label, url)| json!({ "action": "view", "label": label, "url": url });
+                body["actions"] = buttons.into_iter().map(action).collect();
             }
-            Ok(Some(Request::json(&table.url, &body).bearer(&table.token)))
+            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+                body["click"] = url.into();
+            }
+            Ok(Some(Request::json(&table.url, &body).bearer(&table.token).or_with_chart(upload)))
         }),
         refusal: by_status,
     }
     .build(services)
+}
+
+/// JSON cannot carry a file. The file is then the body, and all else is in the URL.
+fn upload(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
+    body["tags"] = body["tags"][0].take();
+    body["filename"] = FILE_NAME.into();
+    let fields = body.as_object_mut()?;
+    let mut url = Url::parse(&below(url, &[fields.remove("topic")?.as_str()?]).ok()?).ok()?;
+    url.query_pairs_mut().extend_pairs(fields.iter().map(|(name, value)| (name, field_text(value))));
+    Some(Request::raw(url, MEDIA_TYPE.to_owned(), png.to_vec()))
 }

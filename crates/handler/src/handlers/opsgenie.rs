@@ -1,6 +1,7 @@
 //! `opsgenie`: an alert, by version 1 of OpsGenie's API.
 
 use super::{Built, Kind, Method, Services};
+use crate::links::FIELD;
 use crate::options::{Options, texts};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, data, short_id, without_empty};
@@ -34,6 +35,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.opsgenie.clone();
     let teams = options.texts_or("teams-list", &table.teams)?;
     let recipients = options.texts_or("recipients-list", &table.recipients)?;
+    let links = services.links();
     Web {
         table: "opsgenie",
         enabled: table.enabled,
@@ -44,7 +46,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let recovered = state.level == Level::Ok;
             let url = if recovered { &table.recovery_url } else { &table.url };
             let alias = short_id(&state.id, ALIAS_CHARS_MAX);
-            let body = json!({
+            let mut body = json!({
                 "apiKey": table.api_key,
                 "entity": alias,
                 "alias": alias,
@@ -59,6 +61,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "teams": teams,
                 "recipients": recipients,
             });
+            if let Some(page) = links.page(delivery) {
+                body["details"][FIELD] = page.into();
+            }
             Ok(Some(Request::json(format!("{url}/"), &without_empty(body))))
         }),
         refusal: by_status,

@@ -2,6 +2,7 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::fallback::summary;
+use crate::links::FIELD;
 use crate::options::{Options, switch, text, texts};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, below, by_status, clip, data, short_id, without_empty};
@@ -59,6 +60,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let teams = teams.iter().map(|name| json!({ "name": name, "type": "team" }));
     let people = recipients.iter().map(|name| json!({ "username": name, "type": "user" }));
     let responders: Vec<Value> = teams.chain(people).collect();
+    let links = services.links();
     Web {
         table: "opsgenie2",
         enabled: table.enabled,
@@ -89,7 +91,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 let details = describes && !state.details.is_empty();
                 let description = if details { state.details.clone() } else { data(delivery).to_string() };
                 body["description"] = clip(&description, DESCRIPTION_CHARS_MAX).into();
-                body["details"] = details_of(&delivery.event).into();
+                body["details"] = details_of(&delivery.event, links.page(delivery)).into();
             }
             let create = request(&table.url, without_empty(body));
             if delivery.previous_level == Level::Ok || delivery.previous_level >= state.level {
@@ -120,10 +122,11 @@ fn priority(level: Level) -> &'static str {
 }
 
 /// Values by which OpsGenie can filter.
-fn details_of(event: &Event) -> Map<String, Value> {
+fn details_of(event: &Event, page: Option<String>) -> Map<String, Value> {
     let mut details = Map::new();
     details.insert("Monitoring Tool".into(), "Kapacitor".into());
     details.insert("Level".into(), event.state.level.name().into());
+    details.extend(page.map(|url| (FIELD.to_owned(), url.into())));
     if let Some(row) = event.data.first() {
         details.insert("Kapacitor Task Name".into(), Value::from(&*row.name));
         // Counting JSON's punctuation too keeps a margin.

@@ -50,7 +50,7 @@ pub(super) fn rate_limit(status: u16) -> Rules {
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pagerduty.clone();
     let service_key = options.text_or("service-key", &table.service_key)?;
-    let client_url = services.url.clone();
+    let (member_url, links) = (services.url.clone(), services.links());
     Web {
         table: "pagerduty",
         enabled: table.enabled,
@@ -69,7 +69,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "description": summary(state, DESCRIPTION_CHARS_MAX),
                 "incident_key": short_id(&state.id, KEY_CHARS_MAX),
                 "client": "kapacitor",
-                "client_url": client_url,
+                "client_url": links.page(delivery).as_ref().unwrap_or(&member_url),
                 "details": clip(&state.details, DETAILS_CHARS_MAX),
             });
             Ok(Some(Request::json(&table.url, &body)))

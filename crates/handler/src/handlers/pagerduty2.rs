@@ -74,7 +74,7 @@ fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pagerduty2.clone();
     let routing_key = options.text_or("routing-key", &table.routing_key)?;
-    let client_url = services.url.clone();
+    let (member_url, console) = (services.url.clone(), services.links());
     let links = options.objects("links", ["href", "text"])?.into_iter().map(|[href, text]| {
         let text = if text.is_empty() { &href } else { &text };
         Ok((Text::parse("href", &href)?, Text::parse("text", text)?))
@@ -99,7 +99,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                     "class": &*event.task,
                 },
                 "client": "kapacitor",
-                "client_url": client_url,
+                "client_url": console.page(delivery).as_ref().unwrap_or(&member_url),
             });
             if retry.is_plain() {
                 return Ok(Some(Request::json(&table.url, &body)));
@@ -108,8 +108,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let links = links.iter().map(|(href, text)| {
                 Ok(json!({ "href": href.marked(&about)?.to_url(), "text": text.render(&about)? }))
             });
-            let runbook = event.runbook().map(|url| Ok(json!({ "href": url, "text": "Runbook" })));
-            body["links"] = links.chain(runbook).collect::<Result<Vec<Value>, DeliveryError>>()?.into();
+            let own = console.buttons(delivery).into_iter().map(|(text, url)| Ok(json!({ "href": url, "text": text })));
+            body["links"] = links.chain(own).collect::<Result<Vec<Value>, DeliveryError>>()?.into();
             if state.level != Level::Ok {
                 let result = data(delivery);
                 body["payload"]["custom_details"] = match result.to_string().len() {

@@ -2,6 +2,8 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::fallback::summary;
+use crate::links::LABEL;
+use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Rules, Web, by_status};
@@ -58,6 +60,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         given.push((field, options.text(option)?));
     }
     given.retain(|(_, value)| !value.is_empty());
+    let links = services.links();
     Web {
         table: "pushover",
         enabled: table.enabled,
@@ -65,7 +68,15 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![table.token.clone(), user.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
-            let message = summary(state, MESSAGE_CHARS_MAX);
+            // A notification has one URL. If another link takes it, the page goes into the message.
+            let has_url = given.iter().any(|(field, _)| *field == "url");
+            let (runbook, page) = (delivery.event.runbook(), links.page(delivery));
+            let link = runbook.map(|url| (url, "Runbook")).or(page.as_deref().map(|url| (url, LABEL)));
+            let message = if has_url || runbook.is_some() || retry.is_plain() {
+                links.append(delivery, (Markup::Plain, MESSAGE_CHARS_MAX), |max| summary(state, max))
+            } else {
+                summary(state, MESSAGE_CHARS_MAX)
+            };
             let mut form = vec![
                 ("token", table.token.as_str()),
                 ("user", user.as_str()),
@@ -74,14 +85,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             ];
             let wanted = given.iter().filter(|(field, _)| !retry.is_plain() || *field == "device");
             form.extend(wanted.map(|(field, value)| (*field, value.as_str())));
-            if let Some(url) = delivery
-                .event
-                .runbook()
-                .filter(|_| !retry.is_plain() && !form.iter().any(|one| one.0 == "url"))
-            {
-                form.extend([("url", url), ("url_title", "Runbook")]);
+            if let Some((url, title)) = link.filter(|_| !retry.is_plain() && !has_url) {
+                form.extend([("url", url), ("url_title", title)]);
             }
-            Ok(Some(Request::form(&table.url, &form)))
+            let request = Request::form(&table.url, &form);
+            Ok(Some(
+                request
+                    .or_with_chart(|url, form, png| Some(Request::multipart(url, &form, "attachment", png))),
+            ))
         }),
         refusal: by_status,
     }

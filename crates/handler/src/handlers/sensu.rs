@@ -2,6 +2,7 @@
 
 use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
+use crate::links::{FIELD, Links};
 use crate::options::{Options, text, texts, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
@@ -49,7 +50,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     if !table.enabled {
         return disabled("sensu");
     }
-    let sensu = Sensu { address: table.addr.clone(), source, handlers, metadata };
+    let sensu = Sensu { address: table.addr.clone(), source, handlers, metadata, links: services.links() };
     if !sensu.address.contains("://") {
         return Ok(Arc::new(sensu));
     }
@@ -72,6 +73,7 @@ struct Sensu {
     source: Text,
     handlers: Vec<String>,
     metadata: Map<String, Value>,
+    links: Links,
 }
 
 impl Handler for Sensu {
@@ -95,6 +97,14 @@ impl Handler for Sensu {
 }
 
 impl Sensu {
+    fn metadata(&self, delivery: &Delivery) -> Map<String, Value> {
+        let mut metadata = self.metadata.clone();
+        if let Some(url) = self.links.page(delivery) {
+            metadata.entry(FIELD).or_insert(url.into());
+        }
+        metadata
+    }
+
     fn result(&self, delivery: &Delivery) -> Result<Value, DeliveryError> {
         let state = &delivery.event.state;
         let status = match state.level {
@@ -109,7 +119,7 @@ impl Sensu {
             "status": status,
             "handlers": self.handlers,
         });
-        for (name, value) in &self.metadata {
+        for (name, value) in &self.metadata(delivery) {
             if result.get(name).is_none() {
                 result[name] = value.clone();
             }
@@ -122,7 +132,7 @@ impl Sensu {
         let result = self.result(delivery)?;
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let annotations: Map<String, Value> =
-            self.metadata.iter().map(|(name, value)| (name.clone(), text(value).into())).collect();
+            self.metadata(delivery).iter().map(|(name, value)| (name.clone(), text(value).into())).collect();
         let check = json!({
             "metadata": { "name": result["name"], "annotations": annotations },
             "proxy_entity_name": name(&text(&result["source"])),

@@ -1,6 +1,7 @@
 //! `servicenow`: an event for ServiceNow's event management. The message key recognises repeated ones.
 
 use super::{Built, Kind, Method, Services};
+use crate::links::FIELD;
 use crate::options::{Options, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
@@ -68,6 +69,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     ];
     let key = Text::parse("message_key", &options.text_or("message_key", "{{ .ID }}")?)?;
     let information = Values::parse(options.values("additional_info")?)?;
+    let links = services.links();
     Web {
         table: "servicenow",
         enabled: table.enabled,
@@ -75,14 +77,16 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![password.clone()],
         request: Box::new(move |delivery, retry| {
             let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
-            let information =
-                if retry.is_plain() { String::new() } else { plain(information.render(&about)?) };
+            let mut information = if retry.is_plain() { Map::new() } else { information.render(&about)? };
+            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+                information.entry(FIELD).or_insert(url.into());
+            }
             let mut record = json!({
                 "source": cut(&source, CHARS_MAX),
                 "message_key": short_id(&key.render(&about)?, KEY_CHARS_MAX),
                 "severity": severity(state.level),
                 "description": cut(&state.message, DESCRIPTION_CHARS_MAX),
-                "additional_info": information,
+                "additional_info": plain(information),
             });
             for (name, text) in &texts {
                 record[*name] = cut(&text.render(&about)?, CHARS_MAX).into();

@@ -37,6 +37,7 @@ pub(super) static KIND: Kind = Kind {
 
 /// Slack truncates longer messages.
 const CHARS_MAX: usize = 40_000;
+const TITLE_CHARS_MAX: usize = 200;
 const CONTENT_ERRORS: [&str; 4] =
     ["msg_too_long", "no_text", "invalid_attachments", "attachment_payload_limit_exceeded"];
 const CHANNEL_ERRORS: [&str; 4] =
@@ -57,7 +58,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let username = option("username", &table.username)?;
     let icon_emoji = option("icon-emoji", &table.icon_emoji)?;
     let channel_varies = channel.template.is_some();
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     Web {
         table: "slack",
         enabled: table.enabled,
@@ -94,6 +95,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             if !plain && delivery.event.annotations().next().is_some() {
                 let field = |(name, text)| json!({ "title": name, "value": Markup::Slack.escape_value(text, CHARS_MAX) });
                 attachment["fields"] = delivery.event.annotations().map(field).collect();
+            }
+            if let Some(url) = links.page(delivery).filter(|_| !plain) {
+                attachment["title"] = Markup::Slack.escape_value(&state.id, TITLE_CHARS_MAX).into();
+                attachment["title_link"] = url.into();
             }
             let request = Request::json(
                 &table.url,

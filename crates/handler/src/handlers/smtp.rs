@@ -1,22 +1,24 @@
 //! `smtp`: the event's message and details as an e-mail.
 
 use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
-use crate::DeliveryError;
+use crate::charts::{Charts, FILE_NAME, MEDIA_TYPE, log_refusal};
 use crate::destination::Destination;
 use crate::fallback::summary;
+use crate::links::{LABEL, Links};
 use crate::mail::addresses::{split, split_rendered};
 use crate::mail::{Pool, Refused};
-use crate::markup::text_to_html;
+use crate::markup::{Markup, text_to_html};
 use crate::message::has_no_task;
 use crate::options::{Options, append, texts};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::web::{FAILED, clip, disabled};
+use crate::{Cause, DeliveryError};
 use alert::Delivery;
 use config::tables::Smtp;
 use lettre::Address;
 use lettre::message::header::{ContentType, MIME_VERSION_1_0};
-use lettre::message::{Mailbox, Message};
+use lettre::message::{Attachment, Mailbox, Message, MessageBuilder, MultiPart, SinglePart};
 use model::{Event, Value};
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,7 +68,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         &table.oauth_client_secret,
     ];
     let destination = services.destinations.get(&key, false);
-    Ok(Arc::new(Email { table, to, templates, default_templates, pool, destination }))
+    let (links, charts) = (services.links(), services.charts.for_kind(KIND.name, &services.config));
+    Ok(Arc::new(Email { table, to, templates, default_templates, pool, destination, links, charts }))
 }
 
 struct Email {
@@ -77,6 +80,15 @@ struct Email {
     default_templates: Vec<Text>,
     pool: Arc<Pool>,
     destination: Arc<Destination>,
+    links: Links,
+    charts: Option<Charts>,
+}
+
+/// What a message has from the console.
+#[derive(Clone, Copy, Default)]
+struct Extras<'a> {
+    page: Option<&'a str>,
+    chart: Option<&'a [u8]>,
 }
 
 impl Handler for Email {
@@ -94,7 +106,19 @@ impl Handler for Email {
                 self.table.from.parse().map_err(|error| {
                     DeliveryError::lasting(FAILED, format!("the sender in [smtp]: {error}"))
                 })?;
-            let sent = self.send(delivery, retry, from, self.receivers(delivery)?).await;
+            let (to, page) = (self.receivers(delivery)?, self.links.page(delivery));
+            let chart = match &self.charts {
+                Some(charts) => charts.png(delivery, retry).await,
+                None => None,
+            };
+            let extras = Extras { page: page.as_deref(), chart: chart.as_deref() };
+            let sent = match self.send(delivery, retry, &from, to.clone(), extras).await {
+                Err(error) if chart.is_some() && error.cause == Cause::Content => {
+                    log_refusal(KIND.name, &error);
+                    self.send(delivery, retry, &from, to, Extras { chart: None, ..extras }).await
+                }
+                sent => sent,
+            };
             sent.map_err(|error| error.with("address", format!("{}:{}", self.table.host, self.table.port)))
         })
     }
@@ -105,8 +129,9 @@ impl Email {
         &self,
         delivery: &Delivery,
         retry: &Retry,
-        from: Mailbox,
+        from: &Mailbox,
         to: Vec<Mailbox>,
+        extras: Extras<'_>,
     ) -> Result<(), DeliveryError> {
         let session = self.pool.session().await?;
         let (to, unsupported): (Vec<_>, Vec<_>) =
@@ -122,7 +147,7 @@ impl Email {
             }
         }
         if !pending.is_empty() {
-            let message = message(delivery, retry.is_plain(), &from, to)?.formatted();
+            let message = message(delivery, retry.is_plain(), from, to, extras)?.formatted();
             refused.extend(session.send(&from.email, &pending, &message).await?);
             pending.retain(|address| refused.iter().all(|(other, _)| other != address));
             reached.extend(pending.iter().map(Address::to_string));
@@ -178,24 +203,54 @@ fn message(
     plain: bool,
     from: &Mailbox,
     to: Vec<Mailbox>,
+    extras: Extras<'_>,
 ) -> Result<Message, DeliveryError> {
     let event = &delivery.event;
     // `:` may not stand in an id. Mail servers recognise a repeated message by it.
     let id = format!("<{}@{}>", delivery.key().replace(':', "="), from.email.domain());
     let subject = summary(&event.state, usize::MAX).split_whitespace().collect::<Vec<_>>().join(" ");
+    // Clients may cache inline images by their ID, so each notification has its own.
+    let image_id = format!("{:016x}@farad", xxhash_rust::xxh3::xxh3_64(id.as_bytes()));
     let (kind, body) = if plain {
-        (ContentType::TEXT_PLAIN, with_labels(event, &event.state.message))
+        let link = extras.page.map(|url| format!("\n\n{LABEL}: {url}")).unwrap_or_default();
+        (ContentType::TEXT_PLAIN, with_labels(event, &event.state.message) + &link)
     } else {
-        (ContentType::TEXT_HTML, html(event))
+        (ContentType::TEXT_HTML, with_extras(html(event), extras, &image_id))
     };
     let message = Message::builder()
         .from(from.clone())
         .subject(clip(&subject, SUBJECT_CHARS_MAX))
         .message_id(Some(id))
-        .header(MIME_VERSION_1_0)
-        .header(kind);
-    let message = to.into_iter().fold(message, |message, receiver| message.to(receiver));
-    message.body(body).map_err(|error| DeliveryError::lasting(FAILED, error))
+        .header(MIME_VERSION_1_0);
+    let addressed = |message| to.into_iter().fold(message, MessageBuilder::to);
+    let message = match extras.chart.filter(|_| !plain) {
+        None => addressed(message.header(kind)).body(body),
+        Some(png) => {
+            let media_type = ContentType::parse(MEDIA_TYPE).expect("a valid media type");
+            let image = Attachment::new_inline_with_name(image_id, FILE_NAME.to_owned())
+                .body(png.to_vec(), media_type);
+            addressed(message)
+                .multipart(MultiPart::related().singlepart(SinglePart::html(body)).singlepart(image))
+        }
+    };
+    message.map_err(|error| DeliveryError::lasting(FAILED, error))
+}
+
+/// Puts the link and the chart at the top of the body, where a phone shows them without scrolling.
+fn with_extras(mut html: String, extras: Extras<'_>, image_id: &str) -> String {
+    let link = extras.page.map(|url| {
+        format!("<p><a href=\"{}\">{LABEL}</a></p>\n", Markup::Html.escape_value(url, usize::MAX))
+    });
+    let image = extras.chart.map(|_| {
+        format!("<p><img src=\"cid:{image_id}\" alt=\"Chart of the alert\" style=\"max-width:100%\"></p>\n")
+    });
+    let top: String = link.into_iter().chain(image).collect();
+    if !top.is_empty() {
+        let body =
+            html.to_ascii_lowercase().find("<body").and_then(|at| Some(at + html[at..].find('>')? + 1));
+        html.insert_str(body.unwrap_or(0), &top);
+    }
+    html
 }
 
 /// The details of an alert node are HTML. Those of an `aggregate` or a received alert are plain text.
@@ -253,8 +308,9 @@ mod tests {
             (event.node, event.via, event.state.details) = (node.into(), via, details.into());
             event.tags = TagSet::new([("pod", "<p>")]);
             event.fields = vec![("runbook".into(), Value::Str("r".into()))];
-            let mail =
-                message(&delivery, false, &mailbox, vec![mailbox.clone()]).expect("a message").formatted();
+            let mail = message(&delivery, false, &mailbox, vec![mailbox.clone()], Extras::default())
+                .expect("a message")
+                .formatted();
             let mail = String::from_utf8(mail).expect("ASCII");
             assert!(mail.contains("\r\nMIME-Version: 1.0\r\n") && mail.contains(expected), "{mail}");
         }

@@ -2,6 +2,8 @@
 
 use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::fallback::summary;
+use crate::links::Links;
+use crate::markup::Markup;
 use crate::options::{Options, map, text};
 use crate::service_test::{Start, Target};
 use crate::web::{FAILED, LIMITS, disabled};
@@ -67,7 +69,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         false => std::env::var(name).ok(),
     };
     let aws = Aws::new(API, settings, Box::new(environment)).map_err(Error::Invalid)?;
-    Ok(Arc::new(Sns { aws, target, subject, attributes }))
+    Ok(Arc::new(Sns { aws, target, subject, attributes, links: services.links() }))
 }
 
 struct Sns {
@@ -75,6 +77,7 @@ struct Sns {
     target: String,
     subject: String,
     attributes: BTreeMap<String, String>,
+    links: Links,
 }
 
 impl Sns {
@@ -86,7 +89,9 @@ impl Sns {
             _ => ("TopicArn", MESSAGE_CHARS_MAX),
         };
         let runbook = event.runbook().map(|url| format!("\nRunbook: {url}")).unwrap_or_default();
-        let mut all = vec![(field, self.target.clone()), ("Message", summary(state, chars_max) + &runbook)];
+        let message =
+            self.links.append(delivery, (Markup::Plain, chars_max), |max| summary(state, max) + &runbook);
+        let mut all = vec![(field, self.target.clone()), ("Message", message)];
         if !is_plain {
             let subject = if self.subject.is_empty() {
                 format!("{}: {}", state.level, state.id)

@@ -2,6 +2,7 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::Error;
+use crate::links::LABEL;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -49,7 +50,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             )));
         }
     };
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     Web {
         table: "teams",
         enabled: table.enabled,
@@ -57,7 +58,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![url.clone()],
         request: Box::new(move |delivery, retry| {
             let message = messages.with_runbook(&delivery.event, retry);
-            Ok(Some(Request::json(&url, &card(&delivery.event.state, &message))))
+            let page = links.page(delivery).filter(|_| !retry.is_plain());
+            Ok(Some(Request::json(&url, &card(&delivery.event.state, &message, page))))
         }),
         refusal: by_status,
     }
@@ -76,14 +78,14 @@ fn escaped(markup: Markup, text: &Marked) -> String {
     clip(&markup.escape(text, TEXT_CHARS_MAX), TEXT_CHARS_MAX)
 }
 
-fn adaptive_card(state: &EventState, message: &Marked) -> Value {
+fn adaptive_card(state: &EventState, message: &Marked, page: Option<String>) -> Value {
     let [title, message] = [&title(state), message].map(|text| escaped(Markup::AdaptiveCard, text));
     let color = match state.level {
         Level::Critical => "Attention",
         Level::Warning => "Warning",
         _ => "Good",
     };
-    json!({
+    let mut card = json!({
         "type": "message",
         "attachments": [{
             "contentType": "application/vnd.microsoft.card.adaptive",
@@ -97,11 +99,16 @@ fn adaptive_card(state: &EventState, message: &Marked) -> Value {
                 ],
             },
         }],
-    })
+    });
+    if let Some(url) = page {
+        card["attachments"][0]["content"]["actions"] =
+            json!([{ "type": "Action.OpenUrl", "title": LABEL, "url": url }]);
+    }
+    card
 }
 
 /// Teams formats only the `text` of such a card.
-fn message_card(state: &EventState, message: &Marked) -> Value {
+fn message_card(state: &EventState, message: &Marked, page: Option<String>) -> Value {
     let title = title(state);
     let summary = format!("{} - {}", title.text(), state.message);
     let color = match state.level {
@@ -109,12 +116,17 @@ fn message_card(state: &EventState, message: &Marked) -> Value {
         Level::Warning => "FFA533",
         _ => "34CC25",
     };
-    json!({
+    let mut card = json!({
         "@type": "MessageCard",
         "@context": "http://schema.org/extensions",
         "title": title.text(),
         "text": escaped(Markup::MessageCard, message),
         "summary": summary.chars().take(SUMMARY_CHARS_MAX).collect::<String>() + "...",
         "themeColor": color,
-    })
+    });
+    if let Some(url) = page {
+        let targets = json!([{ "os": "default", "uri": url }]);
+        card["potentialAction"] = json!([{ "@type": "OpenUri", "name": LABEL, "targets": targets }]);
+    }
+    card
 }

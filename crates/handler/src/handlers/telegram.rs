@@ -7,7 +7,7 @@ use crate::options::{Options, id, int, switch, text};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, without_empty};
 use http_client::Tls;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub(super) static KIND: Kind = Kind {
     name: "telegram",
@@ -42,6 +42,8 @@ pub(super) static KIND: Kind = Kind {
 
 /// The longest message that Telegram takes.
 const CHARS_MAX: usize = 4096;
+/// The longest caption of a photo, in UTF-16 code units.
+const CAPTION_UNITS_MAX: usize = 1024;
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.telegram.clone();
@@ -58,7 +60,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             return Err(Error::Invalid(why));
         }
     };
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     let no_preview = options.flag("disable-web-page-preview")? || table.disable_web_page_preview;
     let silent = options.flag("disable-notification")? || table.disable_notification;
     Web {
@@ -69,18 +71,31 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, retry| {
             let (markup, parse_mode) =
                 if retry.is_plain() { (Markup::Plain, "") } else { (markup, parse_mode.as_str()) };
+            let message = messages.with_runbook(&delivery.event, retry);
             let body = json!({
                 "chat_id": chat,
                 "message_thread_id": thread,
-                "text": markup.escape(&messages.with_runbook(&delivery.event, retry), CHARS_MAX),
+                "text": links.append(delivery, (markup, CHARS_MAX), |max| markup.escape(&message, max)),
                 "parse_mode": parse_mode,
                 "disable_web_page_preview": no_preview,
                 "disable_notification": silent,
             });
             let url = format!("{}{}/sendMessage", table.url, table.token);
-            Ok(Some(Request::json(url, &without_empty(body))))
+            Ok(Some(Request::json(url, &without_empty(body)).or_with_chart(send_photo)))
         }),
         refusal: by_status,
     }
     .build(services)
+}
+
+/// A message that is too long for a caption is sent whole, without the chart.
+fn send_photo(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
+    let fields = body.as_object_mut()?;
+    let text = fields.remove("text")?;
+    if text.as_str()?.encode_utf16().count() > CAPTION_UNITS_MAX {
+        return None;
+    }
+    fields.insert("caption".to_owned(), text);
+    fields.remove("disable_web_page_preview");
+    Some(Request::multipart(format!("{}sendPhoto", url.strip_suffix("sendMessage")?), &body, "photo", png))
 }

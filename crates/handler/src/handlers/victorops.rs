@@ -2,6 +2,7 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::DeliveryError;
+use crate::links::FIELD;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
 use crate::web::{FAILED, Request, Web, below, clip, complaint, data, seconds, short_id};
@@ -31,6 +32,7 @@ const MESSAGE_CHARS_MAX: usize = 20_480;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.victorops.clone();
     let routing_key = options.text_or("routing-key", &table.routing_key)?;
+    let links = services.links();
     Web {
         table: "victorops",
         enabled: table.enabled,
@@ -50,6 +52,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             for (name, text) in delivery.event.annotations() {
                 let kind = if Some(text) == delivery.event.runbook() { 'u' } else { 's' };
                 body[format!("vo_annotate.{kind}.{name}")] = text.into();
+            }
+            if let Some(url) = links.page(delivery) {
+                body[format!("vo_annotate.u.{FIELD}")] = url.into();
             }
             Ok(Some(Request::json(below(&table.url, &[&table.api_key, &routing_key])?, &body)))
         }),

@@ -28,7 +28,7 @@ const MESSAGE_BYTES_MAX: usize = 7439;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.webex.clone();
     let room = options.text_or("room-id", &table.room_id)?;
-    let messages = services.messages.clone();
+    let (messages, links) = (services.messages.clone(), services.links());
     Web {
         table: "webex",
         enabled: table.enabled,
@@ -37,9 +37,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, retry| {
             let (field, markup) =
                 if retry.is_plain() { ("text", Markup::Plain) } else { ("markdown", Markup::AdaptiveCard) };
-            let message = markup.escape(&messages.with_runbook(&delivery.event, retry), MESSAGE_BYTES_MAX);
-            let body = json!({ "roomId": room, field: alert::clip(&message, MESSAGE_BYTES_MAX) });
-            Ok(Some(Request::json(&table.url, &body).bearer(&table.token)))
+            let message = messages.with_runbook(&delivery.event, retry);
+            let clipped = |max| alert::clip(&markup.escape(&message, max), max).to_string();
+            let body = json!({ "roomId": room, field: links.append(delivery, (markup, MESSAGE_BYTES_MAX), clipped) });
+            let request = Request::json(&table.url, &body).bearer(&table.token);
+            Ok(Some(request.or_with_chart(|url, body, png| Some(Request::multipart(url, &body, "files", png)))))
         }),
         refusal: by_status,
     }

@@ -2,6 +2,7 @@
 
 use super::{Built, Kind, Method, Services};
 use crate::DeliveryError;
+use crate::links::FIELD;
 use crate::options::{Options, int, text, values};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
@@ -81,12 +82,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let collector = template("collector", &table.collector)?;
     let message = template("message", "")?;
     let custom = Values::parse(options.values("customField")?)?;
+    let links = services.links();
     Web {
         table: "zenoss",
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],
-        request: Box::new(move |delivery, _| {
+        request: Box::new(move |delivery, retry| {
             let about = TemplateData::new(&delivery.event);
             let cut = |text: String, chars_max| text.chars().take(chars_max).collect::<String>();
             let mut data = json!({
@@ -102,6 +104,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 if !text.is_empty() {
                     data[name] = text.into();
                 }
+            }
+            if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
+                data[FIELD] = url.into();
             }
             for (name, value) in custom.render(&about)? {
                 data[name] = unpacked(value);

@@ -1,0 +1,82 @@
+//! Checks of the settings for links and charts in notifications.
+
+use super::Checks;
+use super::addresses::url;
+use crate::tables::Config;
+
+/// The handlers whose services accept an uploaded image.
+const CHART_HANDLERS: [&str; 6] = ["discord", "ntfy", "pushover", "smtp", "telegram", "webex"];
+
+pub(super) fn check(config: &Config, checks: &mut Checks) {
+    if !config.farad.external_url.is_empty() {
+        checks.accept("farad.external-url", external_url(&config.farad.external_url));
+    }
+    for kind in &config.farad.chart_handlers {
+        checks.one_of("farad.chart-handlers", kind, &CHART_HANDLERS);
+    }
+    let is_short = config.farad.chart_timeout.as_secs_f64() <= 20.0;
+    checks.require(
+        is_short,
+        "farad.chart-timeout",
+        "must be at most 20s, since it counts towards a delivery's timeout",
+    );
+}
+
+fn external_url(text: &str) -> Result<(), String> {
+    let rest = text.strip_prefix("https://").or(text.strip_prefix("http://"));
+    let rest = rest.ok_or("must start with http:// or https://")?;
+    let authority = rest.split('/').next().unwrap_or_default();
+    if authority.contains('@') {
+        return Err("must not contain a user or password, because it appears in notifications".to_owned());
+    }
+    if authority.is_empty() || authority.starts_with(':') {
+        return Err("must name a host, as in https://farad.example.com".to_owned());
+    }
+    if let Some(c) = text.chars().find(|c| c.is_whitespace() || "?#\"'<>\\|`".contains(*c)) {
+        return Err(format!("must not contain {c:?}: give only the scheme, host, port and path"));
+    }
+    url(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problems(change: impl FnOnce(&mut crate::tables::Farad)) -> String {
+        let (mut config, mut checks) = (Config::default(), Checks::default());
+        change(&mut config.farad);
+        check(&config, &mut checks);
+        checks.problems.into_iter().map(|problem| problem.message).collect()
+    }
+
+    #[test]
+    fn external_urls() {
+        for good in
+            ["", "http://f:9092", "https://f.example/", "https://example.com/farad/", "http://[::1]:80"]
+        {
+            assert_eq!(problems(|farad| farad.external_url = good.into()), "", "{good}");
+        }
+        for (bad, part) in [
+            ("farad.example.com", "must start with"),
+            ("javascript:alert(1)", "must start with"),
+            ("https://", "must name a host"),
+            ("https://:80/a", "must name a host"),
+            ("https://ann:s3cret@f", "user or password"),
+            ("https://f/?a=b", "'?'"),
+            ("https://f/a b", "' '"),
+            ("https://f:port", "invalid url"),
+        ] {
+            let found = problems(|farad| farad.external_url = bad.into());
+            assert!(found.starts_with("farad.external-url: ") && found.contains(part), "{bad}: {found}");
+            assert!(!found.contains("s3cret"), "{found}");
+        }
+    }
+
+    #[test]
+    fn chart_settings() {
+        let found = problems(|farad| farad.chart_handlers = vec!["smtp".into(), "slack".into()]);
+        assert!(found.starts_with("farad.chart-handlers: \"slack\" is not one of \"discord\""), "{found}");
+        let found = problems(|farad| farad.chart_timeout = std::time::Duration::from_secs(21));
+        assert!(found.contains("at most 20s"), "{found}");
+    }
+}

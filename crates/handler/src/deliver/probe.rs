@@ -1,0 +1,54 @@
+//! Test notifications for the handlers of topics and the integrations of the routing tree.
+
+use super::{Deliverer, runner, wall_clock};
+use crate::{Retry, service_test};
+use alert::{AlertKey, Delivery, HandlerSpec, RECEIVER_PREFIX};
+use model::{Event, EventState, Identity, Level, Name, TagSet};
+use routing::{Alert, Notification};
+use std::sync::Arc;
+
+const ID: &str = "farad-test";
+const MESSAGE: &str = "This is a test notification from Farad";
+
+impl Deliverer {
+    /// Sends a CRITICAL test event to a handler once, past its queue and its match expression. Returns why it failed.
+    pub async fn test_handler(&self, topic: &Name, spec: &Arc<HandlerSpec>) -> Result<(), String> {
+        let handler = self.shared.handlers.load().accepted(spec).map_err(|error| error.to_string())?;
+        if let Some(unusable) = handler.unusable() {
+            return Err(unusable.why.clone());
+        }
+        let (sample, now) = (service_test::sample(), wall_clock());
+        // The time gives each test its own idempotency key.
+        let identity = Identity { index: now.unsigned_abs(), ..sample.event.identity };
+        let event = match topic.strip_prefix(RECEIVER_PREFIX) {
+            Some(receiver) => {
+                let labels = TagSet::new([("alertname", ID), ("severity", "critical")]);
+                let alert = Alert {
+                    labels: labels.clone(),
+                    annotations: TagSet::new([("summary", MESSAGE)]),
+                    level: Level::Critical,
+                    starts: now,
+                    ends: None,
+                };
+                let (key, alerts) = (ID.to_owned(), vec![(AlertKey::default(), alert)]);
+                Notification { receiver: receiver.into(), key, labels, alerts, time: now }
+                    .event(identity, Level::Ok)
+            }
+            None => Event {
+                identity,
+                topics: vec![topic.clone()],
+                state: EventState {
+                    id: ID.into(),
+                    message: MESSAGE.into(),
+                    time: now,
+                    ..sample.event.state.clone()
+                },
+                ..Event::clone(&sample.event)
+            },
+        };
+        let (event, topic) = (Arc::new(event), topic.clone());
+        let delivery = Delivery { event, topic, handler: spec.clone(), created: now, ..sample };
+        // Without the fallback, which would hide a refusal.
+        runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.to_string())
+    }
+}
