@@ -37,6 +37,11 @@ const FLAGS: &[Flag] = &[
     Flag { name: "end", kind: Kind::Text, doc: "End time, instead of -for." },
     Flag { name: "every", kind: Kind::Text, doc: "Repeat the silence at this interval, such as 1d or 1w." },
     Flag { name: "until", kind: Kind::Text, doc: "Stop repeating at this time." },
+    Flag {
+        name: "time-zone",
+        kind: Kind::Text,
+        doc: "With -every, keep the local time of this zone, such as Europe/Berlin (default UTC).",
+    },
     Flag { name: "comment", kind: Kind::Text, doc: "Why." },
     Flag { name: "author", kind: Kind::Text, doc: "Who creates the silence (default your user name)." },
     Flag {
@@ -57,7 +62,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if given.rest.is_empty() {
         return Err(Failure::Arguments("Must specify at least one matcher, such as host=db1".to_owned()));
     }
-    let names = ["id", "start", "end", "every", "until", "author", "comment"].map(|name| (name, name));
+    let names =
+        ["id", "start", "end", "every", "until", "time-zone", "author", "comment"].map(|name| (name, name));
     let texts = names.into_iter().chain([("for", "duration")]).map(|(flag, name)| (name, given.text(flag)));
     let texts = texts.filter(|(_, text)| !text.is_empty());
     let mut silence: Map<String, Value> = texts.map(|(name, text)| (name.to_owned(), json!(text))).collect();

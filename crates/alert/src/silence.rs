@@ -1,5 +1,9 @@
 //! Silences: while one is active, handlers are not told of the alerts that it matches.
 
+mod zone;
+
+pub use zone::Zone;
+
 use crate::Error;
 use crate::labels::{Labels, Matcher};
 use model::{Name, Time};
@@ -23,6 +27,8 @@ const MATCHED_MAX: usize = 100_000;
 /// Expired silences stay visible for 5 days.
 const EXPIRED_KEPT: i64 = 5 * 24 * 3600 * 1_000_000_000;
 
+pub const DAY: i64 = 24 * 3600 * 1_000_000_000;
+
 const MATCHERS_MAX: usize = 20;
 const AUTHOR_BYTES_MAX: usize = 200;
 const COMMENT_BYTES_MAX: usize = 2000;
@@ -42,6 +48,10 @@ pub struct SilenceSpec {
     pub until: Time,
     pub author: String,
     pub comment: String,
+    /// With a zone, `every` is whole days, and the windows keep their local times. Commands and the store carry it beside
+    /// the other fields, whose encoding is released.
+    #[serde(skip)]
+    pub zone: Option<Arc<Zone>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,7 +102,14 @@ impl SilenceSpec {
 
     fn nth_window(&self, number: i64) -> (Time, Time) {
         let past = self.every.saturating_mul(number);
-        (self.start.saturating_add(past), self.end.saturating_add(past).min(self.until))
+        let advance = |time: Time| match &self.zone {
+            Some(zone) => zone.advance(time, past),
+            None => time.saturating_add(past),
+        };
+        let (start, end) = (advance(self.start), advance(self.end));
+        // A window that clocks skip follows the gap.
+        let end = if end > start { end } else { start.saturating_add(self.end.saturating_sub(self.start)) };
+        (start, end.min(self.until))
     }
 
     /// The number of the last window that begins until `now`, or of the first one.
@@ -102,7 +119,13 @@ impl SilenceSpec {
         }
         // The last window starts before `until`.
         let now = now.min(self.until.saturating_sub(1));
-        now.saturating_sub(self.start).max(0) / self.every
+        let number = now.saturating_sub(self.start).max(0) / self.every;
+        if self.zone.is_none() {
+            return number;
+        }
+        // Changes of the zone's offset move a window by at most a day.
+        let begun = [number + 1, number].into_iter().find(|number| self.nth_window(*number).0 <= now);
+        begun.unwrap_or((number - 1).max(0))
     }
 
     /// The end of the last window, or of the silence.
@@ -146,6 +169,9 @@ impl Silence {
         }
         if spec.every != 0 && spec.every < spec.end.saturating_sub(spec.start) {
             return wrong("the windows of the silence overlap: repeat it less often, or make it shorter");
+        }
+        if spec.zone.is_some() && (spec.every <= 0 || spec.every % DAY != 0) {
+            return wrong("a silence with a time zone must repeat after whole days, such as 1d or 1w");
         }
         let matchers = spec.matchers.iter().map(|text| Matcher::parse(text));
         let matchers = matchers.collect::<Result<Vec<Matcher>, Error>>()?;
@@ -338,6 +364,7 @@ pub(crate) mod tests {
             until: Time::MAX,
             author: String::new(),
             comment: String::new(),
+            zone: None,
         }
     }
 

@@ -235,6 +235,7 @@ objects! {
         comment: String,
         every: String as "Option<String>" omit "String::is_empty",
         until: String as "Option<Time>" omit "String::is_empty",
+        time_zone: String as "Option<String>" omit "String::is_empty",
         /// The number of alerts that it matches now.
         alerts: Option<u64> as "Option<u64>" omit "Option::is_none",
     }

@@ -164,6 +164,8 @@ objects! {
         duration: Option<String>,
         every: Option<String>,
         until: Option<Time>,
+        /// Repeats at the same local time in this zone, such as `Europe/Berlin`. `every` must be whole days.
+        time_zone: Option<String>,
         author: Option<String>,
         comment: Option<String>,
     }

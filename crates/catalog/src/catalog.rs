@@ -185,6 +185,9 @@ impl Catalog {
             Command::BeginLoad { member, now } => self.begin_load(*member, *now),
             Command::EndLoad { member, files } => Ok(self.end_load(*member, files)),
             Command::PutSilence { silence, now } => self.put_silence(silence, *now),
+            Command::PutZonedSilence { silence, zone, now } => {
+                self.put_silence(&alert::SilenceSpec { zone: Some(zone.clone()), ..silence.clone() }, *now)
+            }
             Command::EndSilence { id, now } => Ok(self.end_silence(id, *now)),
             Command::Reconcile { now, limits } => Ok(self.reconcile_due((*now, limits))),
             Command::Acknowledge { alerts, author, comment, now } => {

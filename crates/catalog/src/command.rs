@@ -440,6 +440,12 @@ pub enum Command {
     DeleteTable {
         name: Name,
     },
+    /// [`Command::PutSilence`] for a silence that repeats in a time zone.
+    PutZonedSilence {
+        silence: SilenceSpec,
+        zone: Arc<alert::silence::Zone>,
+        now: Time,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.

@@ -58,6 +58,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Replay(_) => value::<crate::Replay>,
         Key::LoadDir => value::<crate::LoadDir>,
         Key::Silence(_) => value::<alert::SilenceSpec>,
+        Key::ZonedSilence(_) => value::<(alert::SilenceSpec, alert::silence::Zone)>,
         Key::Suppressed(..) => value::<alert::v2::Suppressed>,
         Key::EventTags(..) => value::<TagSet>,
         Key::Ack(..) => value::<alert::Ack>,

@@ -98,6 +98,8 @@ pub enum Key {
     /// A group of the routing tree.
     Group(u64),
     Table(Name),
+    /// A silence that repeats in a time zone. It has no [`Key::Silence`].
+    ZonedSilence(Name),
 }
 
 impl Key {
@@ -126,6 +128,7 @@ impl Key {
             Key::Replay(id) => put(&mut out, b'y', &[id]),
             Key::LoadDir => out.push(b'g'),
             Key::Silence(id) => put(&mut out, b'w', &[id]),
+            Key::ZonedSilence(id) => put(&mut out, b'7', &[id]),
             Key::Suppressed(topic, id) => put(&mut out, b'u', &[topic, id]),
             Key::EventTags(topic, id) => put(&mut out, b'v', &[topic, id]),
             Key::Ack(topic, id) => put(&mut out, b'j', &[topic, id]),
@@ -236,6 +239,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'y' => Key::Replay(text(&mut rest)?),
         b'g' => Key::LoadDir,
         b'w' => Key::Silence(text(&mut rest)?),
+        b'7' => Key::ZonedSilence(text(&mut rest)?),
         b'u' => Key::Suppressed(text(&mut rest)?, text(&mut rest)?),
         b'v' => Key::EventTags(text(&mut rest)?, text(&mut rest)?),
         b'j' => Key::Ack(text(&mut rest)?, text(&mut rest)?),
@@ -315,6 +319,7 @@ mod tests {
             Key::Replay("a".into()),
             Key::LoadDir,
             Key::Silence("a".into()),
+            Key::ZonedSilence("a".into()),
             Key::Suppressed("t".into(), "e".into()),
             Key::EventTags("t".into(), "e".into()),
             Key::Ack("t".into(), "e".into()),

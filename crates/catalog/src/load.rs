@@ -40,6 +40,11 @@ pub(crate) fn of_topic(name: &Name, topic: &Topic) -> impl Iterator<Item = Key> 
 }
 
 impl Key {
+    /// A silence is stored under one of these.
+    pub(crate) fn of_silence(id: Name) -> [Key; 2] {
+        [Key::Silence(id.clone()), Key::ZonedSilence(id)]
+    }
+
     /// The key of the inhibitors of one group of an alert.
     pub(crate) fn of_source(source: &Source) -> Key {
         Key::Inhibitor(source.task.clone(), source.node.clone(), source.group.clone())
@@ -109,7 +114,7 @@ impl Catalog {
         keys.extend(self.runs.keys().cloned().map(Key::Run));
         keys.extend(self.ending.keys().cloned().map(Key::Ending));
         keys.extend(self.topics.inhibitors.iter().map(|(source, _)| Key::of_source(source)));
-        keys.extend(self.topics.silences.iter().map(|silence| Key::Silence(silence.spec.id.clone())));
+        keys.extend(self.topics.silences.iter().flat_map(|silence| Key::of_silence(silence.spec.id.clone())));
         let suppressed = self.topics.v2.suppressed.iter();
         keys.extend(suppressed.map(|(topic, id, _)| Key::Suppressed(topic.clone(), id.clone())));
         let heard = self.topics.v2.heard.iter();
@@ -200,7 +205,14 @@ impl Catalog {
             Key::Recording(id) => self.recordings.get(id).map(|recording| codec::encode(&**recording)),
             Key::Replay(id) => self.replays.get(id).map(|replay| codec::encode(&**replay)),
             Key::LoadDir => (!self.load_dir.is_empty()).then(|| codec::encode(&self.load_dir)),
-            Key::Silence(id) => self.topics.silences.get(id).map(|silence| codec::encode(&silence.spec)),
+            Key::Silence(id) => {
+                let spec = &self.topics.silences.get(id)?.spec;
+                spec.zone.is_none().then(|| codec::encode(spec))
+            }
+            Key::ZonedSilence(id) => {
+                let spec = &self.topics.silences.get(id)?.spec;
+                spec.zone.as_ref().map(|zone| codec::encode(&(spec, zone)))
+            }
             Key::Suppressed(topic, id) => self.topics.v2.suppressed.get(topic, id).map(codec::encode),
             Key::Heard(topic, id) => self.topics.v2.heard.get(topic, id).map(codec::encode),
             Key::EventTags(topic, id) => self.topics.get(topic)?.tags(id).map(codec::encode),
@@ -382,6 +394,10 @@ impl Catalog {
                 self.replays.insert(id, Arc::new(replay));
             }
             Key::LoadDir => self.load_dir = codec::decode("what was loaded from files", value)?,
+            Key::ZonedSilence(_) => {
+                let (spec, zone): (SilenceSpec, _) = codec::decode("a silence", value)?;
+                self.topics.silences.load(SilenceSpec { zone: Some(zone), ..spec });
+            }
             Key::Silence(_) => {
                 self.topics.silences.load(codec::decode::<SilenceSpec>("a silence", value)?);
             }

@@ -60,6 +60,12 @@ impl Catalog {
         failing
     }
 
+    /// When the oldest delivery of a queue was created, and why its last attempt failed; empty if none has.
+    pub fn queue_head(&self, lane: &crate::LaneState) -> Option<(model::Time, &str)> {
+        let stored = self.outbox.deliveries.get(lane.pending.first()?)?;
+        Some((stored.created, &stored.error))
+    }
+
     /// The deliveries of an alert in a topic that were given up since its level changed.
     pub fn lost<'c>(&'c self, topic: &'c Name, id: &str) -> impl Iterator<Item = &'c Lost> {
         let number = self.history.last(id, topic, i64::MAX);

@@ -19,7 +19,7 @@ impl Catalog {
             .into());
         }
         let silences = &mut self.topics.silences;
-        self.dirty.extend(silences.prune(now, &silence).into_iter().map(Key::Silence));
+        self.dirty.extend(silences.prune(now, &silence).into_iter().flat_map(Key::of_silence));
         silences.has_room(&silence)?;
         silences.put(silence);
         self.silence_changed(&spec.id, now);
@@ -38,7 +38,7 @@ impl Catalog {
     }
 
     fn silence_changed(&mut self, id: &Name, now: Time) {
-        self.dirty.insert(Key::Silence(id.clone()));
+        self.dirty.extend(Key::of_silence(id.clone()));
         self.topics.unsettled.wake(&Wake::Silence(id.clone()), Time::MIN);
         self.release_suppressed(id, now);
     }

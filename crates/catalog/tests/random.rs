@@ -83,6 +83,7 @@ fn silencing() -> impl Strategy<Value = Command> {
         end: start + length,
         every,
         until: i64::MAX,
+        zone: None,
         author: "ann".into(),
         comment: String::new(),
     });

@@ -1,107 +1,175 @@
-//! Silences: for a time, handlers are not told of the alerts that match.
+//! The list of silences, and the page of one.
 
+mod form;
+
+pub use form::{Form, Matched, Matches, Preview};
+
+use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};
-use crate::url::Query;
+use crate::url::{Query, page, with_query};
 use maud::{Markup, html};
 use model::Time;
 
+pub const LENGTH: usize = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    Active,
+    Scheduled,
+    Expired,
+}
+
 pub struct Silence {
     pub id: String,
-    /// `active`, `pending` or `expired`.
-    pub state: &'static str,
+    pub state: State,
     pub matchers: Vec<String>,
+    /// Of a repeating silence, the current or next window.
     pub start: Time,
     pub end: Time,
+    pub repeat: Option<Repeat>,
     pub author: String,
     pub comment: String,
 }
 
+pub struct Repeat {
+    /// Such as `1w`.
+    pub every: String,
+    pub zone: String,
+    pub until: Option<Time>,
+}
+
 pub struct Silences {
-    pub all: Vec<Silence>,
-    /// The fields `match`, `duration` and `comment` of a silence that the reader is about to make.
-    pub wanted: Query,
-    /// Alerts that it matches now.
-    pub matching: Option<usize>,
-    /// Why it was not made.
-    pub refused: Option<String>,
-    /// Alerts that a silence matches which was just made.
-    pub made: Option<usize>,
+    pub query: Query,
+    /// Active, scheduled and expired ones.
+    pub counts: [usize; 3],
+    pub page: usize,
+    pub shown: Vec<Silence>,
     pub may_change: bool,
 }
 
-const DURATIONS: [(&str, &str); 6] = [
-    ("30m", "30 minutes"),
-    ("2h", "2 hours"),
-    ("8h", "8 hours"),
-    ("1d", "1 day"),
-    ("3d", "3 days"),
-    ("1w", "1 week"),
-];
-
 pub fn silences(silences: &Silences) -> Markup {
+    let [active, scheduled, expired] = silences.counts;
     html! {
-        h1 { "Silences" }
-        @match silences.made {
-            Some(0) => { p.notice role="status" { "Saved. The silence matches no alerts now." } },
-            Some(count) => { p.notice role="status" { "Saved. The silence matches " (plural(count, "alert")) " now." } },
-            None => {},
+        div.heading {
+            h1 { "Silences" }
+            @if silences.may_change {
+                form method="get" action="/console/silences" { button.primary name="new" value="yes" { "New silence" } }
+            }
         }
-        @if silences.may_change { (new(silences)) }
-        @if silences.all.is_empty() { p { "There are no silences." } } @else {
+        @if !silences.query.get("ended").is_empty() {
+            p.notice role="status" { "The silence has ended. Receivers are notified of the alerts that are still firing." }
+        }
+        @if active + scheduled + expired == 0 {
+            p.empty { "There are no silences. A silence mutes notifications for matching alerts, now or in a maintenance window." }
+        } @else {
+            p.summary { (active) " active, " (scheduled) " scheduled, " (expired) " expired" }
             div.scroll role="region" aria-label="Silences" tabindex="0" {
-                table.stack {
-                    thead { tr { th { "Alerts" } th { "State" } th { "From" } th { "Until" } th { "By" } th { "Comment" } th {} } }
-                    tbody { @for silence in &silences.all { (row(silence, silences.may_change)) } }
+                table.stack.silences {
+                    thead { tr {
+                        th { "Matchers" } th { "State" } th { "From" } th { "Until" } th { "By" } th { "Comment" }
+                        th { span.hidden { "Actions" } }
+                    } }
+                    tbody { @for silence in &silences.shown { (row(silence, silences.may_change)) } }
                 }
             }
-        }
-    }
-}
-
-fn new(silences: &Silences) -> Markup {
-    let wanted = &silences.wanted;
-    let matchers = wanted.all("match").collect::<Vec<_>>().join("\n");
-    let duration = Some(wanted.get("duration")).filter(|duration| !duration.is_empty()).unwrap_or("2h");
-    html! {
-        form.box method="post" action="/console/silence" data-mine {
-            h2 { "Silence alerts" }
-            p { "Handlers are not notified of alerts that match all lines. Enter " code { "host=db1" } ", " code { "topic=disk" }
-                ", " code { "level=WARNING" } " or " code { "host=~db.*" } ", one per line." }
-            label { "Alerts"
-                textarea name="match" rows=(matchers.lines().count().max(2)) required { "\n" (matchers) }
-            }
-            @if let Some(why) = &silences.refused { p.error role="alert" { (shown(why)) } }
-            @if let Some(count) = silences.matching {
-                p.meta { "Currently matches " (plural(count, "alert")) "." }
-            }
-            label { "For "
-                select name="duration" {
-                    @for (value, name) in DURATIONS { option value=(value) selected[value == duration] { (name) } }
-                }
-            }
-            label { "Comment " input name="comment" size="40" maxlength="500" value=(wanted.get("comment")); }
-            button { "Silence" }
+            (pages(&Query::default(), &["silences"], silences.page, active + scheduled + expired, LENGTH))
         }
     }
 }
 
 fn row(silence: &Silence, may_change: bool) -> Markup {
     html! {
-        tr.quiet[silence.state == "expired"] {
-            td.wide { @for matcher in &silence.matchers { code { (short(matcher, 200)) } " " } }
-            td { (silence.state) }
+        tr.quiet[silence.state == State::Expired] {
+            th scope="row" {
+                a href=(page(&["silences", &silence.id], &[])) {
+                    @for matcher in &silence.matchers { code { (short(matcher, 120)) } " " }
+                }
+            }
+            td { (state(silence.state)) @if let Some(repeat) = &silence.repeat { " " span.meta { (repetition(repeat)) } } }
             td data-label="From" { (moment(silence.start)) }
             td data-label="Until" { (moment(silence.end)) }
             td data-label="By" { (shown(&silence.author)) }
-            td { (short(&silence.comment, 300)) }
-            td {
-                @if may_change && silence.state != "expired" {
-                    form method="post" action="/console/end-silence" {
-                        input type="hidden" name="id" value=(silence.id);
-                        button aria-label={ "End the silence " (shown(&silence.id)) } { "End" }
-                    }
-                }
+            td.wide { (short(&silence.comment, 200)) }
+            td { @if may_change { (action(silence)) } }
+        }
+    }
+}
+
+fn state(state: State) -> Markup {
+    match state {
+        State::Active => html! { span.state.running { "active" } },
+        State::Scheduled => html! { span.state { "scheduled" } },
+        State::Expired => html! { span.state.disabled { "expired" } },
+    }
+}
+
+fn repetition(repeat: &Repeat) -> String {
+    let every = match repeat.every.as_str() {
+        "1d" => "daily".to_owned(),
+        "1w" => "weekly".to_owned(),
+        other => format!("every {other}"),
+    };
+    format!("{every}, {}", shown(&repeat.zone))
+}
+
+/// Ends a silence, or offers a new one like an expired one.
+fn action(silence: &Silence) -> Markup {
+    let matchers = silence.matchers.iter().map(|matcher| ("match", matcher.as_str()));
+    let again: Vec<(&str, &str)> = matchers.chain([("comment", silence.comment.as_str())]).collect();
+    html! {
+        @if silence.state == State::Expired {
+            a href=(with_query(page(&["silences"], &[]), &again)) { "Silence again" }
+        } @else {
+            form method="post" action="/console/end-silence" {
+                input type="hidden" name="id" value=(silence.id);
+                button aria-label={ "End the silence " (short(&silence.matchers.join(" "), 120)) } { "End" }
             }
+        }
+    }
+}
+
+/// The page of a new silence.
+pub fn new(form: &Form) -> Markup {
+    html! {
+        p.meta { a href="/console/silences" { "Silences" } }
+        h1 { "New silence" }
+        @if form.may_change { (form::form(form)) } @else {
+            p.error role="alert" { "Your user may not silence alerts." }
+        }
+    }
+}
+
+/// The page of one silence, with the form that edits it.
+pub fn silence(silence: &Silence, form: &Form, is_saved: bool) -> Markup {
+    html! {
+        p.meta { a href="/console/silences" { "Silences" } }
+        div.heading {
+            h1 { "Silence " (shown(&silence.id)) " " (state(silence.state)) }
+            @if form.may_change { (action(silence)) }
+        }
+        @if let (true, Some(Ok(matches))) = (is_saved, &form.preview.matches) {
+            p.notice role="status" {
+                "Saved. The silence matches "
+                @if matches.count == 0 { "no alerts" } @else { (plural(matches.count, "alert")) }
+                " now."
+            }
+        }
+        dl.properties {
+            dt { "Matchers" } dd { @for matcher in &silence.matchers { code { (shown(matcher)) } " " } }
+            dt { @if silence.state == State::Scheduled && silence.repeat.is_some() { "Next window" } @else { "Period" } }
+            dd { (moment(silence.start)) " to " (moment(silence.end)) }
+            @if let Some(repeat) = &silence.repeat {
+                dt { "Repeats" } dd { (repetition(repeat)) @if let Some(until) = repeat.until { ", until " (moment(until)) } }
+            }
+            @if !silence.author.is_empty() { dt { "By" } dd { (shown(&silence.author)) } }
+            @if !silence.comment.is_empty() { dt { "Comment" } dd { (shown(&silence.comment)) } }
+        }
+        @if form.may_change && silence.state != State::Expired {
+            h2 { "Edit" }
+            (form::form(form))
+        } @else {
+            (form::status(&form.preview))
+            (form::alerts(&form.preview))
         }
     }
 }

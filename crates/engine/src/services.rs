@@ -1,11 +1,15 @@
 //! Tests of the services that Farad talks to.
 
 use crate::engine::Engine;
+use alert::HandlerSpec;
 use effects::clusters::failure;
 use handler::ServiceTest;
 use limits::{Failure, permanent};
+use model::Name;
 use pipeline::nodes::autoscale::Platform;
 use serde_json::{Map, Value, json};
+use status::ServiceView;
+use std::sync::Arc;
 
 /// Platforms of autoscale nodes.
 const SCALED: [Platform; 3] = [Platform::Kubernetes, Platform::Swarm, Platform::Ec2];
@@ -43,6 +47,16 @@ impl Engine {
     /// The methods of scripts that send alerts without further options, because the configuration has all that they need.
     pub fn ready_receivers(&self) -> Vec<&'static str> {
         self.deliverer.ready_methods()
+    }
+
+    /// The services that are enabled but cannot send anything from this member.
+    pub fn broken_services(&self) -> Vec<ServiceView> {
+        self.host.unusable_services().into_iter().filter(|service| !service.off).collect()
+    }
+
+    /// Sends a test notification to one handler of a topic, and returns why it failed.
+    pub async fn test_handler(&self, topic: &Name, spec: &Arc<HandlerSpec>) -> Result<(), String> {
+        self.deliverer.test_handler(topic, spec).await
     }
 
     /// Tests a service and returns why it failed. `None` if no service has this name.

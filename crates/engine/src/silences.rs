@@ -17,7 +17,15 @@ impl Engine {
 
     /// Defines a silence, in place of an earlier one with its id.
     pub async fn put_silence(&self, silence: SilenceSpec) -> Result<(), TaskError> {
-        self.propose(Command::PutSilence { silence, now: wall() }).await.map(|_| ())
+        let command = match silence.zone.clone() {
+            None => Command::PutSilence { silence, now: wall() },
+            Some(zone) => {
+                self.await_version().await;
+                self.require_reconciler("a silence with a time zone")?;
+                Command::PutZonedSilence { silence, zone, now: wall() }
+            }
+        };
+        self.propose(command).await.map(drop)
     }
 
     /// Ends a silence, or removes one that has expired. A missing one is no error.

@@ -6,10 +6,10 @@ use model::TagSet;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Rule {
-    source: Matchers,
-    target: Matchers,
-    equal: Vec<String>,
+pub struct Rule {
+    pub source: Matchers,
+    pub target: Matchers,
+    pub equal: Vec<String>,
 }
 
 impl Rule {

@@ -12,7 +12,7 @@ pub(crate) struct Matcher {
 
 /// All of them must match. Sorted as in Alertmanager's group keys.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Matchers(pub Vec<Matcher>);
+pub struct Matchers(pub(crate) Vec<Matcher>);
 
 impl Matcher {
     fn parse(text: &str) -> Result<Matcher, String> {
@@ -84,13 +84,18 @@ impl Matchers {
         self.0.iter().all(|matcher| matcher.test.matches_value(labels.get(&matcher.name).unwrap_or_default()))
     }
 
-    /// Such as `{team="db",zone=~"eu.*"}`.
-    pub fn key(&self) -> String {
+    /// Such as `team="db"` and `zone=~"eu.*"`.
+    pub fn texts(&self) -> Vec<String> {
         let texts = self.0.iter().map(|matcher| {
             let (_, value, is_pattern, negated) = matcher.test.parts();
             format!("{}{}{}", matcher.name, operator(is_pattern, negated), quoted(value))
         });
-        format!("{{{}}}", texts.collect::<Vec<_>>().join(","))
+        texts.collect()
+    }
+
+    /// Such as `{team="db",zone=~"eu.*"}`.
+    pub fn key(&self) -> String {
+        format!("{{{}}}", self.texts().join(","))
     }
 }
 

@@ -23,7 +23,7 @@ pub struct Routes {
     pub library: Arc<Library>,
     /// How long a received alert without an end lasts, in nanoseconds.
     pub resolve_timeout: Option<i64>,
-    pub(crate) inhibit_rules: Vec<Rule>,
+    pub inhibit_rules: Vec<Rule>,
     intervals: BTreeMap<Name, Vec<Interval>>,
 }
 

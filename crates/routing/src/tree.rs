@@ -13,7 +13,7 @@ const DEPTH_MAX: usize = 24;
 
 /// When a group notifies. Durations are in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Timing {
+pub struct Timing {
     pub wait: i64,
     pub interval: i64,
     pub repeat: i64,
@@ -36,11 +36,11 @@ pub struct Route {
     /// The matchers from the root to here.
     key: String,
     /// `None` groups by all labels.
-    group_by: Option<Vec<String>>,
-    pub(crate) timing: Timing,
-    matchers: Matchers,
-    continues: bool,
-    children: Vec<Route>,
+    pub group_by: Option<Vec<String>>,
+    pub timing: Timing,
+    pub matchers: Matchers,
+    pub continues: bool,
+    pub children: Vec<Route>,
     /// The children that need certain values of a label, by its name and value.
     indexed: BTreeMap<String, BTreeMap<String, Vec<usize>>>,
     unindexed: Vec<usize>,

@@ -8,14 +8,20 @@ use crate::json::{link, pretty_list, rfc3339};
 use crate::path::BASE;
 use crate::reply::Reply;
 use crate::task_request::text;
+use alert::silence::{DAY, Zone};
 use alert::{Silence, SilenceSpec};
 use http::StatusCode;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use model::Time;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tick::duration::format_influx;
 
 const PREFIX: &str = "/kapacitor/v1/alerts/silences/";
+
+/// How far ahead a silence follows the changes of its zone's offset. After that it keeps the last one.
+const ZONE_HORIZON: i64 = 30 * 365 * DAY;
 
 /// GET /alerts/silences
 pub async fn list(call: Call) -> Result<Reply, Reply> {
@@ -65,6 +71,7 @@ fn view(spec: &SilenceSpec, now: Time) -> api_types::Silence {
         comment: spec.comment.clone(),
         every: if spec.every > 0 { format_influx(spec.every) } else { String::new() },
         until: if spec.until < Time::MAX { rfc3339(spec.until) } else { String::new() },
+        time_zone: spec.zone.as_ref().map_or_else(String::new, |zone| zone.name.clone()),
         alerts: None,
     }
 }
@@ -94,16 +101,48 @@ fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
         (None, Some(duration)) => start.saturating_add(duration),
         _ => return Err(Reply::bad_request("must provide either end, a time, or duration, such as \"2h\"")),
     };
+    let until = instant(body, "until")?.unwrap_or(Time::MAX);
+    let zone = match text(body, "time-zone")?.as_str() {
+        "" => None,
+        name => {
+            Some(Arc::new(offsets(&time_zone(name).map_err(|why| Reply::bad_request(&why))?, start, until)))
+        }
+    };
     Ok(SilenceSpec {
         id: id.into(),
         matchers: texts(body, "matchers")?,
         start,
         end,
         every: duration(body, "every")?.unwrap_or(0),
-        until: instant(body, "until")?.unwrap_or(Time::MAX),
+        until,
+        zone,
         author: text(body, "author")?,
         comment: text(body, "comment")?,
     })
+}
+
+pub fn time_zone(name: &str) -> Result<TimeZone, String> {
+    let zone = TimeZone::get(name).ok().filter(|zone| zone.iana_name().is_some());
+    zone.ok_or_else(|| format!("{} is not a time zone such as Europe/Berlin or UTC", tick::quote(name)))
+}
+
+pub fn timestamp(time: Time) -> Timestamp {
+    Timestamp::from_nanosecond(time.into())
+        .expect("timestamps have a wider range than 64 bits of nanoseconds")
+}
+
+/// Copies a zone's offsets for the lifetime of a silence.
+fn offsets(zone: &TimeZone, start: Time, until: Time) -> Zone {
+    let horizon = until.min(start.max(engine::clock::wall()).saturating_add(ZONE_HORIZON));
+    let transitions = zone.following(timestamp(start)).map_while(|transition| {
+        let at = Time::try_from(transition.timestamp().as_nanosecond()).ok().filter(|at| *at <= horizon)?;
+        Some((at, transition.offset().seconds()))
+    });
+    Zone {
+        name: zone.iana_name().unwrap_or_default().to_owned(),
+        offset: zone.to_offset(timestamp(start)).seconds(),
+        transitions: transitions.collect(),
+    }
 }
 
 fn duration(body: &Value, name: &str) -> Result<Option<i64>, Reply> {

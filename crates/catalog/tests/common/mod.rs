@@ -74,6 +74,7 @@ pub fn silence(matcher: &str, start: i64, end: i64) -> SilenceSpec {
         end,
         every: 0,
         until: i64::MAX,
+        zone: None,
         author: String::new(),
         comment: String::new(),
     }

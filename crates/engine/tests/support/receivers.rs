@@ -262,6 +262,7 @@ pub fn silence(host: &str) -> alert::SilenceSpec {
         end,
         every: 0,
         until: end,
+        zone: None,
         author: "ann".into(),
         comment: "maintenance".into(),
     }

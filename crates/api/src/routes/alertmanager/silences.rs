@@ -128,6 +128,7 @@ fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
             end: needed("endsAt", instant(body, "endsAt")?)?,
             every: 0,
             until: Time::MAX,
+            zone: None,
             author: text(body, "createdBy")?,
             comment: text(body, "comment")?,
         })

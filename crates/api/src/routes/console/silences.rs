@@ -1,71 +1,198 @@
-/// `refused` is a silence that the reader has sent, and why it was not made.
-pub async fn silences(
-    server: &Arc<Server>,
-    asked: &Asked,
-    refused: Option<(Query, String)>,
-) -> Result<Page, Reply> {
-    let filter = |name: &str| {
-        let texts = asked.query.all(name).filter(|text| !text.is_empty());
-        let query = Query(texts.map(|text| ("match".to_owned(), text.to_owned())).collect());
-        (!query.0.is_empty()).then(|| Filter::of(&query)).transpose()
-    };
-    let (matching, made) = (filter("match")?, filter("made")?);
-    let (wanted, refused) = match refused {
-        Some((form, why)) => (form, Some(why)),
-        None => (asked.query.clone(), None),
-    };
-    let permit = server.cpu.acquire().await;
-    let silences = permit.run(|| {
-        let (catalog, now) = (server.engine.catalog_in_turn(), engine::clock::wall());
-        let mut all: Vec<&Arc<alert::Silence>> = catalog.silences().iter().collect();
-        all.sort_by_key(|silence| (silence.spec.state(now), silence.spec.over_at()));
-        let show = |silence: &Arc<alert::Silence>| {
-            let (spec, (start, end)) = (&silence.spec, silence.spec.window(now));
-            console::silences::Silence {
-                id: spec.id.to_string(),
-                state: spec.state(now).name(),
-                matchers: spec.matchers.clone(),
-                start,
-                end,
-                author: spec.author.clone(),
-                comment: spec.comment.clone(),
+//! Lists, creates, edits and ends silences.
+
+mod preview;
+mod schedule;
+
+use super::form::Sent;
+use super::{Asked, Page};
+use crate::reply::Reply;
+use crate::routes::silences as api;
+use crate::state::Server;
+use alert::{Silence, SilenceSpec, SilenceState};
+use console::Place;
+use console::silences::{Form, LENGTH, Preview, Repeat, State};
+use console::url::{Query, page};
+use http::{Method, StatusCode};
+use model::Time;
+use serde_json::{Value, json};
+use std::cmp::Reverse;
+use std::sync::Arc;
+use tick::duration::format_influx;
+
+const API: &str = "/kapacitor/v1/alerts/silences";
+const DEFAULT_DURATION: &str = "2h";
+
+pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    let query = &asked.query;
+    match &asked.path[1..] {
+        [] if query.0.iter().any(|(name, _)| name == "match" || name == "new") => {
+            let mut fields = query.with("match", &preview::lines(query.all("match")));
+            if query.get("duration").is_empty() && query.get("end").is_empty() {
+                fields = fields.with("duration", DEFAULT_DURATION);
             }
-        };
-        let count = |filter: &Filter| select(&catalog, filter, 1).0.iter().sum();
-        console::silences::Silences {
-            all: all.into_iter().map(show).collect(),
-            wanted,
-            matching: matching.as_ref().map(count),
-            refused,
-            made: made.as_ref().map(count),
-            may_change: asked.may_change,
+            let preview = preview::of(server, fields.get("match")).await;
+            Ok(editor(server, asked, None, fields, preview, None))
         }
-    });
-    Ok(Page::new(Place::Alerts, "Silences", console::silences::silences(&silences)))
+        [] => Ok(list(server, asked)),
+        [id] => {
+            let stored = find(server, id)?;
+            let fields = fields(&stored.spec);
+            let preview = preview::of(server, fields.get("match")).await;
+            Ok(editor(server, asked, Some(&stored.spec), fields, preview, None))
+        }
+        _ => Err(Reply::not_found()),
+    }
 }
 
-impl Sent {
-    async fn silence(&self) -> Result<Reply, Reply> {
-        let matchers = self.form.get("match").lines().map(str::trim).filter(|line| !line.is_empty());
-        let matchers: Vec<&str> = matchers.collect();
-        let body = json!({
-            "matchers": matchers,
-            "duration": self.form.get("duration"),
-            "comment": self.form.get("comment"),
-            "author": self.asked.user_name(),
-        });
-        let path = "/kapacitor/v1/alerts/silences";
-        match self.ask(Method::POST, path, body, silences::create).await {
-            Ok(()) => {
-                let made: Vec<(&str, &str)> = matchers.iter().map(|matcher| ("made", *matcher)).collect();
-                Ok(Reply::see_other(&page(&["silences"], &made)))
-            }
-            Err(refusal) if refusal.status == StatusCode::BAD_REQUEST => {
-                let refused = Some((self.form.clone(), refusal.error_text()));
-                Ok(super::alerts::silences(&self.server, &self.asked, refused).await?.reply(&self.asked))
-            }
-            Err(refusal) => Err(refusal),
+pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
+    match sent.asked.path.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["end-silence"] => {
+            let path = format!("{API}/{}", sent.form.get("id"));
+            sent.ask(Method::DELETE, &path, Value::Null, api::delete).await?;
+            Ok(Reply::see_other(&page(&["silences"], &[("ended", "yes")])))
         }
+        // Forms that have no preview post here.
+        ["silence"] => save(sent, None, false).await,
+        ["silences"] => save(sent, None, true).await,
+        ["silences", id] => save(sent, Some(&find(&sent.server, id)?.spec), true).await,
+        _ => Err(Reply::not_found()),
     }
+}
 
+fn find(server: &Server, id: &str) -> Result<Arc<Silence>, Reply> {
+    let text = format!("There is no silence {}. Expired silences are removed after 5 days.", tick::quote(id));
+    server
+        .engine
+        .catalog()
+        .silences()
+        .get(id)
+        .cloned()
+        .ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &text))
+}
+
+fn list(server: &Server, asked: &Asked) -> Page {
+    let now = engine::clock::wall();
+    let mut all: Vec<Arc<Silence>> = server.engine.catalog().silences().iter().cloned().collect();
+    // What happens next comes first, and of the expired ones the latest.
+    all.sort_by_cached_key(|silence| match (silence.spec.state(now), silence.spec.window(now)) {
+        (state @ SilenceState::Active, (_, end)) => (state, end, Reverse(0)),
+        (state @ SilenceState::Pending, (start, _)) => (state, start, Reverse(0)),
+        (state @ SilenceState::Expired, _) => (state, 0, Reverse(silence.spec.over_at())),
+    });
+    let states = [SilenceState::Active, SilenceState::Pending, SilenceState::Expired];
+    let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
+    let silences = console::silences::Silences {
+        query: asked.query.clone(),
+        counts: states.map(|state| all.iter().filter(|silence| silence.spec.state(now) == state).count()),
+        page: asked.page(),
+        shown: shown.map(|silence| view(&silence.spec, now)).collect(),
+        may_change: asked.may(server, &Method::POST, API),
+    };
+    Page::new(Place::Silences, "Silences", console::silences::silences(&silences))
+}
+
+fn view(spec: &SilenceSpec, now: Time) -> console::silences::Silence {
+    let (start, end) = spec.window(now);
+    console::silences::Silence {
+        id: spec.id.to_string(),
+        state: match spec.state(now) {
+            SilenceState::Active => State::Active,
+            SilenceState::Pending => State::Scheduled,
+            SilenceState::Expired => State::Expired,
+        },
+        matchers: spec.matchers.clone(),
+        start,
+        end,
+        repeat: (spec.every > 0).then(|| Repeat {
+            every: format_influx(spec.every),
+            zone: schedule::zone_name(spec).to_owned(),
+            until: Some(spec.until).filter(|until| *until < Time::MAX),
+        }),
+        author: spec.author.clone(),
+        comment: spec.comment.clone(),
+    }
+}
+
+/// The form that would save a silence unchanged.
+fn fields(spec: &SilenceSpec) -> Query {
+    let own = [
+        ("match", preview::lines(spec.matchers.iter().map(String::as_str))),
+        ("author", spec.author.clone()),
+        ("comment", spec.comment.clone()),
+        ("version", version(spec)),
+    ];
+    Query(own.into_iter().chain(schedule::fields(spec)).map(|(name, text)| (name.to_owned(), text)).collect())
+}
+
+/// Changes whenever the silence does.
+fn version(spec: &SilenceSpec) -> String {
+    let text = json!([spec, schedule::zone_name(spec)]).to_string();
+    format!("{:x}", xxhash_rust::xxh3::xxh3_64(text.as_bytes()))
+}
+
+fn editor(
+    server: &Server,
+    asked: &Asked,
+    stored: Option<&SilenceSpec>,
+    fields: Query,
+    preview: Preview,
+    refused: Option<String>,
+) -> Page {
+    let form = Form {
+        id: stored.map(|spec| spec.id.to_string()),
+        fields,
+        preview,
+        refused,
+        asks_author: asked.user.is_none(),
+        may_change: asked.may(server, &Method::POST, API),
+    };
+    let Some(spec) = stored else {
+        return Page::new(Place::Silences, "New silence", console::silences::new(&form));
+    };
+    let is_saved = !asked.query.get("saved").is_empty();
+    let content = console::silences::silence(&view(spec, engine::clock::wall()), &form, is_saved);
+    Page::new(Place::Silences, &format!("Silence {}", spec.id), content)
+}
+
+/// Saves the form, or returns it with the reason. `stored` is the silence that it edits.
+async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> Result<Reply, Reply> {
+    let lines = sent.form.all("match").collect::<Vec<_>>().join("\n");
+    let preview = preview::of(&sent.server, &lines).await;
+    let is_expired = stored.is_some_and(|spec| spec.state(engine::clock::wall()) == SilenceState::Expired);
+    let id = stored.map_or_else(api::new_id, |spec| spec.id.to_string());
+    let body = match &preview.matches {
+        None => Err("Enter at least one matcher.".to_owned()),
+        Some(Err(_)) => Err("Correct the matchers.".to_owned()),
+        _ if is_expired => Err("The silence has ended since you opened it. Saving creates a new one.".to_owned()),
+        _ if stored.is_some_and(|spec| version(spec) != sent.form.get("version")) => Err(
+            "Someone has changed this silence since you opened it. Their version is above; save again to replace it."
+                .to_owned(),
+        ),
+        Some(Ok(matches)) if has_preview && !preview::is_seen(sent.form.get("seen"), &lines, matches.count) => {
+            let alerts = console::text::plural(matches.count, "alert");
+            Err(format!("It now matches {alerts}. Check the list, then save again."))
+        }
+        Some(Ok(_)) => schedule::read(&sent.form, stored),
+    };
+    let why = match body {
+        Err(why) => why,
+        Ok(mut body) => {
+            let author = sent.asked.user.as_ref().map_or(sent.form.get("author"), |user| &*user.name);
+            body["id"] = json!(id);
+            body["matchers"] = json!(preview::matchers(&lines));
+            body["author"] = json!(author);
+            body["comment"] = json!(sent.form.get("comment"));
+            match sent.ask(Method::POST, API, body, api::create).await {
+                Ok(()) => return Ok(Reply::see_other(&page(&["silences", &id], &[("saved", "yes")]))),
+                Err(refusal) if refusal.status == StatusCode::FORBIDDEN => return Err(refusal),
+                Err(refusal) => refusal.error_text(),
+            }
+        }
+    };
+    let stored = stored.filter(|_| !is_expired);
+    let zone = Some(sent.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
+    let fields = sent.form.with("match", &lines).with("zone", zone);
+    let fields = fields.with("version", &stored.map(version).unwrap_or_default());
+    let refused = Some(format!("Not saved: {why}"));
+    Ok(editor(&sent.server, &sent.asked, stored, fields, preview, refused).reply(&sent.asked))
 }

@@ -1,0 +1,135 @@
+//! Adds a handler to a topic, or a service to the configuration.
+
+use super::fields::{self, Declared};
+use super::{inventory, services};
+use crate::path::BASE;
+use crate::reply::Reply;
+use crate::routes::console::form::Sent;
+use crate::routes::console::{Asked, Page};
+use crate::routes::topics::handlers;
+use crate::state::Server;
+use catalog::Task;
+use console::Place;
+use console::receivers::{Field, Input, New, Sort};
+use console::url::Query;
+use handler::{KINDS, Kind, OptionKind};
+use http::{Method, StatusCode};
+use serde_json::{Map, Value, json};
+
+/// Topics that the form suggests.
+const SUGGESTIONS_MAX: usize = 200;
+
+pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
+    match sort {
+        Sort::Handler => asked.may(server, &Method::POST, &format!("{BASE}/alerts/topics/")),
+        Sort::Service => {
+            asked.may(server, &Method::POST, &format!("{BASE}/config/"))
+                && server.engine.overridden_config().is_some()
+        }
+    }
+}
+
+fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
+    KINDS.iter().copied().filter(move |kind| sort == Sort::Handler || !kind.table.is_empty())
+}
+
+fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {
+    let name = asked.query.get("kind");
+    let unknown = || Reply::error(StatusCode::NOT_FOUND, &format!("There is no kind {}.", tick::quote(name)));
+    kinds(sort).find(|kind| kind.name == name).ok_or_else(unknown)
+}
+
+fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
+    if sort == Sort::Service {
+        let settings =
+            services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
+        return settings.map(|(field, sample)| Declared::of_setting(field, &sample)).collect();
+    }
+    let about = "Sends reminders at this interval until the alert is acknowledged.";
+    let reminders =
+        kind.method.is_some().then(|| Declared::new(alert::REPEAT_INTERVAL, OptionKind::Duration, about));
+    kind.options.iter().map(Declared::of_option).chain(reminders).collect()
+}
+
+pub fn show(server: &Server, asked: &Asked, sort: Sort) -> Result<Page, Reply> {
+    let kind = (!asked.query.get("kind").is_empty()).then(|| chosen(asked, sort)).transpose()?;
+    Ok(form(server, asked, sort, kind, &Query::default(), None))
+}
+
+fn form(
+    server: &Server,
+    asked: &Asked,
+    sort: Sort,
+    kind: Option<&'static Kind>,
+    typed: &Query,
+    refused: Option<String>,
+) -> Page {
+    let mut fields = if sort == Sort::Handler { handler_fields(server, typed) } else { Vec::new() };
+    fields.extend(kind.into_iter().flat_map(|kind| declared(sort, kind)).map(|one| one.field(typed)));
+    let lacks_service = |kind: &Kind| {
+        let config = server.engine.configuration().borrow().clone();
+        services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
+            && services::enabled(&config).iter().all(|service| service.kind.table != kind.table)
+    };
+    let content = console::receivers::new(&New {
+        sort,
+        kinds: kinds(sort).map(|kind| (kind.name, kind.about)).collect(),
+        kind: kind.map(|kind| kind.name),
+        fields,
+        lacks_service: sort == Sort::Handler && kind.is_some_and(lacks_service),
+        refused,
+        may_add: may(server, asked, sort),
+    });
+    Page::new(Place::Receivers, if sort == Sort::Handler { "New handler" } else { "New service" }, content)
+}
+
+/// The fields that handlers of all kinds have.
+fn handler_fields(server: &Server, typed: &Query) -> Vec<Field> {
+    let catalog = server.engine.catalog();
+    let named = catalog.topics().map(|(name, _)| name).filter(|name| Task::of_topic(name).is_none());
+    let topics = named.take(SUGGESTIONS_MAX).map(ToString::to_string).collect();
+    let field = |name: &str, label: &str, about: &str, suggestions| Field {
+        name: name.to_owned(),
+        label: label.to_owned(),
+        about: about.to_owned(),
+        input: Input::Text(suggestions),
+        value: typed.get(name).to_owned(),
+        is_required: name != "match",
+        is_withheld: false,
+    };
+    vec![
+        field("topic", "Topic", "The topic whose alerts it gets, as in `.topic('cpu')` of a script.", topics),
+        field("id", "Name", "Unique in the topic: letters, digits, `-`, `.` and `_`.", Vec::new()),
+        field("match", "Condition", "Optional, such as `level() == CRITICAL`.", Vec::new()),
+    ]
+}
+
+pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
+    let kind = chosen(&sent.asked, sort)?;
+    let added = match (fields::read(&declared(sort, kind), &sent.form), sort) {
+        (Err(why), _) => Err(Reply::bad_request(&why)),
+        (Ok(options), Sort::Handler) => add_handler(sent, kind, options).await,
+        (Ok(settings), Sort::Service) => {
+            services::add(sent, kind, settings).await.map(|name| services::address(kind, &name))
+        }
+    };
+    match added {
+        Ok(address) => Ok(Reply::see_other(&format!("{address}&added=yes"))),
+        Err(refusal) if refusal.status == StatusCode::FORBIDDEN => Err(refusal),
+        Err(refusal) => {
+            let page =
+                form(&sent.server, &sent.asked, sort, Some(kind), &sent.form, Some(refusal.error_text()));
+            Ok(page.reply(&sent.asked))
+        }
+    }
+}
+
+/// Returns the address of its page.
+async fn add_handler(sent: &Sent, kind: &Kind, options: Map<String, Value>) -> Result<String, Reply> {
+    let [topic, id, matching] = ["topic", "id", "match"].map(|name| sent.form.get(name).trim());
+    // The name becomes part of a path.
+    alert::check_topic_name(topic).map_err(|error| Reply::bad_request(&error.to_string()))?;
+    let body = json!({ "id": id, "kind": kind.name, "match": matching, "options": options });
+    sent.ask(Method::POST, &format!("{BASE}/alerts/topics/{topic}/handlers"), body, handlers::create).await?;
+    Ok(inventory::handler_address(topic, id))
+}

@@ -1,0 +1,175 @@
+//! What the matchers in a silence form match, and whether the user has seen that.
+
+use crate::state::Server;
+use alert::labels::{self, Matcher};
+use alert::{Labels, Silence, SilenceSpec};
+use catalog::{Catalog, Task};
+use console::silences::{Matched, Matches, Preview};
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
+use model::{EventState, Name, TagSet, Time};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// Alerts that the preview lists.
+const LISTED_MAX: usize = 25;
+
+/// A count may rise by this part of itself unseen. Otherwise nothing could be silenced during a storm.
+const GROWTH_DIVISOR: usize = 20;
+
+/// The matchers in the text of a form.
+pub fn matchers(lines: &str) -> Vec<&str> {
+    lines.lines().map(str::trim).filter(|line| !line.is_empty()).collect()
+}
+
+/// The text of a form with these matchers. A value with a line break is quoted, so that it stays one matcher.
+pub fn lines<'t>(matchers: impl Iterator<Item = &'t str>) -> String {
+    let line = |text: &str| match text.contains('\n').then(|| Matcher::parse(text)) {
+        Some(Ok(matcher)) => {
+            let (name, value, is_pattern, negated) = matcher.parts();
+            format!("{name}{}{}", labels::operator(is_pattern, negated), labels::quoted(value))
+        }
+        _ => text.to_owned(),
+    };
+    matchers.map(line).collect::<Vec<_>>().join("\n")
+}
+
+pub async fn of(server: &Server, lines: &str) -> Preview {
+    let texts = matchers(lines);
+    if texts.is_empty() {
+        return Preview { matches: None, seen: String::new() };
+    }
+    let spec = SilenceSpec {
+        id: "preview".into(),
+        matchers: texts.iter().map(|text| (*text).to_owned()).collect(),
+        start: 0,
+        end: 1,
+        every: 0,
+        until: Time::MAX,
+        zone: None,
+        author: String::new(),
+        comment: String::new(),
+    };
+    let permit = server.cpu.acquire().await;
+    let matches: Result<Matches, String> = permit.run(|| {
+        let silence = Silence::new(spec).map_err(|error| error.to_string())?;
+        let catalog = server.engine.catalog_in_turn();
+        let (count, first) = matching(&catalog, &silence);
+        let warnings = silence.matchers().iter().filter_map(|one| warning(server, &catalog, one, count));
+        Ok(Matches { count, first, warnings: warnings.collect() })
+    });
+    let seen = matches.as_ref().map(|matches| format!("{}-{}", digest(lines), matches.count));
+    Preview { seen: seen.unwrap_or_default(), matches: Some(matches) }
+}
+
+/// The number of firing alerts that a silence matches, and the most severe ones. An alert in several topics counts once.
+fn matching(catalog: &Catalog, silence: &Silence) -> (usize, Vec<Matched>) {
+    let (no_tags, mut known) = (TagSet::empty(), HashTable::<(u64, &EventState)>::new());
+    let mut found: Vec<(&Name, &EventState)> = Vec::new();
+    for (name, topic) in catalog.topics() {
+        for (state, tags) in topic.firing() {
+            let labels =
+                Labels { topic: name, id: &state.id, level: state.level, tags: tags.unwrap_or(&no_tags) };
+            if !silence.matches(&labels) {
+                continue;
+            }
+            let hash = xxh3_64_with_seed(state.id.as_bytes(), state.time as u64);
+            let is_same = |(known, other): &(u64, &EventState)| {
+                *known == hash
+                    && (other.level, &other.id, &other.message) == (state.level, &state.id, &state.message)
+            };
+            if let Entry::Vacant(place) = known.entry(hash, is_same, |(hash, _)| *hash) {
+                place.insert((hash, state));
+                found.push((name, state));
+            }
+        }
+    }
+    let count = found.len();
+    // Stable and nearly sorted already, so it takes about one pass.
+    found.sort_by_key(|(_, state)| Reverse(state.level));
+    let first = found.into_iter().take(LISTED_MAX);
+    let first = first.map(|(topic, state)| Matched {
+        topic: topic.to_string(),
+        id: state.id.clone(),
+        level: state.level,
+    });
+    (count, first.collect())
+}
+
+/// Whether a firing alert, or one in the history, has the label that a matcher names.
+fn is_known_label(catalog: &Catalog, name: &str) -> bool {
+    if ["topic", "id", "level", "alertname"].contains(&name) || name.starts_with("label:") {
+        return true;
+    }
+    let has_tag = |tags: &TagSet| tags.get(name.strip_prefix("tag:").unwrap_or(name)).is_some();
+    catalog.history().iter().any(|(_, change)| has_tag(&change.tags))
+        || catalog.topics().any(|(_, topic)| topic.firing().any(|(_, tags)| tags.is_some_and(has_tag)))
+}
+
+/// Whether the preview `seen` was of these matchers, and showed about as many alerts as they match now, or more.
+pub fn is_seen(seen: &str, lines: &str, count: usize) -> bool {
+    let shown =
+        seen.strip_prefix(&digest(lines)).and_then(|rest| rest.strip_prefix('-')?.parse::<usize>().ok());
+    shown.is_some_and(|shown| count <= shown.saturating_add(shown / GROWTH_DIVISOR))
+}
+
+fn digest(lines: &str) -> String {
+    format!("{:016x}", xxh3_64(matchers(lines).join("\n").as_bytes()))
+}
+
+/// Why a valid matcher is probably not what was meant. `count` alerts match the whole silence.
+fn warning(server: &Server, catalog: &Catalog, matcher: &Matcher, count: usize) -> Option<String> {
+    let (name, value, is_pattern, negated) = matcher.parts();
+    // A match proves that the label exists, unless the matcher also accepts its absence.
+    if count > 0 && !matcher.matches_empty() {
+        return None;
+    }
+    if !is_known_label(catalog, &name) {
+        let of_task = (name == "task" && !negated).then(|| topics_of_task(server, value)).flatten();
+        let advice =
+            of_task.map(|matcher| format!(" To silence this task, use {matcher}")).unwrap_or_default();
+        return Some(format!("No alert has the label {}.{advice}", tick::quote(&name)));
+    }
+    if count > 0 || is_pattern || negated {
+        None
+    } else if value.contains(',') && value.contains('=') {
+        Some(format!("{} is read as one value. Put each matcher on its own line.", tick::quote(value)))
+    } else if value.contains('*') {
+        let pattern = value.split('*').map(regex::escape).collect::<Vec<_>>().join(".*");
+        Some(format!("* is not a wildcard. Use {}", labels::write(&name, &pattern, true, false)))
+    } else {
+        None
+    }
+}
+
+/// A matcher for the topics to which a running task publishes.
+fn topics_of_task(server: &Server, id: &str) -> Option<String> {
+    let task = server.engine.running_task(id)?;
+    let has_own = task.alerts.iter().any(|alert| alert.anonymous.is_some());
+    let own = has_own.then(|| format!("{}.*", regex::escape(&Task::topic_prefix(id))));
+    let named = task.alerts.iter().filter_map(|alert| alert.named.as_deref()).map(regex::escape);
+    let topics: Vec<String> = named.chain(own).collect::<BTreeSet<_>>().into_iter().collect();
+    (!topics.is_empty()).then(|| labels::write("topic", &topics.join("|"), true, false))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_preview_counts_for_its_matchers_and_about_its_count() {
+        let seen = |count: usize| format!("{}-{count}", digest("a=1\nb=2"));
+        for (shown, count, expected) in
+            [(1, 1, true), (1, 2, false), (0, 1, false), (5, 0, true), (100, 105, true), (100, 106, false)]
+        {
+            assert_eq!(is_seen(&seen(shown), " a=1\r\n\r\nb=2", count), expected, "{shown} {count}");
+        }
+        assert!(!is_seen(&seen(1), "a=1", 1) && !is_seen("", "a=1", 0));
+    }
+
+    #[test]
+    fn a_line_break_stays_in_its_matcher() {
+        assert_eq!(lines(["id=a\nb", "host=x"].into_iter()), "id=\"a\\nb\"\nhost=x");
+    }
+}

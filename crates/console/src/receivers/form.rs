@@ -1,0 +1,131 @@
+//! The pages that add a handler or a service: first its kind, then the fields of that kind.
+
+use crate::text::shown;
+use crate::url::page;
+use maud::{Markup, html};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sort {
+    Handler,
+    Service,
+}
+
+pub struct New {
+    pub sort: Sort,
+    /// Names and descriptions.
+    pub kinds: Vec<(&'static str, &'static str)>,
+    /// `None` until the user has chosen one.
+    pub kind: Option<&'static str>,
+    pub fields: Vec<Field>,
+    /// The handler needs a service that is not enabled.
+    pub lacks_service: bool,
+    /// Why the submitted form was not saved.
+    pub refused: Option<String>,
+    pub may_add: bool,
+}
+
+pub struct Field {
+    pub name: String,
+    pub label: String,
+    /// Words between backticks are code.
+    pub about: String,
+    pub input: Input,
+    pub value: String,
+    pub is_required: bool,
+    /// It was submitted with a secret, which pages do not repeat.
+    pub is_withheld: bool,
+}
+
+pub enum Input {
+    /// With suggestions.
+    Text(Vec<String>),
+    Password,
+    Lines,
+    Choice(Vec<&'static str>),
+}
+
+pub fn new(new: &New) -> Markup {
+    let (sort, path) = match new.sort {
+        Sort::Handler => ("handler", ["receivers", "new-handler"]),
+        Sort::Service => ("service", ["receivers", "new-service"]),
+    };
+    html! {
+        p.meta { a href="/console/receivers" { "Receivers" } }
+        h1 { "New " @if let Some(kind) = new.kind { (kind) " " } (sort) }
+        @if !new.may_add {
+            p.error role="alert" { "Your user may not add a " (sort) " on this server." }
+        } @else if let Some(kind) = new.kind {
+            @if new.lacks_service {
+                p.caution {
+                    "This service is not enabled, so the handler cannot notify yet. "
+                    a href=(page(&["receivers", "new-service"], &[("kind", kind)])) { "Add the service" } " first."
+                }
+            }
+            form.box.fields method="post" action=(page(&path, &[("kind", kind)])) data-mine {
+                @if let Some(why) = &new.refused { p.error role="alert" { "Not added: " (shown(why)) } }
+                @for one in &new.fields { (field(one)) }
+                p.meta { "An empty field keeps the value of the configuration, or its default." }
+                button.primary { "Add " (sort) }
+            }
+        } @else {
+            p {
+                @if new.sort == Sort::Handler { "A handler sends the alerts of one topic to a receiver. " }
+                @else { "A service holds the address and credentials that its handlers use. " }
+                "Choose its kind:"
+            }
+            ul.kinds {
+                @for (kind, about) in &new.kinds {
+                    li { a href=(page(&path, &[("kind", kind)])) { (kind) } p.meta { (described(about)) } }
+                }
+            }
+        }
+    }
+}
+
+fn field(field: &Field) -> Markup {
+    let (name, about, list) = (&field.name, format!("about-{}", field.name), format!("list-{}", field.name));
+    let invalid = field.is_withheld.then_some("true");
+    html! {
+        label { (field.label)
+            @match &field.input {
+                Input::Text(suggestions) => {
+                    input name=(name) value=(field.value) required[field.is_required] aria-describedby=(about)
+                        aria-invalid=[invalid] list=[(!suggestions.is_empty()).then_some(&list)] autocapitalize="off";
+                },
+                Input::Password => {
+                    input type="password" name=(name) autocomplete="new-password" aria-describedby=(about) aria-invalid=[invalid];
+                },
+                Input::Lines => {
+                    textarea name=(name) rows="2" aria-describedby=(about) aria-invalid=[invalid] spellcheck="false" {
+                        "\n" (field.value)
+                    }
+                },
+                Input::Choice(choices) => {
+                    select name=(name) aria-describedby=(about) {
+                        option value="" { "default" }
+                        @for choice in choices { option value=(choice) selected[**choice == *field.value] { (choice) } }
+                    }
+                },
+            }
+        }
+        @if let Input::Text(suggestions) = &field.input {
+            @if !suggestions.is_empty() { datalist id=(list) { @for one in suggestions { option value=(one) {} } } }
+        }
+        p.meta id=(about) {
+            @if field.is_withheld { strong.error { "Enter this again: it may hold a secret. " } }
+            (described(&field.about))
+        }
+    }
+}
+
+/// A description from the manual, with its code marked and its links reduced to their text.
+fn described(markdown: &str) -> Markup {
+    let (mut text, mut rest) = (String::new(), markdown);
+    while let Some((before, after)) = rest.split_once("](") {
+        let (prose, label) = before.rsplit_once('[').unwrap_or((before, ""));
+        text.extend([prose, label]);
+        rest = after.split_once(')').map_or("", |(_, rest)| rest);
+    }
+    text.push_str(rest);
+    html! { @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } } }
+}
