@@ -115,6 +115,12 @@ impl History {
         self.changes.iter().rev().map(|(number, change)| (*number, change))
     }
 
+    /// The changes of the alerts with an id, in any topic, the earliest first.
+    pub fn of_alert(&self, id: &str) -> impl DoubleEndedIterator<Item = (u64, &Change)> {
+        let numbers = self.of_alert.get(id).into_iter().flatten();
+        numbers.filter_map(|number| Some((*number, self.get(*number)?)))
+    }
+
     pub fn get(&self, number: u64) -> Option<&Change> {
         self.changes.get(&number).map(|change| &**change)
     }

@@ -130,6 +130,17 @@ impl Topic {
         self.events.values().filter(move |state| state.level >= min_level)
     }
 
+    /// The events that are not OK with their tags, sorted by id. Faster than a lookup for each.
+    pub fn firing(&self) -> impl Iterator<Item = (&Arc<EventState>, Option<&TagSet>)> {
+        let mut tags = self.tags.iter().peekable();
+        let events = self.events.iter().filter(|(_, state)| state.level != Level::Ok);
+        events.map(move |(id, state)| {
+            let is_it = |other: &Name| Arc::ptr_eq(other, id) || other == id;
+            while tags.next_if(|(other, _)| !is_it(other) && *other < id).is_some() {}
+            (state, tags.next_if(|(other, _)| is_it(other)).map(|(_, tags)| tags))
+        })
+    }
+
     pub fn event(&self, id: &str) -> Option<&EventState> {
         self.events.get(id).map(|state| &**state)
     }

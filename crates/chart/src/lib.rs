@@ -3,7 +3,7 @@
 mod axes;
 mod draw;
 
-pub use axes::{number, unit_of};
+pub use axes::{Unit, number, unit_of};
 pub use draw::{png, svg};
 
 use model::{Level, Time};
@@ -21,6 +21,19 @@ pub struct Chart {
     pub changes: Vec<Change>,
     /// The present, at which the time axis ends. Without it, the axis ends at the latest point.
     pub now: Option<Time>,
+}
+
+impl Chart {
+    /// The points of all lines that can be drawn.
+    pub fn points(&self) -> impl Iterator<Item = (Time, f64)> {
+        self.lines.iter().flat_map(|line| &line.points).copied().filter(|(_, value)| value.is_finite())
+    }
+
+    /// The start and the end of the time axis. `None` without points.
+    pub fn span(&self) -> Option<(Time, Time)> {
+        let times = || self.points().map(|(time, _)| time);
+        Some((times().min()?, times().chain(self.now).max()?))
+    }
 }
 
 /// One group's values.

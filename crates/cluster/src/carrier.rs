@@ -62,6 +62,8 @@ pub mod kind {
     pub const SUBSCRIPTION_ADDRESS: u32 = 29;
     /// Asks for a member's warnings about series and groups.
     pub const CARDINALITY: u32 = 30;
+    /// Asks for the recent values of an alert.
+    pub const TRACE: u32 = 31;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

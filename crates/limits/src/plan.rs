@@ -13,6 +13,8 @@ const SERVER_BYTES: u64 = 256 << 20;
 const INPUT_BYTES_MAX: u64 = 1 << 30;
 /// The end of a task waits for the events before it, so they must not take a minute to commit.
 const EVENTS_BYTES_MAX: u64 = 64 << 20;
+/// Bounds what they add to checkpoints.
+const CHARTS_BYTES_MAX: u64 = 64 << 20;
 const OUTBOX_BYTES_MIN: u64 = 128 << 20;
 const OUTBOX_BYTES_MAX: u64 = 1 << 30;
 
@@ -43,11 +45,13 @@ pub enum Share {
     Overrides,
     /// The events of an alert storm that wait for their topics. Only further ones count in the write queue.
     Events,
+    /// The recent values of alert nodes, for charts.
+    Charts,
 }
 
 impl Share {
     /// Every share with its label in `/metrics`, in the order of the variants.
-    pub const ALL: [(Share, &str); 15] = [
+    pub const ALL: [(Share, &str); 16] = [
         (Share::TaskState, "task_state"),
         (Share::Series, "series"),
         (Share::Alerts, "alerts"),
@@ -63,6 +67,7 @@ impl Share {
         (Share::Handlers, "handlers"),
         (Share::Overrides, "overrides"),
         (Share::Events, "events"),
+        (Share::Charts, "charts"),
     ];
 
     /// The reservation and the maximum in a process with `total` bytes.
@@ -81,6 +86,9 @@ impl Share {
             Share::Scripts | Share::FluxScripts | Share::Handlers => borrowing(total / 128, total / 32),
             Share::Overrides => fixed(total / 256),
             Share::Events => fixed((total.saturating_sub(SERVER_BYTES) / 64).min(EVENTS_BYTES_MAX)),
+            Share::Charts => {
+                fixed((total.saturating_sub(3 * SERVER_BYTES) / 64).clamp(1 << 20, CHARTS_BYTES_MAX))
+            }
         }
     }
 }
@@ -153,7 +161,7 @@ mod tests {
     fn shares_may_grow_as_large_as_in_release_08c927d9() {
         let plan = MemoryPlan::new(4096 * MIB);
         let maxima = Share::ALL.map(|(share, _)| plan.max(share) / MIB);
-        assert_eq!(maxima, [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60]);
+        assert_eq!(maxima, [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60, 52]);
     }
 
     #[test]

@@ -55,6 +55,7 @@ fn calls(samples: &mut Samples) {
     call::<GetRecent>(samples, "GetRecent");
     call::<GetArrivals>(samples, "GetArrivals");
     call::<GetCardinality>(samples, "GetCardinality");
+    call::<GetTrace>(samples, "GetTrace");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");

@@ -8,6 +8,7 @@ mod annotations;
 pub mod batches;
 pub mod calls;
 pub mod cardinality;
+pub mod charts;
 pub mod clustered;
 mod commits;
 pub mod configuration;

@@ -137,8 +137,9 @@ fn task_bytes(memory: u64, shards: u64, threads: u64) -> u64 {
 
 /// The budget that all tasks share while memory is short. `release` makes the allocator return freed memory to the system.
 pub fn memory_budget(release: fn()) -> Arc<Budget> {
-    let max = MemoryPlan::of_process().max(Share::TaskState);
-    Arc::new(Budget::new(max, limits::process::is_memory_short, release))
+    let plan = MemoryPlan::of_process();
+    let budget = Budget::new(plan.max(Share::TaskState), limits::process::is_memory_short, release);
+    Arc::new(budget.with_traces(plan.max(Share::Charts)))
 }
 
 pub(crate) fn cores() -> usize {

@@ -1,6 +1,7 @@
 //! Limits the memory that all tasks of a process hold together. Each can be within its own limit
 //! while all of them are too much for the machine.
 
+use crate::trace::Trace;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
@@ -14,6 +15,8 @@ pub struct Budget {
     shards: AtomicI64,
     is_memory_short: fn() -> bool,
     release: fn(),
+    traces_max: i64,
+    traces: AtomicI64,
 }
 
 impl Budget {
@@ -26,7 +29,23 @@ impl Budget {
             shards: AtomicI64::new(0),
             is_memory_short,
             release,
+            traces_max: 0,
+            traces: AtomicI64::new(0),
         }
+    }
+
+    /// Allows `bytes` more for the traces of alert nodes. Without this there are none.
+    pub fn with_traces(self, bytes: u64) -> Budget {
+        Budget { traces_max: (bytes / Trace::BYTES as u64) as i64, ..self }
+    }
+
+    /// A quarter is reserved for groups that are firing.
+    pub(crate) fn has_room_for_trace(&self, is_firing: bool) -> bool {
+        self.traces.load(Relaxed) < if is_firing { self.traces_max } else { self.traces_max / 4 * 3 }
+    }
+
+    pub(crate) fn count_traces(&self, added: i64) {
+        self.traces.fetch_add(added, Relaxed);
     }
 
     fn is_kept(&self) -> bool {
@@ -59,6 +78,11 @@ impl Share {
     pub fn new(budget: Arc<Budget>) -> Share {
         budget.shards.fetch_add(1, Relaxed);
         Share { held: 0, reported: 0, budget: Some(budget) }
+    }
+
+    /// The budget, if it has memory for traces.
+    pub fn for_traces(&self) -> Option<&Arc<Budget>> {
+        self.budget.as_ref().filter(|budget| budget.traces_max > 0)
     }
 
     /// Reports changes. Returns the budget if it is exceeded and memory is short, unless this shard

@@ -160,6 +160,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<SeriesChunk>("checkpoint series");
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
     samples.postcard::<SavedTask>("checkpoint task");
+    samples.postcard::<crate::trace::Trace>("checkpoint trace");
 
     // A real checkpoint shows the keys, the numbering of nodes, and the chunks around the states.
     let task = build("STREAM.groupBy('host').groupTTL(1h)|derivative('v')|barrier().idle(1m)").unwrap();

@@ -46,6 +46,8 @@ pub mod stats;
 mod tag_map;
 pub mod task;
 mod task_index;
+pub mod trace;
+pub mod traces;
 pub mod tracking;
 pub mod view;
 

@@ -166,6 +166,11 @@ pub trait Definition: Any + Send + Sync {
         None
     }
 
+    /// The name of the value that the node traces for charts, if it does.
+    fn traced(&self) -> Option<String> {
+        None
+    }
+
     /// What the node needs from outside the pipeline. `index` is its position in the graph.
     fn need(&self, _cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
         Ok(None)
@@ -239,6 +244,7 @@ pub trait Node: Send + Sync + 'static {
         for mark in marks {
             if let Mark::Delete { group } = *mark {
                 cx.seen.remove(group);
+                cx.traces.iter_mut().for_each(|traces| traces.remove(group));
                 if Self::BY_GROUP {
                     self.forget(states, group);
                 }
@@ -416,6 +422,8 @@ pub struct Cx<'a> {
     pub restored: &'a crate::restored::Restored,
     /// The groups that have reached the node in this shard.
     pub seen: &'a mut crate::seen::Seen,
+    /// Present if the node [traces a value](Definition::traced) and the shard has memory for that.
+    pub traces: Option<&'a mut crate::traces::Traces>,
     /// Errors are counted, not logged.
     pub quiet: bool,
     /// Memory that the task may still take.

@@ -179,6 +179,12 @@ impl Running {
             states.save_all();
         }
         self.seen[node] = take(&mut old.seen[from]);
+        if let (Some(new), Some(old)) = (&mut self.traces[node], &mut old.traces[from])
+            && new.title == old.title
+        {
+            std::mem::swap(new, old);
+            new.save_all();
+        }
         self.task.stats(node).take_over(old.task.stats(from), shard);
         // An alert knows its groups better than its topics do.
         self.restored.take_over(&self.task.names[node], &mut old.restored, &old.task.names[from]);

@@ -7,6 +7,7 @@ mod lifetime;
 mod moving;
 mod series;
 mod tasks;
+mod traces;
 mod walk;
 
 pub use series::SeriesUse;
@@ -21,6 +22,7 @@ use crate::node::{AnyNode, Effects, Log};
 use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::task::{Failure, PANICKED, Restored, Task};
+use crate::traces::Traces;
 use crate::view::Views;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
@@ -137,6 +139,11 @@ impl Shard {
         self.due = timed.iter().map(due).fold(self.due, Time::min);
         let mut seen = Vec::with_capacity(task.operators.len());
         seen.resize_with(task.operators.len(), Seen::default);
+        let traces = (0..task.operators.len()).map(|node| {
+            let budget = self.share.for_traces()?;
+            Some(Box::new(Traces::new(task.graph.nodes.get(node)?.definition.traced()?, budget.clone())))
+        });
+        let traces = traces.collect();
         let (account, arrivals) = (Account::default(), Vec::new());
         self.saved.task_started(&task.id);
         self.tasks.insert(Running {
@@ -146,6 +153,7 @@ impl Shard {
             spaces,
             views,
             seen,
+            traces,
             timed,
             failed: None,
             account,
@@ -281,6 +289,7 @@ impl Shard {
         for (operator, states) in running.task.operators.iter().zip(&mut running.states) {
             *states = operator.as_ref().map(|operator| AnyNode::states(&*operator.node));
         }
+        running.traces.fill_with(|| None);
         self.share.held -= std::mem::take(&mut running.account).held();
         self.saved.task_changed(&id);
         self.tasks.fail(at, failure);

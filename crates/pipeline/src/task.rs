@@ -236,13 +236,20 @@ impl Task {
     /// The condition of a level in the alert that feeds a topic. `None` if there is none, or if several alerts
     /// feed it.
     pub fn condition(&self, topic: &str, level: Level) -> Option<String> {
-        let feeds = |alert: &&AlertTopics| {
+        let mut feeding = self.nodes_feeding(topic);
+        let (at, None) = (feeding.next()?, feeding.next()) else { return None };
+        self.graph.nodes[at].definition.condition(level)
+    }
+
+    /// The numbers of the alert nodes that publish to a topic.
+    pub fn nodes_feeding(&self, topic: &str) -> impl Iterator<Item = usize> {
+        let feeds = move |alert: &&AlertTopics| {
             [&alert.anonymous, &alert.named].into_iter().flatten().any(|one| one == topic)
         };
-        let mut feeding = self.alerts.iter().filter(feeds);
-        let (alert, None) = (feeding.next()?, feeding.next()) else { return None };
-        let at = self.names.iter().position(|name| **name == *alert.node)?;
-        self.graph.nodes[at].definition.condition(level)
+        self.alerts
+            .iter()
+            .filter(feeds)
+            .filter_map(|alert| self.names.iter().position(|name| **name == *alert.node))
     }
 
     /// True if the task was given that database and retention policy.

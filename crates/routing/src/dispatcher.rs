@@ -49,6 +49,13 @@ pub struct Group {
     was_flushed: bool,
 }
 
+impl Tracked {
+    /// The ids of its groups, each with whether the group's last notification had the alert as firing.
+    pub fn groups(&self) -> impl Iterator<Item = (u64, bool)> {
+        self.memberships.iter().filter(|one| !one.retired).map(|one| (one.group, one.listed))
+    }
+}
+
 impl Group {
     /// The earliest time at which `due` can have been set.
     fn scheduled_at(&self) -> Time {

@@ -26,6 +26,11 @@ impl Tasks {
         Tasks { server: Box::new(server), shards, meter: || 0, built, prepared }
     }
 
+    /// The facts about this server that tasks are built with.
+    pub fn server(&self) -> Server {
+        (self.server)()
+    }
+
     pub fn with_meter(self, meter: Meter) -> Tasks {
         Tasks { meter, ..self }
     }

@@ -158,6 +158,9 @@ impl Core {
                 let running = self.shards.get_mut(&shard);
                 let _ = reply.send(running.and_then(|running| running.shard.show(&task, node)));
             }
+            Job::Trace { topic, id, reply } => {
+                let _ = reply.send(self.shards.values().find_map(|running| running.shard.trace(&topic, &id)));
+            }
             Job::Oldest { shard, part, reply } => {
                 let running = self.shards.get(&shard);
                 let _ =

@@ -220,7 +220,7 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         ["templates", id] => templates::template(server, asked, id).await,
         ["cluster"] => cluster::cluster(own).await,
         ["start", ..] => start::start(server, asked, None, None).await,
-        ["login"] => Ok(login::show(asked)),
+        ["login"] => Ok(login::show(server, asked)),
         _ => Err(Reply::not_found()),
     }
 }

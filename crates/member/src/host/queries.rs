@@ -7,11 +7,17 @@ use crate::samples::{Measurement, Place};
 use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
 use cluster::carrier::kind;
+use futures::future::join_all;
 use pipeline::endpoint::Shown;
+use pipeline::traces::AlertTrace;
 use serde::{Deserialize, Serialize};
+use shard::queue::Job;
+use shard::worker::Worker;
 use status::Problem;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
 use tokio::task::block_in_place;
 
 /// The statistics of these tasks, or of all if none is named, and the points written to the member.
@@ -62,7 +68,30 @@ impl Call for GetCardinality {
     const ENVELOPE: Envelope = Envelope::Own(kind::CARDINALITY);
 }
 
+/// The trace of an alert: its topic and id. Needs cluster version 3.
+#[derive(Serialize, Deserialize)]
+pub struct GetTrace(pub String, pub String);
+
+impl Call for GetTrace {
+    type Response = Option<AlertTrace>;
+    const ENVELOPE: Envelope = Envelope::Own(kind::TRACE);
+}
+
+/// How long a chart waits for a busy worker.
+const TRACE_TIMEOUT: Duration = Duration::from_secs(1);
+
 impl Host {
+    /// The trace of an alert in the shards that run here.
+    pub async fn trace(&self, GetTrace(topic, id): &GetTrace) -> Option<AlertTrace> {
+        let request = |worker: &Arc<Worker>| {
+            let (reply, wait) = oneshot::channel();
+            worker.push(Job::Trace { topic: topic.clone(), id: id.clone(), reply });
+            tokio::time::timeout(TRACE_TIMEOUT, wait)
+        };
+        let responses = join_all(self.workers.iter().map(request)).await;
+        responses.into_iter().find_map(|response| response.ok()?.ok()?)
+    }
+
     pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
         (self.cardinality.problems(&self.options.server.hostname), self.numbered_since())
     }
@@ -95,6 +124,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
     );
     calls.serve(host, |host, GetFunctions| async move { host.effects.agents.known().into_keys().collect() });
     calls.serve(host, |host, GetCardinality| async move { host.cardinality_report() });
+    calls.serve(host, |host, call: GetTrace| async move { host.trace(&call).await });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

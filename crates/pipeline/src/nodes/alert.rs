@@ -14,6 +14,9 @@ mod scope;
 mod templates;
 #[cfg(test)]
 mod tests;
+mod watched;
+
+pub use watched::Thresholds;
 
 use crate::args::{Args, Duration, Refused};
 use crate::node::needs::{AlertTopics, InlineHandler, Need};
@@ -28,8 +31,9 @@ use marks::Marks;
 use memory::Flapping;
 use model::{Event, Level, Name};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tick::ast::Expr;
+use watched::Watched;
 
 pub static KIND: Kind = Kind {
     name: "alert",
@@ -141,12 +145,19 @@ pub struct Alert {
     handlers: Vec<Inline>,
     /// The object that the next property of the script belongs to.
     receiver: Receiver,
+    /// [`Definition::traced`], which every shard asks for.
+    traced: OnceLock<Option<String>>,
 }
 
 impl Alert {
     /// The source of the message template.
     pub fn message_template(&self) -> &str {
         &self.message
+    }
+
+    /// `None` if no condition compares a number.
+    pub fn thresholds(&self) -> Option<Thresholds> {
+        Watched::of(&self.levels).map(|watched| watched.thresholds())
     }
 
     /// The argument of `.for()`, in nanoseconds.
@@ -176,6 +187,7 @@ impl Default for Alert {
             inhibits: Vec::new(),
             handlers: Vec::new(),
             receiver: Receiver::Node,
+            traced: OnceLock::new(),
         }
     }
 }
@@ -340,6 +352,10 @@ impl Definition for Alert {
     fn condition(&self, level: Level) -> Option<String> {
         let at = (level as usize).checked_sub(1)?;
         self.levels[at].as_ref().map(|expr| tick::format_expr(expr))
+    }
+
+    fn traced(&self) -> Option<String> {
+        self.traced.get_or_init(|| Watched::of(&self.levels).map(|watched| watched.title())).clone()
     }
 
     fn need(&self, cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {

@@ -3,7 +3,7 @@
 //!
 //! Keys, all within the shard's own key space:
 //! `m` the outline · `s` chunk · `g` space chunk · `l` space chunk (when its groups were last seen) ·
-//! `t` task · `n` task 0 node chunk
+//! `t` task · `n` task 0 node chunk · `h` task 0 node group (the trace of an alert)
 
 use super::Shard;
 use crate::group::GroupBy;
@@ -61,13 +61,13 @@ impl Saved {
     /// The next save writes the task again and deletes its states.
     pub(crate) fn task_changed(&mut self, id: &Name) {
         self.started.insert(id.clone());
-        self.dropped.push(states_prefix(id));
+        self.dropped.extend([states_prefix(id), traces_prefix(id)]);
     }
 
     pub(crate) fn task_stopped(&mut self, id: &str) {
         self.started.remove(id);
         self.dropped.push(task_key(id));
-        self.dropped.push(states_prefix(id));
+        self.dropped.extend([states_prefix(id), traces_prefix(id)]);
     }
 
     pub(crate) fn series_freed(&mut self) {
@@ -108,7 +108,11 @@ fn states_prefix(id: &str) -> Vec<u8> {
     [b"n".as_slice(), id.as_bytes(), &[0]].concat()
 }
 
-fn with_number(mut key: Vec<u8>, number: u32) -> Vec<u8> {
+pub(super) fn traces_prefix(id: &str) -> Vec<u8> {
+    [b"h".as_slice(), id.as_bytes(), &[0]].concat()
+}
+
+pub(super) fn with_number(mut key: Vec<u8>, number: u32) -> Vec<u8> {
     key.extend(number.to_be_bytes());
     key
 }
@@ -126,7 +130,7 @@ fn broken(key: &[u8], why: impl ToString) -> Error {
 }
 
 /// The number in the last four bytes of a key.
-fn number(key: &[u8]) -> Result<u32, Error> {
+pub(super) fn number(key: &[u8]) -> Result<u32, Error> {
     let tail = key.last_chunk::<4>().ok_or_else(|| broken(key, "short key"))?;
     Ok(u32::from_be_bytes(*tail))
 }
@@ -169,6 +173,7 @@ impl Shard {
                 let key = |chunk| with_number(with_number(states_prefix(&id), node as u32), chunk);
                 states.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
             }
+            running.save_traces(sink);
         }
     }
 
@@ -239,6 +244,7 @@ impl Shard {
                 self.tasks.fail(at, failure);
             }
             self.load_states(source, at)?;
+            self.tasks[at].load_traces(source)?;
         }
         if sweep < Time::MAX {
             self.sweep = sweep;

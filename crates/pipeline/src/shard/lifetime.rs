@@ -19,6 +19,9 @@ impl Running {
             if operator.node.by_group() {
                 groups.iter().for_each(|&group| operator.node.forget(&mut **states, group));
             }
+            if let Some(traces) = &mut self.traces[node] {
+                groups.iter().for_each(|&group| traces.remove(group));
+            }
             let seen = &mut self.seen[node];
             groups.iter().for_each(|&group| seen.remove(group));
             operator.stats.groups[shard as usize].store(seen.count(), Relaxed);

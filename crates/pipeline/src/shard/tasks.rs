@@ -6,6 +6,7 @@ use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::task::{Failure, Restored, Task};
 use crate::task_index::{Arrivals, TaskIndex, Wanted};
+use crate::traces::Traces;
 use crate::view::Arrived;
 use model::{Name, SeriesTable, Time};
 use slab::Slab;
@@ -26,6 +27,8 @@ pub(crate) struct Running {
     pub(super) views: Vec<usize>,
     /// The groups that have reached each operator since the task or the server was started.
     pub(crate) seen: Vec<Seen>,
+    /// By operator.
+    pub(crate) traces: Vec<Option<Box<Traces>>>,
     /// The operators that want ticks.
     pub(crate) timed: Vec<usize>,
     /// Set if the task took too much memory, an agent of it failed, or it panicked, which is a bug. It takes no more points

@@ -281,6 +281,7 @@ impl Stage<'_> {
             effects: self.effects,
             restored: &running.restored,
             seen: &mut running.seen[node],
+            traces: running.traces[node].as_deref_mut(),
             quiet: operator.quiet,
             allowance: self.allowance,
             points: &self.points,

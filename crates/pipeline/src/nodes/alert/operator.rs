@@ -1,6 +1,7 @@
 //! The operator of an alert. It updates the level of a group with each point or batch, and makes the events.
 
 mod events;
+mod tracing;
 
 use super::delays::{Clocks, Delays};
 use super::departed::Departed;
@@ -9,6 +10,7 @@ use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory};
 use super::templates::{Subject, Templates};
+use super::watched::Watched;
 use super::{Alert, Inhibits};
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
@@ -27,6 +29,7 @@ pub(super) const OKS_TRIGGERED: usize = 2;
 
 pub(super) struct Operator {
     rules: Rules,
+    watched: Option<Watched>,
     delays: Delays,
     flapping: Option<Flapping>,
     templates: Templates,
@@ -109,6 +112,7 @@ impl Operator {
         Ok(Operator {
             templates,
             rules: Rules::compile(&alert.levels, &alert.resets)?,
+            watched: Watched::of(&alert.levels),
             delays: alert.delays,
             flapping: alert.flapping()?,
             marks: alert.marks.clone(),
@@ -215,6 +219,7 @@ impl Operator {
         for (row, &group) in run.groups.iter().enumerate() {
             // Nearly all points of nearly all alerts end here.
             if evaluation.is_calm(row) && self.is_idle(states, group, context) {
+                self.trace(cx, group, &run.rows, row, Level::Ok, None);
                 continue;
             }
             if self.point(cx, states, &mut evaluation, &run, row, context) {
@@ -250,6 +255,7 @@ impl Operator {
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
+        self.trace(cx, group, rows, row, level, None);
         let Some(turn) = self.turn(states, group, level, rows.times[row], Unit::Point) else { return false };
         let fields = fields(rows, row);
         let data = point_row_of(rows, row, series, &fields);
@@ -283,8 +289,13 @@ impl Operator {
         if batch.rows.is_empty() {
             return false;
         }
+        let before = level_of(states, batch.group);
         let (level, highest) = self.weigh(cx, states, batch);
         let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
+        for row in 0..batch.rows.len() {
+            let level = if row < highest { before } else { level };
+            self.trace(cx, batch.group, &batch.rows, row, level, Some(batch));
+        }
         let time = if self.all || level == Level::Ok { batch.time } else { batch.rows.times[highest] };
         let Some(turn) = self.turn(states, batch.group, level, time, Unit::Batch) else { return false };
         let about = About {

@@ -1,0 +1,35 @@
+//! The chart of an alert: its trace from the member that leads its shard, and its level changes from the catalog.
+
+use crate::host::Host;
+use crate::host::queries::GetTrace;
+use crate::membership::Membership;
+use chart::{Change, Chart, Line, Threshold};
+use pipeline::traces::AlertTrace;
+
+/// `None` if the alert has no trace: it does not come from a task, compares no number, or ended long ago.
+pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, id: &str) -> Option<Chart> {
+    let call = GetTrace(topic.to_owned(), id.to_owned());
+    let mut found = host.trace(&call).await;
+    let peers_have_traces = host.catalog().has_reconciler();
+    if found.is_none() && peers_have_traces {
+        found = membership.call_all(&call).await.values().flatten().next();
+    }
+    let AlertTrace { title, trace, .. } = found?;
+    let catalog = host.catalog();
+    let changes = catalog.history().of_alert(id).map(|(_, change)| change);
+    let changes = changes.filter(|change| change.topics.iter().any(|one| **one == *topic));
+    let mut changes: Vec<Change> =
+        changes.map(|change| Change { time: change.time, level: change.level }).collect();
+    if changes.is_empty() {
+        let state = catalog.topic(topic).and_then(|topic| topic.event(id));
+        changes.extend(state.map(|state| Change { time: state.begun(), level: state.level }));
+    }
+    changes.sort_by_key(|change| change.time);
+    Some(Chart {
+        lines: vec![Line { name: title.clone(), points: trace.points() }],
+        title,
+        thresholds: trace.limits().map(|(level, value)| Threshold { level, value }).collect(),
+        changes,
+        now: Some(shard::clock::wall()),
+    })
+}

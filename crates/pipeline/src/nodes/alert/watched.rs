@@ -1,0 +1,161 @@
+//! The value that an alert's conditions compare with thresholds. It is found in the expressions, and traced for charts.
+
+use super::scope::RowScope;
+use crate::rowwise::compile_lambda;
+use crate::trace::Reading;
+use lambda::Lambda;
+use model::{Level, Time, Value};
+use std::sync::Arc;
+use tick::ast::{BinaryOp, Expr, ExprKind};
+
+/// What an alert compares, and the constant thresholds among those that it compares it with.
+#[derive(Clone, Debug)]
+pub struct Thresholds {
+    pub value: Arc<Expr>,
+    pub levels: Vec<(Level, f64)>,
+}
+
+pub(super) struct Watched {
+    expr: Arc<Expr>,
+    value: Arc<Lambda>,
+    /// From INFO to CRITICAL. A threshold can be a field, as with `sideload`.
+    limits: [Option<Arc<Lambda>>; 3],
+}
+
+/// The comparisons of order in a condition, each as value and threshold. Tests for equality follow them.
+fn comparisons(expr: &Expr) -> Vec<(&Expr, &Expr)> {
+    use BinaryOp::{And, Eq, Ge, Gt, Le, Lt, Ne, Or};
+    let (mut ordered, mut equal, mut open) = (Vec::new(), Vec::new(), vec![expr]);
+    while let Some(expr) = open.pop() {
+        match &expr.kind {
+            ExprKind::Lambda(inner) => open.push(inner),
+            ExprKind::Binary { op: And | Or, left, right, .. } => open.extend([&**right, &**left]),
+            ExprKind::Binary { op: op @ (Lt | Le | Gt | Ge | Eq | Ne), left, right, .. } => {
+                let pair =
+                    if first_reference(left).is_some() { (&**left, &**right) } else { (&**right, &**left) };
+                let is_number = matches!(pair.1.kind, ExprKind::Int { .. } | ExprKind::Float(_));
+                match op {
+                    Eq | Ne => equal.extend(is_number.then_some(pair)),
+                    _ => ordered.push(pair),
+                }
+            }
+            _ => {}
+        }
+    }
+    ordered.into_iter().chain(equal).filter(|(value, _)| first_reference(value).is_some()).collect()
+}
+
+fn first_reference(expr: &Expr) -> Option<&Expr> {
+    match &expr.kind {
+        ExprKind::Reference(name) => (name != "time").then_some(expr),
+        ExprKind::Unary { operand, .. } => first_reference(operand),
+        ExprKind::Binary { left, right, .. } => first_reference(left).or_else(|| first_reference(right)),
+        ExprKind::Call(call) => call.args.iter().find_map(first_reference),
+        ExprKind::Lambda(inner) => first_reference(inner),
+        _ => None,
+    }
+}
+
+fn stateless(expr: &Expr) -> Option<Arc<Lambda>> {
+    compile_lambda(expr, "").ok().filter(|lambda| !lambda.is_stateful())
+}
+
+impl Watched {
+    /// `conditions` enter INFO, WARNING and CRITICAL. Of several comparisons, the first one counts whose threshold differs
+    /// between levels, or else the first of the highest level.
+    pub fn of(conditions: &[Option<Arc<Expr>>; 3]) -> Option<Watched> {
+        let by_level = conditions.each_ref().map(|one| one.as_deref().map(comparisons).unwrap_or_default());
+        let limits_of = |value: &Expr| {
+            let text = tick::format_expr(value);
+            by_level.each_ref().map(|all| Some(all.iter().find(|one| tick::format_expr(one.0) == text)?.1))
+        };
+        let differs = |value: &&Expr| {
+            let limits: Vec<String> = limits_of(value).into_iter().flatten().map(tick::format_expr).collect();
+            limits.windows(2).any(|pair| pair[0] != pair[1])
+        };
+        let values = || by_level.iter().rev().flatten().map(|(value, _)| *value);
+        let expr = values().find(differs).or_else(|| values().next())?;
+        if let Some(value) = stateless(expr) {
+            let limits = limits_of(expr).map(|limit| stateless(limit?));
+            return Some(Watched { expr: Arc::new(expr.clone()), value, limits });
+        }
+        // A function such as `sigma` cannot be evaluated a second time, so its input is shown.
+        let expr = first_reference(expr)?;
+        Some(Watched { expr: Arc::new(expr.clone()), value: stateless(expr)?, limits: Default::default() })
+    }
+
+    pub fn title(&self) -> String {
+        match &self.expr.kind {
+            ExprKind::Reference(name) => name.clone(),
+            _ => tick::format_expr(&self.expr),
+        }
+    }
+
+    pub fn thresholds(&self) -> Thresholds {
+        let constant = |limit: &Option<Arc<Lambda>>| {
+            let limit = limit.as_ref().filter(|limit| limit.references().is_empty())?;
+            number(limit, &Nothing, &lambda::Env::utc(0))
+        };
+        let levels = Level::ALL[1..].iter().zip(&self.limits);
+        let levels = levels.filter_map(|(level, limit)| Some((*level, constant(limit)?))).collect();
+        Thresholds { value: self.expr.clone(), levels }
+    }
+
+    /// `None` if the point has no number for the value.
+    pub fn read(&self, scope: &RowScope<'_>, env: &lambda::Env, time: Time, level: Level) -> Option<Reading> {
+        let value = number(&self.value, scope, env)?;
+        let limits = self.limits.each_ref().map(|limit| number(limit.as_ref()?, scope, env));
+        Some(Reading { time, value, limits, level })
+    }
+}
+
+fn number(lambda: &Lambda, scope: &dyn lambda::Scope, env: &lambda::Env) -> Option<f64> {
+    match lambda.eval(scope, &mut lambda::State::default(), env).ok()? {
+        Value::Float(number) => number.is_finite().then_some(number),
+        Value::Int(number) => Some(number as f64),
+        _ => None,
+    }
+}
+
+/// The scope of a constant.
+struct Nothing;
+
+impl lambda::Scope for Nothing {
+    fn get(&self, _name: &str) -> lambda::Lookup<'_> {
+        lambda::Lookup::Missing
+    }
+
+    fn time(&self) -> Time {
+        0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_value_and_its_thresholds_are_found_in_the_conditions() {
+        for (warn, crit, expected) in [
+            (r#""v" > 80"#, r#""v" >= 90.5"#, "v [(Warning, 80.0), (Critical, 90.5)]"),
+            ("", r#"-5 > "v" AND "host" == 'a'"#, "v [(Critical, -5.0)]"),
+            (
+                r#""n" > 1 AND "left" < 24"#,
+                r#""n" > 1 AND "left" < 4"#,
+                "left [(Warning, 24.0), (Critical, 4.0)]",
+            ),
+            (r#""w" > 1"#, r#"abs("v") > 2 * 3"#, r#"abs("v") [(Critical, 6.0)]"#),
+            ("", r#"hour("time") > 8 AND "v" > "limit""#, "v []"),
+            ("", r#"sigma("v") > 3"#, "v []"),
+            ("", r#""up" == 0"#, "up [(Critical, 0.0)]"),
+            ("", r#""state" == 'down'"#, "none"),
+            ("", "TRUE", "none"),
+        ] {
+            let parse =
+                |text: &str| (!text.is_empty()).then(|| Arc::new(tick::parse_lambda(text).expect(text)));
+            let found = Watched::of(&[None, parse(warn), parse(crit)]);
+            let found = found.map(|found| format!("{} {:?}", found.title(), found.thresholds().levels));
+            assert_eq!(found.as_deref().unwrap_or("none"), expected, "{crit}");
+        }
+    }
+}
