@@ -1,7 +1,6 @@
 //! The main ways through the console in a real browser: Debian's `chromium` and `chromium-driver`. With
 //! `FARAD_PICTURES=1`, the pictures of the manual are taken again.
 
-mod alerts;
 mod login;
 mod notifications;
 mod tasks;

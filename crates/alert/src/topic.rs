@@ -141,6 +141,10 @@ impl Topic {
         })
     }
 
+    pub fn shared_event(&self, id: &str) -> Option<&Arc<EventState>> {
+        self.events.get(id)
+    }
+
     pub fn event(&self, id: &str) -> Option<&EventState> {
         self.events.get(id).map(|state| &**state)
     }

@@ -79,7 +79,10 @@ fn nanos(duration: std::time::Duration) -> i64 {
 
 /// Clients of InfluxDB send their password in the query. It must not reach the log.
 fn without_password(uri: &Uri) -> String {
-    let Some(query) = uri.query() else { return without_query(uri) };
+    // The query of a sign-on has a one-time code.
+    let Some(query) = uri.query().filter(|_| uri.path() != crate::auth::oidc::CALLBACK) else {
+        return without_query(uri);
+    };
     // Some clients write `;` for `&`.
     let is_password = |pair: &str| {
         let mut names = pair.split(';').map(|pair| pair.split('=').next().unwrap_or_default());

@@ -5,6 +5,7 @@
 
 mod access;
 mod auth;
+mod banner;
 mod body;
 mod call;
 mod clients;

@@ -65,6 +65,7 @@ pub struct Shared {
     pub clients: Clients,
     /// Pages of the console that are open.
     pub live_pages: LivePages,
+    pub banner: Arc<crate::banner::Banner>,
     /// Clients speak TLS with this server.
     pub has_tls: bool,
     pub version: HeaderValue,
@@ -108,6 +109,7 @@ impl Server {
             short_cpu: CpuLimiter::default(),
             clients,
             live_pages,
+            banner: Arc::default(),
             has_tls,
             version,
             node,

@@ -3,6 +3,8 @@
 
 import { localTimes, live } from "./live.js";
 import { edit } from "./editor.js";
+import { banner } from "./banner.js";
+import { silence } from "./silence.js";
 import { trial } from "./trial.js";
 
 localTimes(document);
@@ -11,3 +13,9 @@ for (const editor of document.querySelectorAll(".editor")) {
   if (editor instanceof HTMLElement) edit(editor);
 }
 trial();
+silence();
+banner();
+document.addEventListener("change", ({ target }) => {
+  if (!(target instanceof HTMLInputElement) || !target.matches(".all")) return;
+  for (const box of target.closest("section")?.querySelectorAll("input") ?? []) box.checked = target.checked;
+});

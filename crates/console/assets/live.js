@@ -4,8 +4,11 @@
 /** Seconds until a browser tries again that the server has refused. */
 const RETRY = 15;
 
-/** Seconds without a connection before the page says so. The server ends one from time to time. */
-const PATIENCE = 5;
+/**
+ * The latest content of the lists that are held still.
+ * @type {Map<Element, Element>}
+ */
+const waiting = new Map();
 
 /**
  * Shows times in the reader's time zone.
@@ -34,20 +37,11 @@ export function loggedOut() {
 /** Follows the server while somebody sees the page. */
 export function live() {
   const main = document.querySelector("main[data-live]");
-  const state = document.getElementById("connection");
-  if (!main || !state) return;
+  if (!main) return;
   /** @type {EventSource | undefined} */
   let source;
   /** @type {number | undefined} */
   let retry;
-  /** @type {number | undefined} */
-  let warning;
-  /** @param {...(string | Node)} text */
-  const say = (...text) => {
-    clearTimeout(warning);
-    warning = undefined;
-    state.replaceChildren(...text);
-  };
   const stop = () => {
     source?.close();
     source = undefined;
@@ -56,23 +50,16 @@ export function live() {
   // The browser does not tell why it was refused. Without room for one more open page, the page is loaded now and then.
   const ask = async () => {
     const answer = await fetch(location.href, { redirect: "manual" }).catch(() => undefined);
-    if (answer?.type === "opaqueredirect") return say(...loggedOut());
-    const page = answer && new DOMParser().parseFromString(await answer.text(), "text/html");
-    const next = page?.querySelector("main");
-    if (!answer?.ok || !next) {
-      const why = next?.querySelector("[role=alert]")?.textContent ?? "no connection";
-      return say(`This page may be out of date: ${why}`);
-    }
+    const next = answer?.ok && new DOMParser().parseFromString(await answer.text(), "text/html").querySelector("main");
+    if (!next) return;
     localTimes(next);
     update(main, next);
-    say();
   };
   const begin = () => {
     stop();
     if (document.hidden) return;
     const events = new EventSource(location.href);
     source = events;
-    events.onopen = () => say();
     events.onmessage = (event) => {
       const template = document.createElement("template");
       template.innerHTML = JSON.parse(event.data);
@@ -84,11 +71,16 @@ export function live() {
       if (events.readyState === EventSource.CLOSED) {
         retry = setTimeout(begin, RETRY * 1000);
         ask();
-      } else {
-        warning ??= setTimeout(() => say("This page may be out of date: no connection"), PATIENCE * 1000);
       }
     };
   };
+  for (const name of ["pointerout", "focusout"]) {
+    main.addEventListener(name, () =>
+      setTimeout(() => {
+        for (const [old, next] of [...waiting]) updateKeyed(old, next);
+      }),
+    );
+  }
   // A hidden page costs the server nothing, and leaves the browser its few connections.
   document.addEventListener("visibilitychange", begin);
   addEventListener("pagehide", stop);
@@ -103,11 +95,12 @@ export function live() {
  * @param {Node} next
  */
 export function update(old, next) {
+  if (old instanceof Element && next instanceof Element && old.hasAttribute("data-keyed")) return updateKeyed(old, next);
   const wanted = [...next.childNodes];
   for (const [at, node] of wanted.entries()) {
     const there = old.childNodes[at];
-    if (!there) old.appendChild(node);
-    else if (there.nodeType !== node.nodeType || there.nodeName !== node.nodeName) old.replaceChild(node, there);
+    if (!there) old.appendChild(node.cloneNode(true));
+    else if (there.nodeType !== node.nodeType || there.nodeName !== node.nodeName) old.replaceChild(node.cloneNode(true), there);
     else if (there instanceof Element && node instanceof Element) updateElement(there, node);
     else if (there.nodeValue !== node.nodeValue) there.nodeValue = node.nodeValue;
   }
@@ -128,4 +121,32 @@ function updateElement(old, next) {
     if (!next.hasAttribute(name) && !isOpened) old.removeAttribute(name);
   }
   update(old, next);
+}
+
+/**
+ * Updates a list whose children have a `data-key`, so that an element always stands for the same thing. While the pointer or the
+ * focus is on the page's lists, nothing moves: rows that have gone are only marked, and new ones wait.
+ * @param {Element} old
+ * @param {Element} next
+ */
+function updateKeyed(old, next) {
+  /** @param {Element} parent */
+  const byKey = (parent) => new Map([...parent.children].map((child) => [child.getAttribute("data-key"), child]));
+  const [present, wanted] = [byKey(old), byKey(next)];
+  const isHeld = old.closest("[data-keyed]:is(:hover, :focus-within)") !== null;
+  for (const [key, row] of present) {
+    const update = wanted.get(key);
+    if (update) updateElement(row, update);
+    else if (isHeld) row.classList.add("gone");
+    else row.remove();
+  }
+  waiting.delete(old);
+  if (isHeld) {
+    waiting.set(old, next);
+    return;
+  }
+  for (const [at, [key, row]] of [...wanted].entries()) {
+    const placed = present.get(key) ?? row.cloneNode(true);
+    if (old.children[at] !== placed) old.insertBefore(placed, old.children[at] ?? null);
+  }
 }

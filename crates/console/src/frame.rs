@@ -19,9 +19,14 @@ pub enum Place {
     Other,
 }
 
-const PLACES: [(Place, &str, &str); 4] = [
+const PLACES: [(Place, &str, &str); 9] = [
     (Place::Alerts, "/console", "Alerts"),
+    (Place::Silences, "/console/silences", "Silences"),
+    (Place::History, "/console/history", "History"),
+    (Place::Receivers, "/console/receivers", "Receivers"),
+    (Place::Routes, "/console/routes", "Routes"),
     (Place::Tasks, "/console/tasks", "Tasks"),
+    (Place::Tables, "/console/tables", "Tables"),
     (Place::Cluster, "/console/cluster", "Cluster"),
     (Place::Start, "/console/start", "New alert"),
 ];
@@ -49,15 +54,24 @@ pub enum AssetKind {
     Image,
 }
 
-const STYLE: Asset =
-    Asset { name: "console.css", kind: AssetKind::Style, content: include_str!("../assets/console.css") };
+const STYLE: Asset = Asset {
+    name: "console.css",
+    kind: AssetKind::Style,
+    content: concat!(
+        include_str!("../assets/console.css"),
+        include_str!("../assets/builder.css"),
+        include_str!("../assets/notifications.css")
+    ),
+};
 const ICON: Asset =
     Asset { name: "icon.svg", kind: AssetKind::Image, content: include_str!("../assets/icon.svg") };
-const SCRIPTS: [Asset; 5] = [
+const SCRIPTS: [Asset; 7] = [
     Asset { name: "console.js", kind: AssetKind::Script, content: include_str!("../assets/console.js") },
     Asset { name: "live.js", kind: AssetKind::Script, content: include_str!("../assets/live.js") },
     Asset { name: "editor.js", kind: AssetKind::Script, content: include_str!("../assets/editor.js") },
     Asset { name: "complete.js", kind: AssetKind::Script, content: include_str!("../assets/complete.js") },
+    Asset { name: "banner.js", kind: AssetKind::Script, content: include_str!("../assets/banner.js") },
+    Asset { name: "silence.js", kind: AssetKind::Script, content: include_str!("../assets/silence.js") },
     Asset { name: "trial.js", kind: AssetKind::Script, content: include_str!("../assets/trial.js") },
 ];
 
@@ -94,7 +108,25 @@ fn address(asset: &Asset) -> String {
     format!("/console/assets/{VERSION:08x}/{}", asset.name)
 }
 
+/// A problem that every page shows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    pub is_critical: bool,
+    pub text: String,
+    /// The page that says more.
+    pub page: &'static str,
+}
+
+pub fn banner(notices: &[Notice]) -> Markup {
+    html! { @for notice in notices { p.critical[notice.is_critical] { (shown(&notice.text)) ". " a href=(notice.page) { "Details" } } } }
+}
+
+/// A page without a banner, for a reader who may not be logged in.
 pub fn page(frame: &Frame<'_>, content: &Markup) -> String {
+    page_with_banner(frame, None, content)
+}
+
+pub fn page_with_banner(frame: &Frame<'_>, notices: Option<&[Notice]>, content: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -110,6 +142,7 @@ pub fn page(frame: &Frame<'_>, content: &Markup) -> String {
             body {
                 a.skip href="#main" { "Skip to content" }
                 header {
+                    a.brand href="/console" { img src=(address(&ICON)) alt="" width="20" height="20"; "Farad" }
                     nav aria-label="Console" {
                         @for (place, href, name) in PLACES {
                             a href=(href) aria-current=[(place == frame.place).then_some("page")] { (name) }
@@ -122,8 +155,8 @@ pub fn page(frame: &Frame<'_>, content: &Markup) -> String {
                         }
                     }
                 }
+                div #banner role="status" data-poll[notices.is_some()] { (banner(notices.unwrap_or_default())) }
                 main #main tabindex="-1" data-live[frame.is_live] { (PreEscaped(&content.0)) }
-                @if frame.is_live { p #connection role="status" {} }
             }
         }
     };

@@ -1,6 +1,6 @@
 //! The changes of alert levels, the latest first.
 
-use crate::alerts::class;
+use crate::alerts::{address, class};
 use crate::frame::pages;
 use crate::text::{moment, short, shown, span};
 use crate::url::{Query, page};
@@ -11,6 +11,8 @@ pub const LENGTH: usize = 100;
 
 pub struct History {
     pub query: Query,
+    pub search: String,
+    pub problems: Vec<String>,
     pub total: usize,
     pub page: usize,
     pub shown: Vec<Change>,
@@ -18,6 +20,7 @@ pub struct History {
 
 pub struct Change {
     pub id: String,
+    pub topic: String,
     pub time: Time,
     pub from: Level,
     pub to: Level,
@@ -27,40 +30,45 @@ pub struct Change {
     pub lasted: i64,
     /// Why handlers were not told, or did not get it; empty if all did.
     pub remarks: Vec<String>,
-    pub matcher: String,
 }
 
 pub fn history(history: &History) -> Markup {
     html! {
         h1 { "Alert history" }
-        form.filter method="get" role="search" {
-            label { "Matcher " input name="match" size="24" placeholder="host=db1" value=(history.query.get("match")); }
-            button { "Filter" }
-            a href="/console/history" { "Show all" }
+        form.filter.search method="get" role="search" data-mine {
+            input type="search" name="q" aria-label="Search" placeholder="Text, host=db1, task=cpu" value=(history.search);
+            button { "Search" }
         }
-        @if history.shown.is_empty() { p { "No level changes." } } @else {
+        div { @for problem in &history.problems { p.error role="alert" { (shown(problem)) } } }
+        (table(&history.shown))
+        (pages(&history.query, &["history"], history.page, history.total, LENGTH))
+    }
+}
+
+pub(crate) fn table(changes: &[Change]) -> Markup {
+    html! {
+        @if changes.is_empty() { p.empty { "No level changes are recorded." } } @else {
             div.scroll role="region" aria-label="Changes" tabindex="0" {
                 table.stack {
                     thead { tr { th { "Time" } th { "Level" } th { "Message" } th { "After" } th { "Task" } } }
-                    tbody { @for change in &history.shown { (row(change)) } }
+                    tbody data-keyed { @for change in changes { (row(change)) } }
                 }
             }
         }
-        (pages(&history.query, &["history"], history.page, history.total, LENGTH))
     }
 }
 
 fn row(change: &Change) -> Markup {
     let message = if change.message.is_empty() { &change.id } else { &change.message };
     html! {
-        tr {
+        tr data-key={ (change.time) (address(&change.topic, &change.id)) } {
             td { (moment(change.time)) }
             td {
                 span.from { (change.from.name()) " → " }
                 span class=(class(change.to)) { (change.to.name()) }
             }
             td.wide {
-                a href=(page(&["history"], &[("match", &change.matcher)])) { (short(message, 200)) }
+                a href=(address(&change.topic, &change.id)) { (short(message, 200)) }
                 @for remark in &change.remarks { " " span.error { (short(remark, 200)) } }
             }
             td data-label="After" { @if change.from != Level::Ok { (span(change.lasted)) } }

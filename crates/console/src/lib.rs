@@ -4,6 +4,7 @@
 //! to date: the page's own address sends the new content. Texts of users go through [`text::shown`] and maud, so that
 //! they are texts whatever is in them.
 
+pub mod alert;
 pub mod alerts;
 pub mod chart;
 pub mod cluster;

@@ -38,7 +38,7 @@ async fn who_is_not_logged_in_is_asked_first() -> Result {
     browser.click("header button", "Log out").await?;
     browser.sees("h1", "Log in").await;
     browser.driver.switch_to_window(first).await?;
-    browser.sees("#connection", "You are logged out").await;
+    browser.sees("#banner", "You are logged out").await;
     browser.driver.quit().await
 }
 

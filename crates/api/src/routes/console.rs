@@ -2,14 +2,19 @@
 //! what their forms ask for, each with the permission of the call of the API that it stands for.
 
 mod act;
+mod alert;
 mod alerts;
 mod cluster;
 mod complete;
+mod firing;
 mod form;
+mod history;
 mod login;
+mod notices;
 mod receivers;
 mod routing;
 mod script;
+mod search;
 mod silences;
 mod start;
 mod tables;
@@ -29,10 +34,13 @@ use console::url::Query;
 use console::{Frame, Markup, Place};
 use form::Sent;
 use http::header::{ACCEPT, HOST, SET_COOKIE};
-use http::{HeaderName, Method, StatusCode};
+use http::{Method, StatusCode};
 use std::sync::Arc;
+use std::time::Duration;
 
-const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+/// How long a page, and a request for the banner alone, wait for current notices.
+const PAGE_PATIENCE: Duration = Duration::from_millis(10);
+const BANNER_PATIENCE: Duration = Duration::from_secs(5);
 
 /// What a page is asked for.
 #[derive(Clone)]
@@ -46,6 +54,8 @@ pub struct Asked {
     address: String,
     /// The browser has the page already, and wants what has changed.
     is_update: bool,
+    /// `None` on pages that need no login.
+    notices: Option<Vec<console::frame::Notice>>,
 }
 
 impl Asked {
@@ -61,6 +71,7 @@ impl Asked {
             may_change: change.is_ok(),
             user,
             address: format!("{scheme}://{}", call.header(HOST)),
+            notices: (!crate::pages::is_open_page(&call.path)).then(|| call.server.banner.last()),
             is_update: call.header(ACCEPT).contains("text/event-stream"),
         }
     }
@@ -82,7 +93,7 @@ impl Asked {
 
 /// The connection is encrypted, or that between the browser and a proxy is.
 fn is_secure(call: &Call) -> bool {
-    call.server.has_tls || call.header(FORWARDED_PROTO).eq_ignore_ascii_case("https")
+    crate::origin::is_secure(call.server.has_tls, &call.parts.headers)
 }
 
 pub struct Page {
@@ -105,7 +116,11 @@ impl Page {
     fn reply(&self, asked: &Asked) -> Reply {
         let user = asked.user.as_ref().map(|user| &*user.name);
         let frame = Frame { title: &self.title, place: self.place, user, is_live: self.is_live };
-        Reply::new(StatusCode::OK, Content::Page, console::page(&frame, &self.content))
+        Reply::new(
+            StatusCode::OK,
+            Content::Page,
+            console::frame::page_with_banner(&frame, asked.notices.as_deref(), &self.content),
+        )
     }
 }
 
@@ -118,6 +133,14 @@ pub async fn root(_: Call) -> Reply {
 pub async fn show(call: Call) -> Reply {
     if let Some(file) = call.path.strip_prefix("/console/assets/") {
         return asset(file);
+    }
+    // Polling does not renew a session.
+    if call.path == "/console/banner" {
+        let notices = notices::notices(&call.server, BANNER_PATIENCE).await;
+        return Reply::new(StatusCode::OK, Content::Page, console::frame::banner(&notices).into_string());
+    }
+    if !crate::pages::is_open_page(&call.path) {
+        notices::notices(&call.server, PAGE_PATIENCE).await;
     }
     let asked = Asked::of(&call);
     let renewed = call.parts.extensions.get::<Session>().and_then(Session::renewed);
@@ -201,14 +224,15 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     match path[..] {
         [] if start::is_fresh(server) => start::start(server, asked, None, None).await,
         [] => alerts::alerts(server, asked).await,
-        ["history"] => alerts::history(server, asked).await,
+        ["alert"] => alert::alert(server, asked).await,
+        ["history"] => history::history(server, asked).await,
         ["silences", ..] => silences::show(server, asked).await,
         ["receivers", ..] => receivers::show(server, asked).await,
         ["routes"] => routing::show(server, asked).await,
         ["tables", ..] => tables::show(server, asked).await,
         ["tasks"] => tasks::tasks(server, asked).await,
         ["tasks", id] => tasks::task(server, asked, id, None, None).await,
-        ["tasks", id, node] => tasks::node(server, id, node).await,
+        ["tasks", id, node] => tasks::node(server, asked, id, node).await,
         ["edit"] => Ok(tasks::new(console::task::New {
             id: String::new(),
             dbrp: String::new(),

@@ -45,22 +45,29 @@ pub async fn finish(call: Call) -> Result<Reply, Reply> {
 }
 
 /// Returns the session's cookie.
-async fn sign_on(call: &Call, provider: &Oidc, attempt: &Attempt) -> Result<String, String> {
-    let (server, error) = (&call.server, call.param("error"));
-    if !error.is_empty() {
-        let description = call.param("error_description");
-        return Err(format!("the provider reported {error} {description}").trim_end().to_owned());
+fn sign_on<'a>(
+    call: &Call,
+    provider: &'a Oidc,
+    attempt: &'a Attempt,
+) -> impl Future<Output = Result<String, String>> + use<'a> {
+    // A call cannot be shared between threads, so the future must not borrow it.
+    let [error, description, code] =
+        ["error", "error_description", "code"].map(|name| call.param(name).to_string());
+    let (server, origin, client) = (call.server.clone(), origin(call), call.address());
+    let is_secure = is_secure(server.has_tls, &call.parts.headers);
+    async move {
+        if !error.is_empty() {
+            return Err(format!("the provider reported {error} {description}").trim_end().to_owned());
+        }
+        let session = Session::begin_external(&server, provider.identify(attempt, &origin, &code).await?);
+        let name = &*session.user.name;
+        if !session.user.admin && session.user.permissions.is_empty() {
+            return Err(format!("{name} is in no group that has a permission in [auth.groups]"));
+        }
+        let cookie = session.first_cookie(&server, is_secure).await.map_err(|error| error.to_string())?;
+        tracing::info!(service = "audit", user = name, %client, "single sign-on");
+        Ok(cookie)
     }
-    let identity = provider.identify(attempt, &origin(call), &call.param("code")).await?;
-    let session = Session::begin_external(server, identity);
-    let name = &*session.user.name;
-    if !session.user.admin && session.user.permissions.is_empty() {
-        return Err(format!("{name} is in no group that has a permission in [auth.groups]"));
-    }
-    let cookie = session.first_cookie(server, is_secure(server.has_tls, &call.parts.headers)).await;
-    let cookie = cookie.map_err(|error| error.to_string())?;
-    tracing::info!(service = "audit", user = name, client = %call.address(), "single sign-on");
-    Ok(cookie)
 }
 
 fn provider(call: &Call) -> Result<&Oidc, Reply> {

@@ -1,17 +1,15 @@
 //! The console over a socket: who may see and change what, and the way from data to an alert. The crate `console` tests the
 //! pages themselves, and `node/tests/console.rs` has a browser use them.
 
-mod alerts;
-mod login;
+pub mod login;
 mod notifications;
 mod tasks;
 
 use super::fixture::{Fixture, Response};
 use futures::future::join_all;
-use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::time::Duration;
-use test_support::{LIMIT, until, until_async};
+use test_support::{LIMIT, until_async};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 

@@ -1,6 +1,6 @@
 //! Users of InfluxDB Enterprise, from a program that answers as a meta node does.
 
-use super::console::log_in;
+use super::console::login::log_in;
 use super::fixture::Fixture;
 use crate::{AuthSettings, Enterprise, Settings};
 use influx::{Credentials, MetaNode, Tls};

@@ -59,10 +59,5 @@ pub fn changed_meanwhile(what: &str) -> String {
 
 /// The page that a form names. Others are not ours.
 pub fn back(form: &Query) -> &str {
-    let back = form.get("back");
-    if back == "/console" || back.starts_with("/console/") || back.starts_with("/console?") {
-        back
-    } else {
-        "/console"
-    }
+    crate::pages::own_page(form.get("back"))
 }

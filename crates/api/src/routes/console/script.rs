@@ -1,6 +1,6 @@
 //! Checks and formats scripts for the editor.
 
-use super::alerts::plain;
+use super::firing::plain;
 use crate::reply::Reply;
 use crate::routes::tasks::failed;
 use catalog::Var;

@@ -151,8 +151,7 @@ mod tests {
             ("", r#""state" == 'down'"#, "none"),
             ("", "TRUE", "none"),
         ] {
-            let parse =
-                |text: &str| (!text.is_empty()).then(|| Arc::new(tick::parse_lambda(text).expect(text)));
+            let parse = |text: &str| (!text.is_empty()).then(|| tick::parse_lambda(text).expect(text));
             let found = Watched::of(&[None, parse(warn), parse(crit)]);
             let found = found.map(|found| format!("{} {:?}", found.title(), found.thresholds().levels));
             assert_eq!(found.as_deref().unwrap_or("none"), expected, "{crit}");

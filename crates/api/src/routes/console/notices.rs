@@ -1,0 +1,41 @@
+//! Finds the problems for the banner: those of the cluster, failing receivers and failing tasks.
+
+use super::tasks;
+use crate::state::Server;
+use console::frame::Notice;
+use engine::status::Severity;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Names in one notice.
+const NAMES_MAX: usize = 3;
+
+pub async fn notices(server: &Arc<Server>, patience: Duration) -> Vec<Notice> {
+    server.banner.get(patience, find(server.clone())).await
+}
+
+async fn find(own: Arc<Server>) -> Vec<Notice> {
+    let server = own.clone().for_reading();
+    let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
+    let worst = status.problems.iter().min_by_key(|problem| problem.severity != Severity::Critical);
+    let cluster = worst.map(|problem| Notice {
+        is_critical: problem.severity == Severity::Critical,
+        text: problem.what.clone(),
+        page: "/console/cluster",
+    });
+    let catalog = server.engine.catalog();
+    let failing = catalog
+        .lanes()
+        .filter(|(.., lane)| catalog.queue_head(lane).is_some_and(|(_, error)| !error.is_empty()));
+    let receivers: Vec<String> = failing.map(|(topic, handler, _)| format!("{handler} on {topic}")).collect();
+    let lists = [
+        ("Failing receivers", receivers, "/console/receivers"),
+        ("Failing tasks", tasks, "/console/tasks?state=failed"),
+    ];
+    let lists = lists.into_iter().filter(|(_, names, _)| !names.is_empty()).map(|(what, names, page)| {
+        let (named, more) = names.split_at(names.len().min(NAMES_MAX));
+        let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+        Notice { is_critical: false, text: format!("{what}: {}{more}", named.join(", ")), page }
+    });
+    cluster.into_iter().chain(lists).collect()
+}

@@ -1,0 +1,137 @@
+//! The search box of the alert list and the history: the matchers of silences, the name of a rule, and free text.
+
+use alert::Labels;
+use alert::labels::{Matcher, quoted};
+use console::url::Query;
+use model::Level;
+use regex::{Regex, RegexBuilder};
+
+const TERMS_MAX: usize = 20;
+
+/// Labels that stand for the rule of an alert that has no such tag.
+const RULE_LABELS: [&str; 3] = ["task", "rule", "alertname"];
+
+pub struct Search {
+    /// All terms, as the search box shows them.
+    pub text: String,
+    terms: Vec<(String, Term)>,
+    /// Why terms cannot be used.
+    pub errors: Vec<String>,
+}
+
+enum Term {
+    Label(Matcher),
+    Rule(&'static str, Matcher),
+    Text(Regex),
+}
+
+/// An alert in one topic.
+pub struct Subject<'a> {
+    pub labels: Labels<'a>,
+    pub rule: &'a str,
+    pub message: &'a str,
+}
+
+/// Splits at spaces and commas that are outside quotes and braces.
+fn split(text: &str) -> Vec<&str> {
+    let (mut is_quoted, mut is_escaped, mut in_braces) = (false, false, false);
+    let separates = |char: char| {
+        is_quoted ^= char == '"' && !is_escaped;
+        is_escaped = char == '\\' && !is_escaped;
+        in_braces = !is_quoted && (char == '{' || in_braces && char != '}');
+        !is_quoted && !in_braces && (char.is_whitespace() || char == ',')
+    };
+    text.split(separates).filter(|term| !term.is_empty()).collect()
+}
+
+impl Term {
+    fn parse(text: &str) -> Result<Term, String> {
+        if text.starts_with('"') || !text.contains('=') && !text.contains("!~") {
+            let pattern =
+                RegexBuilder::new(&regex::escape(text.trim_matches('"'))).case_insensitive(true).build();
+            return pattern.map(Term::Text).map_err(|_| "The search text is too long.".to_owned());
+        }
+        let matcher = Matcher::parse(text).map_err(|error| error.to_string())?;
+        let rule = RULE_LABELS.into_iter().find(|name| matcher.parts().0 == *name);
+        Ok(match rule {
+            Some(name) => Term::Rule(name, matcher),
+            None => Term::Label(matcher),
+        })
+    }
+
+    fn matches(&self, Subject { labels, rule, message }: &Subject<'_>) -> bool {
+        match self {
+            Term::Label(matcher) => matcher.matches(labels),
+            Term::Rule(name, matcher) => matcher.matches_value(labels.tags.get(name).unwrap_or(rule)),
+            Term::Text(text) => [*message, labels.id, *rule]
+                .into_iter()
+                .chain(labels.tags.iter().map(|(_, value)| value))
+                .any(|one| text.is_match(one)),
+        }
+    }
+}
+
+impl Search {
+    /// Reads `q`, and the parameters `match`, `task`, `topic` and `level` of earlier links.
+    pub fn of(query: &Query) -> Search {
+        let typed = query.get("q").trim();
+        let typed = typed.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(typed);
+        let mut texts: Vec<String> = split(typed).into_iter().map(str::to_owned).collect();
+        let given = |name| query.all(name).filter(|text| !text.is_empty());
+        texts.extend(given("match").map(|text| match Matcher::parse(text) {
+            Ok(matcher) => {
+                let (name, value, is_pattern, negated) = matcher.parts();
+                format!("{name}{}{}", alert::labels::operator(is_pattern, negated), quoted(value))
+            }
+            Err(_) => text.to_owned(),
+        }));
+        for name in ["task", "topic"] {
+            texts.extend(given(name).map(|value| format!("{name}={}", quoted(value))));
+        }
+        texts.extend(given("level").filter_map(|level| match Level::parse(level)? {
+            Level::Warning => Some("level=~WARNING|CRITICAL".to_owned()),
+            Level::Critical => Some("level=CRITICAL".to_owned()),
+            Level::Ok | Level::Info => None,
+        }));
+        let mut search = Search { text: texts.join(" "), terms: Vec::new(), errors: Vec::new() };
+        if texts.len() > TERMS_MAX {
+            search.errors.push(format!("Enter at most {TERMS_MAX} search terms."));
+            return search;
+        }
+        for text in texts {
+            match Term::parse(&text) {
+                Ok(term) => search.terms.push((text, term)),
+                Err(error) => search.errors.push(error),
+            }
+        }
+        search
+    }
+
+    /// A search with errors matches nothing.
+    pub fn matches(&self, subject: &Subject<'_>) -> bool {
+        self.errors.is_empty() && self.terms.iter().all(|(_, term)| term.matches(subject))
+    }
+
+    /// Explains an empty result: the terms that name nothing. `tasks` are the ids of all tasks.
+    pub fn unknown<'a, I: Iterator<Item = Subject<'a>>>(
+        &self,
+        all: impl Fn() -> I,
+        tasks: &[&str],
+    ) -> Vec<String> {
+        let unmatched = self.terms.iter().filter(|(_, term)| !all().any(|subject| term.matches(&subject)));
+        let explain = |(text, term): &(String, Term)| match term {
+            Term::Rule(_, matcher) if tasks.iter().any(|task| matcher.matches_value(task)) => None,
+            Term::Rule(..) => Some(format!("No task or firing rule matches {text}.")),
+            Term::Text(_) => Some(format!("No firing alert contains {text}.")),
+            Term::Label(matcher) => match matcher.parts() {
+                (name, ..) if name == "level" => None,
+                (name, value, false, _) if value.contains('*') => Some(format!(
+                    "{text} looks for a literal *. For a pattern, enter {name}=~{}.",
+                    value.replace('*', ".*")
+                )),
+                _ => Some(format!("No firing alert has {text}. Check its name and value.")),
+            },
+        };
+        unmatched.filter_map(explain).collect()
+    }
+}

@@ -1,0 +1,201 @@
+//! The page of one alert: what is wrong, since when, how bad it is, what to do, and who was notified.
+
+use crate::alerts::{Alert, address, class};
+use crate::chart::figure;
+use crate::history::{Change, table};
+use crate::text::{moment, short, shown, span};
+use crate::url::page;
+use chart::Chart;
+use maud::{Markup, html};
+use model::{Level, Time};
+
+#[derive(Default)]
+pub struct Detail {
+    pub alert: Alert,
+    /// When it left OK.
+    pub since: Time,
+    /// Empty if the alert does not come from a task.
+    pub task: String,
+    /// The condition that set the level. Empty if it is not known.
+    pub condition: String,
+    pub chart: Option<Chart>,
+    pub details: String,
+    pub runbook: String,
+    pub annotations: Vec<(String, String)>,
+    /// The author, the comment and the time.
+    pub acknowledged: Option<(String, String, Time)>,
+    pub silences: Vec<Silence>,
+    pub receivers: Vec<Receiver>,
+    pub history: Vec<Change>,
+    pub related: Vec<Alert>,
+    pub may_act: bool,
+}
+
+pub struct Silence {
+    pub id: String,
+    pub author: String,
+    pub comment: String,
+    pub until: Time,
+}
+
+#[derive(Default)]
+pub struct Receiver {
+    pub topic: String,
+    pub handler: String,
+    pub name: String,
+    /// The level of the last notification, and when it was delivered.
+    pub sent: Option<(Level, Time)>,
+    /// What is pending or held back, and why.
+    pub status: String,
+    pub error: String,
+}
+
+fn is_web_address(text: &str) -> bool {
+    (text.starts_with("https://") || text.starts_with("http://")) && shown(text) == text
+}
+
+pub fn alert(detail: &Detail) -> Markup {
+    let Detail { alert, task, .. } = detail;
+    html! {
+        p.path {
+            a href="/console" { "Alerts" } " / "
+            @if task.is_empty() { (shown(&alert.topic)) } @else { a href=(page(&["tasks", task], &[])) { (shown(task)) } }
+        }
+        h1 { span class=(class(alert.level)) { (alert.level.name()) } " " (short(if alert.message.is_empty() { &alert.id } else { &alert.message }, 500)) }
+        (facts(detail))
+        div {
+            @if let Some((author, comment, time)) = &detail.acknowledged {
+                p.notice { "Acknowledged" (signed(author, comment)) " · " (moment(*time)) }
+            }
+            @for silence in &detail.silences {
+                p.notice {
+                    a href=(page(&["silences", &silence.id], &[])) { "Silenced" }
+                    (signed(&silence.author, &silence.comment)) " · until " (moment(silence.until))
+                }
+            }
+        }
+        (actions(detail))
+        div.columns {
+            section {
+                @match &detail.chart {
+                    Some(chart) => (figure(chart)),
+                    None => p.empty { "No chart: only recent alerts of tasks that compare a number have one." },
+                }
+            }
+            section { (description(detail)) }
+        }
+        h2 { "Notifications" }
+        div { (receivers(&detail.receivers)) }
+        h2 { "History" }
+        div { (table(&detail.history)) }
+        @if !detail.related.is_empty() {
+            h2 { "Related alerts" }
+            ul.plain data-keyed {
+                @for other in &detail.related {
+                    @let address = address(&other.topic, &other.id);
+                    li data-key=(address) {
+                        span class=(class(other.level)) { (other.level.name()) } " " a href=(address) { (short(&other.message, 150)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn signed(author: &str, comment: &str) -> Markup {
+    html! { @if !author.is_empty() { " by " (shown(author)) } @if !comment.is_empty() { ": " (short(comment, 500)) } }
+}
+
+fn facts(detail: &Detail) -> Markup {
+    let latest = detail.chart.as_ref().and_then(|chart| Some((chart, chart.points().last()?)));
+    html! {
+        dl.tiles {
+            @if let Some((chart, (time, value))) = latest {
+                @let number = |value| chart::number(value, chart::unit_of(&chart.title));
+                div { dt { "Latest value" } dd { b { (number(value)) } (moment(time)) } }
+                @for threshold in chart.thresholds.iter().filter(|one| one.level == detail.alert.level) {
+                    div { dt { "Threshold" } dd { b { (number(threshold.value)) } (short(&chart.title, 40)) } }
+                }
+            }
+            div {
+                dt { @if detail.alert.level == Level::Ok { "Resolved after" } @else { "Firing for" } }
+                dd { b { (span(detail.alert.lasts)) } "since " (moment(detail.since)) }
+            }
+        }
+    }
+}
+
+fn actions(detail: &Detail) -> Markup {
+    let alert = &detail.alert;
+    html! {
+        form.actions method="post" action="/console/alerts" data-keyed {
+            input data-key="alert" type="hidden" name="alert" value=(alert.key);
+            input data-key="back" type="hidden" name="back" value=(address(&alert.topic, &alert.id));
+            @let may_act = detail.may_act && alert.level != Level::Ok;
+            @if may_act && detail.acknowledged.is_some() {
+                button data-key="undo" name="do" value="unacknowledge" { "Unacknowledge" }
+            } @else if may_act {
+                button.primary data-key="acknowledge" name="do" value="acknowledge" { "Acknowledge" }
+            }
+            @if is_web_address(&detail.runbook) { a.button data-key="runbook" href=(detail.runbook) rel="noreferrer" { "Runbook" } }
+            @if may_act {
+                button data-key="silence" name="do" value="silence" { "Silence…" }
+                input data-key="comment" name="comment" maxlength="400" aria-label="Comment" placeholder="Comment (optional)";
+                details data-key="resolve" {
+                    summary { "Resolve…" }
+                    p { "Receivers get a recovery. If the condition still holds, the alert fires again with the next point." }
+                    button.danger name="do" value="resolve" { "Resolve this alert" }
+                }
+            }
+        }
+    }
+}
+
+fn description(detail: &Detail) -> Markup {
+    let alert = &detail.alert;
+    html! {
+        @if !detail.condition.is_empty() {
+            p.why {
+                code { (short(&detail.condition, 300)) }
+                @for (name, value) in &alert.values { " " span { (shown(name)) " was " b { (shown(value)) } } }
+                @if !alert.values.is_empty() { " when the alert became " (alert.level.name()) }
+            }
+        }
+        @if !detail.details.is_empty() { p.details { (short(&detail.details, 5000)) } }
+        @for (name, text) in &detail.annotations {
+            p {
+                span.meta { (short(name, 60)) " " }
+                @if is_web_address(text) { a href=(text) rel="noreferrer" { (short(text, 100)) } } @else { (short(text, 2000)) }
+            }
+        }
+        p {
+            @for (key, value) in &alert.tags {
+                @let quoted = value.replace('\\', r"\\").replace('"', "\\\"");
+                a.chip href=(page(&[], &[("q", &format!("tag:{key}=\"{quoted}\""))])) { (short(key, 60)) "=" (short(value, 100)) } " "
+            }
+        }
+        p.meta { "ID " code { (shown(&alert.id)) } }
+    }
+}
+
+fn receivers(receivers: &[Receiver]) -> Markup {
+    html! {
+        @if receivers.is_empty() { p.empty { "No receiver gets this alert. " a href="/console/receivers" { "Add one" } } } @else {
+            table.stack {
+                thead { tr { th { "Receiver" } th { "Last sent" } th { "Status" } } }
+                tbody { @for one in receivers { tr {
+                    th scope="row" {
+                        a href=(page(&["receivers", "handler"], &[("topic", &one.topic), ("id", &one.handler)])) { (short(&one.name, 100)) }
+                    }
+                    td data-label="Last sent" {
+                        @match one.sent {
+                            Some((level, at)) => { span class=(class(level)) { (level.name()) } @if at > 0 { " " (moment(at)) } },
+                            None => "Nothing",
+                        }
+                    }
+                    td.wide { (shown(&one.status)) @if !one.error.is_empty() { " " span.error { (short(&one.error, 300)) } } }
+                } } }
+            }
+        }
+    }
+}
