@@ -39,10 +39,6 @@ pub fn form(&Login { back, name, problem, has_sso }: &Login<'_>) -> Markup {
     }
 }
 
-pub fn login(back: &str, problem: Option<&str>) -> Markup {
-    form(&Login { back, problem, ..Login::default() })
-}
-
 /// Farad has no session for a user whom a proxy names with each request.
 pub fn log_out_at_proxy() -> Markup {
     html! {

@@ -1,6 +1,7 @@
 //! The console over a socket: who may see and change what, and the way from data to an alert. The crate `console` tests the
 //! pages themselves, and `node/tests/console.rs` has a browser use them.
 
+mod alerts;
 pub mod login;
 mod notifications;
 mod tasks;
