@@ -1,15 +1,38 @@
 //! The main ways through the console in a real browser: Debian's `chromium` and `chromium-driver`. With
 //! `FARAD_PICTURES=1`, the pictures of the manual are taken again.
 
+mod alerts;
 mod login;
 mod notifications;
 mod tasks;
 
-use crate::support::{Site, free_port};
+use crate::support::{Server, Site, free_port};
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use test_support::until_async;
+use thirtyfour::common::command::FormatRequestData;
 use thirtyfour::prelude::*;
+use thirtyfour::{RequestData, SessionId};
+
+/// Calls the API, which must accept the request.
+fn call(server: &Server, method: &str, path: &str, body: Value) -> Value {
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    let answer = server.request(method, &format!("/kapacitor/v1/{path}"), &body);
+    assert!(answer.status < 300, "{method} {path}: {}", answer.body);
+    serde_json::from_str(&answer.body).unwrap_or_default()
+}
+
+/// A command of the Chrome DevTools Protocol.
+#[derive(Debug)]
+struct DevTools(Value);
+
+impl FormatRequestData for DevTools {
+    fn format_request(&self, session: &SessionId) -> RequestData {
+        RequestData::new("POST".parse().expect("a method"), format!("session/{session}/goog/cdp/execute"))
+            .add_body(self.0.clone())
+    }
+}
 
 /// Ends with the test.
 struct Driver {
@@ -66,6 +89,11 @@ impl Browser {
                 .await;
         driver.set_window_rect(0, 0, 1100, 900).await.expect("a window");
         Browser { driver, address: format!("http://127.0.0.1:{}", site.port()) }
+    }
+
+    async fn emulate(&self, command: &str, parameters: Value) -> Result {
+        let command = DevTools(json!({"cmd": format!("Emulation.{command}"), "params": parameters}));
+        self.driver.cmd(command).await.map(drop)
     }
 
     async fn open(&self, page: &str) -> Result {

@@ -143,18 +143,7 @@ fn refused_series_fire_and_are_resolved() {
 
 #[test]
 fn a_cluster_reports_a_dead_member_once_and_an_isolated_member_reports_itself() {
-    let sites = [(); 3].map(|()| Site::new());
-    let gossip = [(); 3].map(|()| format!("127.0.0.1:{}", free_port()));
-    for (site, own) in sites.iter().zip(&gossip) {
-        // Every site starts with the same ids.
-        std::fs::remove_dir_all(site.data()).expect("removed");
-        site.configure(&format!(
-            "{FAST}[rpc]\nbind-address = '127.0.0.1:{}'\n[cluster]\nenabled = true\nbind-address = '{own}'\n\
-             peers = {gossip:?}\nbootstrap-expect = 3\nshards = 1\nalone-after = '3s'\n\
-             shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n",
-            free_port()
-        ));
-    }
+    let sites = Site::cluster(FAST, "shards = 1\nalone-after = '3s'\n");
     let start = |number: usize| sites[number].start_in(&[("KAPACITOR_HOSTNAME", &format!("m{number}"))], &[]);
     let wait_until_ready =
         |server: &Server| until("readiness", || server.request("GET", "/ready", "").status == 200);

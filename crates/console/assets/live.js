@@ -140,6 +140,7 @@ function updateKeyed(old, next) {
     else if (isHeld) row.classList.add("gone");
     else row.remove();
   }
+  old.toggleAttribute("data-waiting", isHeld && [...wanted.keys()].some((key) => !present.has(key)));
   waiting.delete(old);
   if (isHeld) {
     waiting.set(old, next);

@@ -39,6 +39,76 @@ fn script() -> Script {
     Script { text: evil(), problems, notice: evil(), is_unsaved: true }
 }
 
+fn row() -> console::alerts::Alert {
+    console::alerts::Alert {
+        topic: evil(),
+        id: evil(),
+        key: evil(),
+        level: Level::Critical,
+        message: evil(),
+        tags: vec![(evil(), evil())],
+        values: vec![(evil(), evil())],
+        ..Default::default()
+    }
+}
+
+fn alerts() -> Markup {
+    console::alerts::alerts(&console::alerts::Alerts {
+        query: query(),
+        search: evil(),
+        problems: vec![evil()],
+        tags: vec![evil()],
+        groups: vec![console::alerts::Group { name: evil(), term: evil(), total: 2, shown: vec![row()] }],
+        may_act: true,
+        ..Default::default()
+    })
+}
+
+fn change() -> console::history::Change {
+    let (from, to, remarks) = (Level::Ok, Level::Info, vec![evil()]);
+    console::history::Change {
+        id: evil(),
+        topic: evil(),
+        time: 1,
+        from,
+        to,
+        message: evil(),
+        task: evil(),
+        lasted: 1,
+        remarks,
+    }
+}
+
+fn history() -> Markup {
+    let (problems, shown) = (vec![evil()], vec![change()]);
+    let history =
+        console::history::History { query: query(), search: evil(), problems, total: 1, page: 1, shown };
+    console::history::history(&history)
+}
+
+fn alert() -> Markup {
+    let lines = vec![chart::Line { name: evil(), points: vec![(1, 1.0), (1_000_000_000, 2.0)] }];
+    let (topic, handler, name, status, error) = (evil(), evil(), evil(), evil(), evil());
+    let page = console::alert::alert(&console::alert::Detail {
+        alert: row(),
+        since: 1,
+        task: evil(),
+        condition: evil(),
+        chart: Some(chart::Chart { title: evil(), lines, ..Default::default() }),
+        details: evil(),
+        runbook: "javascript:alert(2)".to_owned(),
+        annotations: vec![(evil(), format!("https://{EVIL}")), (evil(), "javascript:alert(2)".to_owned())],
+        acknowledged: Some((evil(), evil(), 1)),
+        silences: vec![console::alert::Silence { id: evil(), author: evil(), comment: evil(), until: 1 }],
+        receivers: vec![console::alert::Receiver { topic, handler, name, sent: None, status, error }],
+        history: vec![change()],
+        related: vec![row()],
+        may_act: true,
+    });
+    assert!(!page.0.contains("href=\"javascript:"));
+    page
+}
+
 fn trend() -> Trend {
     Trend { points: vec![1.0; 120], errors: vec![1.0; 120], interval: 30 }
 }
@@ -219,6 +289,9 @@ fn hostile_names_are_texts_on_every_page() {
         ("history of a node", node(Some(Ok(History { plots: plots(), remark: evil() })))),
         ("no history", node(Some(Err(evil())))),
         ("cluster", cluster()),
+        ("alerts", alerts()),
+        ("alert", alert()),
+        ("history", history()),
         ("start", start("", "")),
         ("library", start("t", "")),
         ("made", start("", EVIL)),

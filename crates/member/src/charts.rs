@@ -12,7 +12,7 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     let mut found = host.trace(&call).await;
     let peers_have_traces = host.catalog().has_reconciler();
     if found.is_none() && peers_have_traces {
-        found = membership.call_all(&call).await.values().flatten().next();
+        found = membership.call_any(&call).await;
     }
     let AlertTrace { title, trace, .. } = found?;
     let catalog = host.catalog();

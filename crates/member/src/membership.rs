@@ -9,8 +9,9 @@ use crate::wire::{Applied, Settled};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::{MemberId, Topic};
-use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, join_all};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use limits::{Failure, permanent, transient};
 use status::{ClusterError, ClusterStatus, MemberVersion};
 use std::future::ready;
@@ -186,6 +187,18 @@ impl dyn Membership {
             }
         }
         responses
+    }
+
+    /// Asks all other live members for something that one of them has, and does not wait for the rest.
+    pub async fn call_any<T, C: Call<Response = Option<T>>>(&self, call: &C) -> Option<T> {
+        let peers = self.peers().into_iter();
+        let mut calls: FuturesUnordered<_> = peers.map(|(id, _)| self.call(id, call, CALL_TIMEOUT)).collect();
+        while let Some(result) = calls.next().await {
+            if let Ok(Some(found)) = result {
+                return Some(found);
+            }
+        }
+        None
     }
 
     /// Runs a call on all other members, whose response is an optional error. `own` is this member's result.

@@ -1,31 +1,10 @@
 //! Silences, receivers, routes and tables in a browser.
 
-use super::{Browser, Result, start_driver};
+use super::{Browser, Result, call, start_driver};
 use crate::support::{Server, Site};
 use serde_json::{Value, json};
 use test_support::http::{self, Response};
-use thirtyfour::common::command::FormatRequestData;
 use thirtyfour::prelude::*;
-use thirtyfour::{RequestData, SessionId};
-
-/// Sets the browser's time zone.
-#[derive(Debug)]
-struct SetZone(&'static str);
-
-impl FormatRequestData for SetZone {
-    fn format_request(&self, session: &SessionId) -> RequestData {
-        let body = json!({"cmd": "Emulation.setTimezoneOverride", "params": {"timezoneId": self.0}});
-        RequestData::new("POST".parse().expect("a method"), format!("session/{session}/goog/cdp/execute"))
-            .add_body(body)
-    }
-}
-
-fn call(server: &Server, method: &str, path: &str, body: Value) -> Value {
-    let body = if body.is_null() { String::new() } else { body.to_string() };
-    let answer = server.request(method, &format!("/kapacitor/v1/{path}"), &body);
-    assert!(answer.status < 300, "{method} {path}: {}", answer.body);
-    serde_json::from_str(&answer.body).unwrap_or_default()
-}
 
 /// Fires an alert for each of 24 hosts, of which 23 are in `dc=eu`.
 fn fire(server: &Server) {
@@ -58,7 +37,7 @@ async fn the_silence_form_previews_while_typing_and_uses_the_local_zone() -> Res
     let count = || call(&server, "GET", "alerts", Value::Null)["total"].clone();
     test_support::until("the alerts", || count() == 24).await;
     let browser = Browser::start(&driver, &site).await;
-    browser.driver.cmd(SetZone("Asia/Tokyo")).await?;
+    browser.emulate("setTimezoneOverride", json!({"timezoneId": "Asia/Tokyo"})).await?;
 
     browser.open("/console/silences?match=host%3Dweb0").await?;
     browser.sees("#preview-status", "matches 1 alert.").await;

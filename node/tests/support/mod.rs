@@ -52,6 +52,22 @@ impl Site {
         site
     }
 
+    /// Three members of one cluster. `more` and `cluster` are added to the configuration and to its `[cluster]`.
+    pub fn cluster(more: &str, cluster: &str) -> [Site; 3] {
+        let gossip = [(); 3].map(|()| format!("127.0.0.1:{}", free_port()));
+        gossip.each_ref().map(|own| {
+            let site = Site::new();
+            // Every site starts with the same ids.
+            std::fs::remove_dir_all(site.data()).expect("removed");
+            site.configure(&format!(
+                "{more}[rpc]\nbind-address = '127.0.0.1:{}'\n[cluster]\nenabled = true\nbind-address = '{own}'\n\
+                 peers = {gossip:?}\nbootstrap-expect = 3\nshared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n{cluster}",
+                free_port()
+            ));
+            site
+        })
+    }
+
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }

@@ -21,7 +21,7 @@ const BACK_BYTES_MAX: usize = 2500;
 /// GET /console/login/sso
 pub async fn start(call: Call) -> Result<Reply, Reply> {
     let back = call.param("back");
-    let back = pages::own_page(if back.len() <= BACK_BYTES_MAX { &*back } else { "" });
+    let back = pages::own_page(if back.len() <= BACK_BYTES_MAX { &back } else { "" });
     let attempt = Attempt::random();
     let url = provider(&call)?.authorization_url(&attempt, &origin(&call)).await;
     let url = url.map_err(|error| failed(&call, StatusCode::BAD_GATEWAY, back, &error))?;

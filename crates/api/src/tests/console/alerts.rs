@@ -2,8 +2,10 @@
 
 use super::send_form;
 use crate::tests::fixture::Fixture;
+use crate::tests::silences::told;
 use console::url::page;
 use serde_json::json;
+use test_support::until;
 
 const SCRIPT: &str = r#"stream|from().groupBy('host')|alert().id('{{ index .Tags "host" }}').topic('disk')
     .crit(lambda: "used_percent" > 90.0).runbook('https://wiki.example/disk')"#;
@@ -52,4 +54,34 @@ async fn a_search_finds_alerts_or_says_why_not() {
             shown.text()
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_of_a_deleted_task_is_resolved_without_its_namesake() {
+    let server = Fixture::start(0).await;
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("events");
+    for (topic, handler) in [("cpu", format!(".log('{}')", file.display())), ("mem", String::new())] {
+        let script = format!(
+            "stream|from().measurement('{topic}')|alert().id('same').message('{topic} {{{{ .Level }}}}')
+                .crit(lambda: TRUE).topic('{topic}'){handler}"
+        );
+        let task =
+            json!({"id": topic, "dbrps": [{"db": "d", "rp": "r"}], "script": script, "status": "enabled"});
+        assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+    }
+    assert_eq!(server.post("/write?db=d&rp=r", "cpu v=2 1\nmem v=2 1").await.status, 204);
+    server.settle().await;
+    assert!(server.get("/console").await.text().contains("2 critical"));
+    assert_eq!(send_form(&server, "/console/tasks/cpu", &[], &[("do", "delete")]).await.status, 303);
+    until("the task to end", || server.engine.catalog().ending().is_empty()).await;
+
+    let shown = server.get(&console::alerts::address("cpu", "same")).await;
+    let key = shown.text().split("name=\"alert\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
+    let key = key.expect("a form").replace("&quot;", "\"");
+    let form = [("alert", &*key), ("do", "resolve")];
+    assert_eq!(send_form(&server, "/console/alerts", &[], &form).await.status, 303);
+    let list = server.get("/console").await;
+    assert!(!list.text().contains("cpu CRITICAL") && list.text().contains("mem CRITICAL"), "{}", list.text());
+    assert_eq!(told(&file, 2).await, ["CRITICAL", "OK"]);
 }
