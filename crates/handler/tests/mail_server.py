@@ -38,7 +38,7 @@ class Sink:
 
     async def handle_DATA(self, server, session, envelope):
         message = email.message_from_bytes(envelope.content, policy=email.policy.default)
-        body = message.get_body().get_content()
+        body = message.get_body(("html", "plain")).get_content()
         images = [
             {"id": part["Content-ID"], "disposition": part.get_content_disposition(), "bytes": list(part.get_content())}
             for part in message.walk()

@@ -161,6 +161,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
     samples.postcard::<SavedTask>("checkpoint task");
     samples.postcard::<crate::trace::Trace>("checkpoint trace");
+    samples.postcard::<crate::traces::AlertTrace>("trace of an alert");
 
     // A real checkpoint shows the keys, the numbering of nodes, and the chunks around the states.
     let task = build("STREAM.groupBy('host').groupTTL(1h)|derivative('v')|barrier().idle(1m)").unwrap();

@@ -117,7 +117,7 @@ async fn a_notification_leads_to_an_acknowledgement_in_a_cluster() -> Result {
         browser.sees("figure", "critical 90%").await;
         browser.sees("td", "Delivered.").await;
         assert_eq!(
-            browser.on_screen("h1, .tiles, button.primary, a[href^='https://wiki.example']").await?,
+            browser.on_screen("h1, .tiles, button.primary, a.button[href^='https://wiki.example']").await?,
             4
         );
         assert_eq!(browser.evaluate("document.documentElement.scrollWidth").await?, size.0);

@@ -93,7 +93,12 @@ async fn receivers_routes_and_tables_are_used_with_their_forms() -> Result {
     browser.type_in("[name=option-url]", &format!("{}\n", receiver.url())).await?;
     browser.click("main button", "Send test notification").await?;
     browser.sees("main .notice", "was delivered").await;
-    assert_eq!(receiver.requests().len(), 1);
+    browser.open("/console/receivers/new-service?kind=post").await?;
+    browser.type_in("[name=option-endpoint]", "hook").await?;
+    browser.type_in("[name=option-url]", &format!("{}\n", receiver.url())).await?;
+    browser.click("main button", "Send test notification").await?;
+    browser.sees("main .notice", "was delivered").await;
+    assert_eq!(receiver.requests().len(), 2);
 
     let config = json!({
         "route": {"receiver": "ops", "routes": [{"matchers": ["team=db"], "receiver": "db"}]},

@@ -3,7 +3,6 @@
 use super::Asked;
 use crate::call::Call;
 use crate::guard::may_call;
-use crate::json::compact;
 use crate::reply::Reply;
 use crate::state::Server;
 use axum::body::Body;
@@ -38,7 +37,7 @@ impl Sent {
             server: self.server.clone(),
             parts,
             path: path.to_owned(),
-            body: Body::from(compact(&body)),
+            body: Body::from(body.to_string()),
             memory: self.server.body_memory.reserve(),
         });
         let reply = answer.await?;

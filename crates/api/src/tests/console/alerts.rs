@@ -85,3 +85,18 @@ async fn an_alert_of_a_deleted_task_is_resolved_without_its_namesake() {
     assert!(!list.text().contains("cpu CRITICAL") && list.text().contains("mem CRITICAL"), "{}", list.text());
     assert_eq!(told(&file, 2).await, ["CRITICAL", "OK"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_on_batches_has_a_chart() {
+    let server = Fixture::start(0).await;
+    let script = r#"stream|from()|window().periodCount(2).everyCount(2)|alert().id('a').topic('t').crit(lambda: "v" > 7)"#;
+    let task = json!({"id": "t", "dbrps": [{"db": "d", "rp": "r"}], "script": script, "status": "enabled"});
+    assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+    assert_eq!(
+        server.post("/write?db=d&rp=r&precision=m", "m v=1 1\nm v=2 2\nm v=12.5 3\nm v=3 4").await.status,
+        204
+    );
+    server.settle().await;
+    let shown = server.get(&console::alerts::address("t", "a")).await;
+    assert!(shown.text().contains("critical 7") && shown.text().contains("<b>12.5</b>"), "{}", shown.text());
+}

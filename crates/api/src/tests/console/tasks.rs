@@ -248,7 +248,8 @@ async fn a_node_has_charts_of_chosen_groups() {
     enable(&server, "t", "stream|from().measurement('m').groupBy('host')|alert().crit(lambda: \"v\" > 90)")
         .await;
     assert_has(&server.get("/console/tasks/t/from1").await, &["has not emitted anything yet"]);
-    write(&server, &fleet()).await;
+    // The live output has the last 100 points.
+    write(&server, &fleet().split_inclusive('\n').skip(48).collect::<String>()).await;
     for data in ["", "last:10"] {
         let page = server.get(&format!("/console/tasks/t/from1?data={data}")).await;
         assert_has(&page, &["Showing 8 of 12 groups", "line=host%3Dh00", "critical 90"]);

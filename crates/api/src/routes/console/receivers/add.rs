@@ -30,7 +30,7 @@ pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
 }
 
 fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
-    KINDS.iter().copied().filter(move |kind| sort == Sort::Handler || !kind.table.is_empty())
+    KINDS.iter().copied().filter(move |kind| sort == Sort::Handler || !services::template(kind).is_empty())
 }
 
 fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {

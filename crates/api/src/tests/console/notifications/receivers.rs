@@ -72,7 +72,6 @@ async fn a_service_is_added_tested_and_deleted() {
     let url = format!("{}/{SECRET}", receiver.url());
     for (kind, name, settings) in [
         ("slack", "", &[("option-url", &*url), ("option-channel", "#ops")][..]),
-        ("post", "hook", &[("option-url", &*url), ("option-endpoint", "hook")]),
         ("teams", "", &[("option-channel-url", &*url)]),
     ] {
         let form =
@@ -101,13 +100,15 @@ async fn every_kind_has_its_forms() {
     for kind in handler::KINDS {
         let form = Form::open(&server, &format!("/console/receivers/new-handler?kind={}", kind.name)).await;
         assert!(form.fields.len() >= 3 + kind.options.len(), "{}", kind.name);
-        if !kind.table.is_empty() {
+        if config::Config::default().shown().contains_key(kind.table) {
             let form =
                 Form::open(&server, &format!("/console/receivers/new-service?kind={}", kind.name)).await;
             assert!(!form.fields.is_empty(), "{}", kind.name);
         }
     }
-    assert_eq!(server.get("/console/receivers/new-service?kind=log").await.status, 404);
+    for kind in ["log", "jira"] {
+        assert_eq!(server.get(&format!("/console/receivers/new-service?kind={kind}")).await.status, 404);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
