@@ -78,6 +78,11 @@ impl Client {
         Self::with_limit(url, tls, ANSWER_TIMEOUT)
     }
 
+    /// The user in the URL, who logs in. `None` without one.
+    pub fn user(&self) -> Option<String> {
+        Some(gofmt::url::unescape_lossy(self.base.username()).into_owned()).filter(|name| !name.is_empty())
+    }
+
     pub fn with_limit(url: &str, tls: &Tls, limit: Duration) -> Result<Self, ClientError> {
         let base = Url::parse(url).map_err(|error| {
             ClientError::Url(match url.contains('@') {

@@ -18,6 +18,11 @@ pub struct Session<'a> {
 }
 
 impl Session<'_> {
+    /// The user who logs in, or else that of the operating system.
+    pub fn author(&self) -> String {
+        self.client.user().unwrap_or_else(|| self.surroundings.user.clone())
+    }
+
     pub fn print(&mut self, value: &Value) -> Result<(), Failure> {
         Ok(self.out.write_all(printable::json(value).as_bytes())?)
     }

@@ -175,7 +175,7 @@ async fn serve(
         timeouts: api::Timeouts::default(),
         origins: api::Origins {
             allowed: config.http.allowed_origins.clone(),
-            hostname: config.hostname.clone(),
+            hosts: api::Origins::hosts(&config.hostname, &config.farad.external_url),
         },
         auth,
         opentsdb: (opentsdb.database.clone(), opentsdb.retention_policy.clone()),

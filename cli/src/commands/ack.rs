@@ -54,7 +54,7 @@ pub(super) fn requests(session: &Session<'_>, given: &Parsed) -> Result<Vec<Valu
         return Err(Failure::Arguments("Must specify at least one alert ID, or -match".to_owned()));
     }
     let author = Some(given.text("author")).filter(|author| !author.is_empty());
-    let author = author.unwrap_or(&session.surroundings.user);
+    let author = author.map_or_else(|| session.author(), str::to_owned);
     let request = |id: Vec<String>| {
         let matchers = [id, matchers.clone()].concat();
         json!({"matchers": matchers, "author": author, "comment": given.text("comment")})

@@ -70,7 +70,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if !silence.contains_key("end") {
         silence.entry("duration").or_insert(json!("1h"));
     }
-    silence.entry("author").or_insert(json!(session.surroundings.user));
+    silence.entry("author").or_insert(json!(session.author()));
     silence.insert("matchers".to_owned(), json!(given.rest));
     let made = session.client.put_silence(&Value::Object(silence))?;
     let zone = &session.surroundings.zone;

@@ -60,6 +60,17 @@ pub struct Lost {
     pub error: String,
 }
 
+impl Lost {
+    /// False if an operator disabled or removed the handler.
+    pub fn is_failure(&self) -> bool {
+        !matches!(self.reason, DropReason::Disabled | DropReason::Removed)
+    }
+
+    pub fn why(&self) -> &str {
+        if self.error.is_empty() { self.reason.name() } else { &self.error }
+    }
+}
+
 /// Why a level changed, and who was told.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
@@ -145,8 +156,8 @@ impl History {
 
     /// Notes a delivery that was given up with the change whose event it was, or that the event repeated. Returns the number
     /// of the change.
-    pub fn lose(&mut self, id: &str, time: Time, lost: Lost) -> Option<u64> {
-        let number = self.last(id, &lost.topic, time)?;
+    pub fn lose(&mut self, id: &str, topic: &str, time: Time, lost: Lost) -> Option<u64> {
+        let number = self.last(id, topic, time)?;
         let all = self.lost.entry(number).or_default();
         let error = clip(&lost.error, ERROR_BYTES_MAX).to_owned();
         match all.iter().position(|one| (&one.topic, &one.handler) == (&lost.topic, &lost.handler)) {
@@ -280,11 +291,12 @@ mod tests {
             ("a", 30, "u", None),
             ("b", 30, "t", None),
         ] {
-            assert_eq!(history.lose(id, time, lost(topic, "h")), expected, "{id} {time} {topic}");
+            assert_eq!(history.lose(id, topic, time, lost(topic, "h")), expected, "{id} {time} {topic}");
         }
         assert_eq!((history.lost(0).len(), history.lost(1)[0].count), (1, 2));
         assert_eq!(history.lost(1)[0].error.len(), ERROR_BYTES_MAX);
-        let noted = (0..100).filter(|n| history.lose("a", 30, lost("t", &n.to_string())).is_some()).count();
+        let noted =
+            (0..100).filter(|n| history.lose("a", "t", 30, lost("t", &n.to_string())).is_some()).count();
         assert_eq!(noted, LOST_MAX - 1);
         (0..CHANGES_OF_ALERT_MAX).for_each(|_| drop(history.push(change("a", 1))));
         assert_eq!(history.with_losses().count(), 0, "they go with their changes");

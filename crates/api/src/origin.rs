@@ -16,10 +16,17 @@ const UNASKED: [&str; 3] = ["application/x-www-form-urlencoded", "multipart/form
 pub struct Origins {
     /// Origins from the configuration; `*` stands for all.
     pub allowed: Vec<String>,
-    pub hostname: String,
+    /// The names that the configuration gives this server.
+    pub hosts: Vec<String>,
 }
 
 impl Origins {
+    /// The value for [`Self::hosts`]. `external_url` may be empty.
+    pub fn hosts(hostname: &str, external_url: &str) -> Vec<String> {
+        let url = external_url.parse::<Uri>().ok();
+        [hostname].into_iter().chain(url.as_ref().and_then(Uri::host)).map(str::to_owned).collect()
+    }
+
     /// Pages of allowed origins may send any request and read the answers.
     pub fn allow(&self, origin: &HeaderValue) -> bool {
         let same = |allowed: &String| {
@@ -57,7 +64,7 @@ impl Origins {
         address.parse::<IpAddr>().is_ok()
             || host == "localhost"
             || host.ends_with(".localhost")
-            || host.eq_ignore_ascii_case(&self.hostname)
+            || self.hosts.iter().any(|own| own.eq_ignore_ascii_case(&host))
     }
 }
 
@@ -73,6 +80,12 @@ pub fn is_secure(has_tls: bool, headers: &HeaderMap) -> bool {
         || headers
             .get(X_FORWARDED_PROTO)
             .is_some_and(|scheme| scheme.as_bytes().eq_ignore_ascii_case(b"https"))
+}
+
+/// The scheme and the host that the browser uses.
+pub fn address(has_tls: bool, headers: &HeaderMap) -> String {
+    let scheme = if is_secure(has_tls, headers) { "https" } else { "http" };
+    format!("{scheme}://{}", headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default())
 }
 
 struct Unreadable;
@@ -110,7 +123,7 @@ mod tests {
     fn changes_by_pages() {
         let origins = Origins {
             allowed: vec!["https://dash.example".to_owned(), "http://lan:8080/".to_owned()],
-            hostname: "k-1".to_owned(),
+            hosts: Origins::hosts("k-1", "https://farad.example/"),
         };
         for (host, origin, more, allowed) in [
             ("localhost:9092", "https://evil.example", vec![], false),
@@ -127,6 +140,7 @@ mod tests {
             ("10.0.0.7:443", "https://10.0.0.7", vec![], true),
             ("[::1]:9092", "http://[::1]:9092", vec![], true),
             ("K-1:9092", "http://k-1:9092", vec![], true),
+            ("farad.example", "https://farad.example", vec![], true),
             ("a.localhost:9092", "http://a.localhost:9092", vec![], true),
             // A name that its owner can lead anywhere.
             ("evil.example:9092", "http://evil.example:9092", vec![], false),

@@ -2,9 +2,13 @@
 
 use crate::key::Key;
 use crate::{Catalog, Dropped, Outcome};
-use alert::{DeliveryId, DropReason, Lost};
-use model::Name;
+use alert::{DeliveryId, DropReason, Lost, RECEIVER_PREFIX};
+use model::{Name, Time};
+use routing::Notification;
 use std::collections::BTreeMap;
+
+/// For how long a handler that dropped a notification counts as failing: 15 minutes.
+const LOSS_WINDOW: Time = 15 * 60 * 1_000_000_000;
 
 /// Deliveries to one handler that have failed and are tried again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,7 +36,15 @@ impl Catalog {
             self.note_undelivered(one);
             let (topic, handler, error) = (topic.clone(), handler.clone(), error.clone());
             let lost = Lost { topic, handler, count: 1, reason: *reason, error };
-            self.dirty.extend(self.history.lose(&event.state.id, event.state.time, lost).map(Key::Lost));
+            if lost.topic.starts_with(RECEIVER_PREFIX) {
+                // The history has no groups of the routing tree, only their alerts.
+                for ((topic, id), _) in Notification::of_event(event).alerts {
+                    self.dirty.extend(self.history.lose(&id, &topic, Time::MAX, lost.clone()).map(Key::Lost));
+                }
+            } else {
+                let number = self.history.lose(&event.state.id, &one.topic, event.state.time, lost);
+                self.dirty.extend(number.map(Key::Lost));
+            }
         }
         // Only now, because a dropped recovery needs the log entry of the failure.
         dropped.iter().for_each(|one| self.prune_log(&one.topic, &one.event.state.id.as_str().into()));
@@ -60,16 +72,30 @@ impl Catalog {
         failing
     }
 
+    /// The last error of each handler that is retrying, or that dropped the notification of a recent change, by topic and id.
+    pub fn failing_handlers(&self, now: Time) -> BTreeMap<(&Name, &Name), &str> {
+        let retrying =
+            self.lanes().filter_map(|(topic, id, lane)| Some(((topic, id), self.queue_head(lane)?.1)));
+        let mut failing: BTreeMap<_, _> = retrying.filter(|(_, error)| !error.is_empty()).collect();
+        let recent = self.history.with_losses().filter(|(_, change, _)| change.time > now - LOSS_WINDOW);
+        for lost in recent.flat_map(|(.., lost)| lost).filter(|lost| lost.is_failure()) {
+            if self.topic(&lost.topic).is_some_and(|topic| topic.handler(&lost.handler).is_some()) {
+                failing.entry((&lost.topic, &lost.handler)).or_insert(lost.why());
+            }
+        }
+        failing
+    }
+
     /// When the oldest delivery of a queue was created, and why its last attempt failed; empty if none has.
-    pub fn queue_head(&self, lane: &crate::LaneState) -> Option<(model::Time, &str)> {
+    pub fn queue_head(&self, lane: &crate::LaneState) -> Option<(Time, &str)> {
         let stored = self.outbox.deliveries.get(lane.pending.first()?)?;
         Some((stored.created, &stored.error))
     }
 
-    /// The deliveries of an alert in a topic that were given up since its level changed.
+    /// The deliveries of an alert in a topic that were given up since its level changed, with those of the routing tree.
     pub fn lost<'c>(&'c self, topic: &'c Name, id: &str) -> impl Iterator<Item = &'c Lost> {
         let number = self.history.last(id, topic, i64::MAX);
         let lost = number.map(|number| self.history.lost(number)).unwrap_or_default();
-        lost.iter().filter(move |lost| lost.topic == *topic)
+        lost.iter().filter(move |lost| lost.topic == *topic || lost.topic.starts_with(RECEIVER_PREFIX))
     }
 }

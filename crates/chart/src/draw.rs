@@ -118,7 +118,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
             .ok()?;
         // Side by side, because thresholds can be close.
         let label = format!("{} {}", threshold.level.name().to_lowercase(), number(threshold.value, unit));
-        let label = Text::new(label, (4 + 100 * at, -15), font(ink));
+        let label = Text::new(label, (4 + 100 * (at % 3), -15), font(ink));
         plot.draw_series([EmptyElement::at((axes.times.start, y)) + label]).ok()?;
     }
     area.present().ok()

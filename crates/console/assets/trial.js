@@ -16,6 +16,14 @@ export function trial() {
   if (!place || !(zone instanceof HTMLInputElement) || !zone.form) return;
   const form = zone.form;
   zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  // The builder's script has the settings of the last preview.
+  const outdate = () => {
+    const enable = form.querySelector("button.primary");
+    if (!(enable instanceof HTMLButtonElement)) return;
+    enable.disabled = true;
+    enable.textContent = "Preview the changed rule first";
+  };
+  document.getElementById("settings")?.addEventListener("input", outdate);
   /** @type {AbortController | undefined} */
   let request;
   /** The latest automatic trial. The server runs one trial at a time for each user. */

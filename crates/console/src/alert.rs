@@ -16,6 +16,8 @@ pub struct Detail {
     pub since: Time,
     /// Empty if the alert does not come from a task.
     pub task: String,
+    /// That task is disabled.
+    pub is_stopped: bool,
     /// The condition that set the level. Empty if it is not known.
     pub condition: String,
     pub chart: Option<Chart>,
@@ -64,6 +66,7 @@ pub fn alert(detail: &Detail) -> Markup {
         h1 { span class=(class(alert.level)) { (alert.level.name()) } " " (short(if alert.message.is_empty() { &alert.id } else { &alert.message }, 500)) }
         (facts(detail))
         div {
+            @if detail.is_stopped { p.notice { "Its task is disabled, so this alert does not change." } }
             @if let Some((author, comment, time)) = &detail.acknowledged {
                 p.notice { "Acknowledged" (signed(author, comment)) " · " (moment(*time)) }
             }
@@ -133,6 +136,8 @@ fn actions(detail: &Detail) -> Markup {
             input data-key="back" type="hidden" name="back" value=(address(&alert.topic, &alert.id));
             @let may_act = detail.may_act && alert.level != Level::Ok;
             @if may_act && detail.acknowledged.is_some() {
+                // Enter in the comment field presses the first button.
+                button data-key="enter" disabled hidden {}
                 button data-key="undo" name="do" value="unacknowledge" { "Unacknowledge" }
             } @else if may_act {
                 button.primary data-key="acknowledge" name="do" value="acknowledge" { "Acknowledge" }
@@ -185,7 +190,7 @@ fn receivers(receivers: &[Receiver]) -> Markup {
                 thead { tr { th { "Receiver" } th { "Last sent" } th { "Status" } } }
                 tbody { @for one in receivers { tr {
                     th scope="row" {
-                        a href=(page(&["receivers", "handler"], &[("topic", &one.topic), ("id", &one.handler)])) { (short(&one.name, 100)) }
+                        a href=(crate::receivers::handler_address(&one.topic, &one.handler)) { (short(&one.name, 100)) }
                     }
                     td data-label="Last sent" {
                         @match one.sent {

@@ -52,6 +52,8 @@ pub struct Alert {
     pub values: Vec<(String, String)>,
     /// Such as `Silenced`.
     pub states: Vec<&'static str>,
+    /// One of those states holds in each of its topics.
+    pub is_handled: bool,
     pub has_failed_delivery: bool,
 }
 
@@ -148,7 +150,7 @@ fn row(alert: &Alert, may_act: bool) -> Markup {
     let title = short(if alert.message.is_empty() { &alert.id } else { &alert.message }, 300);
     let address = address(&alert.topic, &alert.id);
     html! {
-        li.alert.quiet[!alert.states.is_empty()] data-key=(address) {
+        li.alert.quiet[alert.is_handled] data-key=(address) {
             @if may_act { input type="checkbox" name="alert" value=(alert.key) aria-label={ "Select " (title) }; } @else { span {} }
             span class=(class(alert.level)) { (alert.level.name()) }
             span.what {
@@ -159,11 +161,11 @@ fn row(alert: &Alert, may_act: bool) -> Markup {
                 @for state in &alert.states { span.badge { (state) } }
                 @if alert.has_failed_delivery { span.badge.error { "Delivery failed" } }
             }
-            span.value { @if let Some((name, value)) = alert.values.first() { span title=(shown(name)) { (short(value, 20)) } } }
+            span.value { @if let Some((name, value)) = alert.values.first() { span title={ (shown(name)) " when the level changed" } { span.meta { "was " } (short(value, 20)) } } }
             span.age { (span(alert.lasts)) }
             span.act {
-                @if may_act && alert.states.is_empty() {
-                    button name="acknowledge" value=(alert.key) aria-label={ "Acknowledge " (title) } { "Ack" }
+                @if may_act && !alert.is_handled {
+                    button name="acknowledge" value=(alert.key) title="Acknowledge" aria-label={ "Ack: " (title) } { "Ack" }
                 }
             }
         }

@@ -74,6 +74,10 @@ pub enum Outcome {
     NotDeleted(String),
 }
 
+pub fn handler_address(topic: &str, id: &str) -> String {
+    page(&["receivers", "handler"], &[("topic", topic), ("id", id)])
+}
+
 pub fn receivers(list: &Receivers) -> Markup {
     let (text, receiver) = (list.query.get("q"), list.query.get("receiver"));
     let is_filtered = !text.is_empty() || !receiver.is_empty();

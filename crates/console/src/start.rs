@@ -222,7 +222,7 @@ fn configure(start: &Start, measurement: &Measurement, errors: &Errors) -> Marku
         @if measurement.fields.is_empty() {
             p.empty { "The fields are not known yet. They appear with the next points." }
         } @else {
-            form.box method="get" action="/console/start#next" {
+            form #settings .box method="get" action="/console/start#next" {
                 @for (name, value) in [("db", &measurement.db), ("rp", &measurement.rp), ("measurement", &measurement.name)] {
                     input type="hidden" name=(name) value=(value);
                 }

@@ -1,5 +1,6 @@
 //! One task: its graph with what flows through it, its mistakes, and its script.
 
+use crate::chart::figure;
 use crate::editor::{Problem, editor};
 use crate::graph::{Node, graph};
 use crate::start::permission;
@@ -90,7 +91,7 @@ pub fn task(task: &Task) -> Markup {
 
 fn facts(task: &Task) -> Markup {
     html! {
-        div.facts {
+        div {
             p {
                 (task.kind) " of " (shown(&task.dbrps.join(", ")))
                 @if task.state != State::Disabled {
@@ -100,7 +101,7 @@ fn facts(task: &Task) -> Markup {
                 " · changed " (moment(task.modified))
                 @if let Some(template) = &task.template { " · template " (shown(template)) }
             }
-            @if !task.trend.points.is_empty() { (task.trend.chart()) }
+            @if task.trend.points.len() > 1 { div.rates { (figure(&task.trend.rates())) } }
         }
     }
 }

@@ -4,7 +4,9 @@ use crate::chart::spark;
 use crate::frame::pages;
 use crate::text::{count, plural, rate, short, shown};
 use crate::url::{Query, page};
+use chart::{Chart, Line};
 use maud::{Markup, html};
+use model::Time;
 
 /// Tasks on one page.
 pub const LENGTH: usize = 50;
@@ -18,6 +20,8 @@ pub struct Trend {
     pub errors: Vec<f32>,
     /// Seconds from one value to the next.
     pub interval: u64,
+    /// The time of the last value.
+    pub end: Time,
 }
 
 pub struct Row {
@@ -74,10 +78,28 @@ impl Trend {
     /// The same with half as many values, for a small chart.
     fn halved(&self) -> Trend {
         let halve = |values: &[f32]| values.rchunks(2).rev().map(|pair| pair.iter().sum()).collect();
-        Trend { points: halve(&self.points), errors: halve(&self.errors), interval: self.interval * 2 }
+        Trend {
+            points: halve(&self.points),
+            errors: halve(&self.errors),
+            interval: self.interval * 2,
+            end: self.end,
+        }
     }
 
-    pub fn chart(&self) -> Markup {
+    pub fn rates(&self) -> Chart {
+        let interval = self.interval.max(1);
+        let line = |name: &str, counts: &[f32]| {
+            let times =
+                (0..counts.len() as i64).rev().map(|back| self.end - back * interval as i64 * 1_000_000_000);
+            let rates = counts.iter().map(|count| f64::from(*count) / interval as f64);
+            Line { name: name.to_owned(), points: times.zip(rates).collect() }
+        };
+        let errors = (self.failed() > 0).then(|| line("errors", &self.errors));
+        let lines = [line("points", &self.points)].into_iter().chain(errors).collect();
+        Chart { title: "Points a second".to_owned(), lines, now: Some(self.end), ..Chart::default() }
+    }
+
+    fn chart(&self) -> Markup {
         let highest = self.points.iter().copied().fold(0.0, f32::max) / self.interval.max(1) as f32;
         let minutes = self.points.len() as u64 * self.interval / 60;
         let what = format!(
@@ -170,7 +192,10 @@ mod tests {
             (vec![0.0, 1.0, 0.0], Some("< 0.1")),
             (vec![144.0, 0.0, 0.0], Some("0.0")),
         ] {
-            assert_eq!(Trend { points, errors: Vec::new(), interval: 30 }.rate().as_deref(), expected);
+            assert_eq!(
+                Trend { points, errors: Vec::new(), interval: 30, end: 0 }.rate().as_deref(),
+                expected
+            );
         }
     }
 }

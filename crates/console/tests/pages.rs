@@ -93,6 +93,7 @@ fn alert() -> Markup {
         alert: row(),
         since: 1,
         task: evil(),
+        is_stopped: true,
         condition: evil(),
         chart: Some(chart::Chart { title: evil(), lines, ..Default::default() }),
         details: evil(),
@@ -110,7 +111,7 @@ fn alert() -> Markup {
 }
 
 fn trend() -> Trend {
-    Trend { points: vec![1.0; 120], errors: vec![1.0; 120], interval: 30 }
+    Trend { points: vec![1.0; 120], errors: vec![1.0; 120], interval: 30, end: 0 }
 }
 
 fn tasks() -> Markup {

@@ -91,10 +91,12 @@ impl Write<'_> {
         database.bound_index();
         let is_first = self.bytes == 0;
         self.bytes += chunk.len() as u64;
-        if is_first && database.sampling.is_due() {
+        if database.sampling.is_due() {
             let (db, policy) = (database.name().clone(), database.policy().clone());
             drop(database);
-            self.engine.host.arrivals.learn(&db, &policy, chunk);
+            // A later chunk may begin within a line.
+            let lines = if is_first { Some(chunk) } else { chunk.splitn(2, |byte| *byte == b'\n').nth(1) };
+            self.engine.host.arrivals.learn(&db, &policy, lines.unwrap_or_default());
         }
     }
 

@@ -8,13 +8,16 @@ use pipeline::traces::AlertTrace;
 
 /// `None` if the alert has no trace: it does not come from a task, compares no number, or ended long ago.
 pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, id: &str) -> Option<Chart> {
+    if topic == catalog::received::RECEIVED {
+        return None;
+    }
     let call = GetTrace(topic.to_owned(), id.to_owned());
     let mut found = host.trace(&call).await;
     let peers_have_traces = host.catalog().has_reconciler();
     if found.is_none() && peers_have_traces {
         found = membership.call_any(&call).await;
     }
-    let AlertTrace { title, trace, .. } = found?;
+    let AlertTrace { title, trace } = found?;
     let catalog = host.catalog();
     let changes = catalog.history().of_alert(id).map(|(_, change)| change);
     let changes = changes.filter(|change| change.topics.iter().any(|one| **one == *topic));
@@ -28,7 +31,7 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     Some(Chart {
         lines: vec![Line { name: title.clone(), points: trace.points() }],
         title,
-        thresholds: trace.limits().map(|(level, value)| Threshold { level, value }).collect(),
+        thresholds: trace.thresholds().map(|(level, value)| Threshold { level, value }).collect(),
         changes,
         now: Some(shard::clock::wall()),
     })

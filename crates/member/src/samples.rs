@@ -76,7 +76,7 @@ impl Sampling {
 }
 
 impl Arrivals {
-    /// Samples the beginning of a write.
+    /// Samples the beginning of a chunk of a write.
     pub fn learn(&self, db: &Name, rp: &Name, text: &[u8]) {
         let cut = &text[..text.len().min(SAMPLE_BYTES_MAX)];
         let end = cut.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);

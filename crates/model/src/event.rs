@@ -33,6 +33,11 @@ pub struct EventState {
 }
 
 impl EventState {
+    /// The details, unless they are the default of an alert node, which repeats the event as escaped JSON.
+    pub fn description(&self) -> &str {
+        if self.details.starts_with("{&#34;Name&#34;:") { "" } else { &self.details }
+    }
+
     /// When the alert left OK.
     pub fn begun(&self) -> Time {
         self.time.saturating_sub(self.duration)

@@ -6,12 +6,11 @@ use parking_lot::Mutex;
 use pipeline::edge::Message;
 use pipeline::graph::Graph;
 use pipeline::node::{AnyNode, Build, Cx, Definition, Node};
-use pipeline::nodes::alert::Alert;
+use pipeline::nodes::alert::{Alert, Thresholds};
 use pipeline::rowwise::{Expression, compile_lambda};
 use pipeline::state::States;
 use std::any::Any;
 use std::sync::Arc;
-use tick::ast::{BinaryOp, Expr, ExprKind};
 use timeline::Plot;
 
 /// Limits both the alerts and the fields that are plotted.
@@ -28,56 +27,23 @@ struct Recorded {
     fields: Vec<Plot>,
 }
 
-/// The value that an alert's conditions compare, and its thresholds.
-#[derive(Clone)]
-pub struct Compared {
-    value: Arc<Expr>,
-    /// Thresholds that are the same for all points.
-    pub constants: Vec<(Level, f64)>,
-    /// Thresholds that come with each point, as from a table.
-    fields: Vec<(Level, String)>,
-}
-
-impl Compared {
-    /// The alerts that are `node` or read its output, or all alerts, with their positions in the graph.
-    pub fn near(graph: &Graph, node: Option<usize>) -> Vec<(usize, Compared)> {
-        let is_near = |at: &usize| node.is_none_or(|node| *at == node || graph.nodes[*at].parents == [node]);
-        let compared = |at: usize| {
-            let definition: &dyn Any = &*graph.nodes[at].definition;
-            Some((at, Compared::of(definition.downcast_ref()?)?))
-        };
-        (0..graph.nodes.len()).filter(is_near).filter_map(compared).take(PLOTS_MAX).collect()
-    }
-
-    fn of(alert: &Alert) -> Option<Compared> {
-        use BinaryOp::{Ge, Gt, Le, Lt};
-        let found = alert.thresholds()?;
-        let value = tick::format_expr(&found.value);
-        let field = |(level, rule): (Level, &Arc<Expr>)| {
-            let ExprKind::Binary { op: Gt | Ge | Lt | Le, left, right, .. } = &rule.kind else { return None };
-            let ExprKind::Reference(field) = &right.kind else { return None };
-            (tick::format_expr(left) == value).then(|| (level, field.clone()))
-        };
-        let fields = alert.rules().filter_map(field).collect();
-        Some(Compared { value: found.value, constants: found.levels, fields })
-    }
-
-    /// The name of the field, or else the expression.
-    pub fn title(&self) -> String {
-        match &self.value.kind {
-            ExprKind::Reference(field) => field.clone(),
-            _ => tick::format_expr(&self.value),
-        }
-    }
+/// The thresholds of the alerts that are `node` or read its output, or of all alerts, with their positions in the graph.
+pub fn thresholds_near(graph: &Graph, node: Option<usize>) -> Vec<(usize, Thresholds)> {
+    let is_near = |at: &usize| node.is_none_or(|node| *at == node || graph.nodes[*at].parents == [node]);
+    let compared = |at: usize| {
+        let definition: &dyn Any = &*graph.nodes[at].definition;
+        Some((at, definition.downcast_ref::<Alert>()?.thresholds()?))
+    };
+    (0..graph.nodes.len()).filter(is_near).filter_map(compared).take(PLOTS_MAX).collect()
 }
 
 impl Plots {
     /// Adds probes to a graph that is not built yet. With a `node`, they record its numeric fields and the alerts
-    /// [near](Compared::near) it. Without one, they record all alerts.
+    /// [near](thresholds_near) it. Without one, they record all alerts.
     pub fn attach(graph: &mut Graph, node: Option<usize>) -> Plots {
         let plots = Plots::default();
-        for (slot, (at, compared)) in Compared::near(graph, node).into_iter().enumerate() {
-            plots.0.lock().alerts.push((graph.name(at).into(), Plot::new(&compared.title())));
+        for (slot, (at, compared)) in thresholds_near(graph, node).into_iter().enumerate() {
+            plots.0.lock().alerts.push((graph.name(at).into(), Plot::new(&compared.title)));
             let parent = graph.nodes[at].parents[0];
             attach(graph, parent, Box::new(Probe { plots: plots.clone(), alert: Some((slot, compared)) }));
         }
@@ -110,7 +76,7 @@ impl Plots {
 struct Probe {
     plots: Plots,
     /// The position of the alert's plot, and what it compares. `None` records all numeric fields.
-    alert: Option<(usize, Compared)>,
+    alert: Option<(usize, Thresholds)>,
 }
 
 struct Operator {
@@ -125,7 +91,7 @@ impl Definition for Probe {
 
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         let compile =
-            |(_, compared): &(usize, Compared)| compile_lambda(&compared.value, "the plotted value");
+            |(_, compared): &(usize, Thresholds)| compile_lambda(&compared.value, "the plotted value");
         let value = self.alert.as_ref().map(compile).transpose()?.map(Expression::new);
         Ok(Box::new(Operator { probe: self.clone(), value }))
     }

@@ -40,7 +40,7 @@ impl Budget {
     }
 
     /// A quarter is reserved for groups that are firing.
-    pub(crate) fn has_room_for_trace(&self, is_firing: bool) -> bool {
+    pub(crate) fn has_trace_capacity(&self, is_firing: bool) -> bool {
         self.traces.load(Relaxed) < if is_firing { self.traces_max } else { self.traces_max / 4 * 3 }
     }
 

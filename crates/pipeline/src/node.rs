@@ -373,7 +373,7 @@ impl<N: Node> AnyNode for N {
         match to.only() {
             Some(only) if !N::BY_GROUP => {
                 std::mem::swap(only, states);
-                return only.save_all();
+                return only.transfer();
             }
             Some(only) => only.set_due(states.due()),
             None => to.each(|target| target.wake_by(states.due())),

@@ -176,7 +176,7 @@ impl Running {
     fn take_over(&mut self, node: usize, old: &mut Running, from: usize, shard: u32) {
         self.states[node] = old.states[from].take();
         if let Some(states) = &mut self.states[node] {
-            states.save_all();
+            states.transfer();
         }
         self.seen[node] = take(&mut old.seen[from]);
         if let (Some(new), Some(old)) = (&mut self.traces[node], &mut old.traces[from])

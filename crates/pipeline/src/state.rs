@@ -212,8 +212,9 @@ pub trait AnyStates: Any + Send {
     /// Hands each chunk that changed since the last save to `put(chunk, bytes)`.
     fn save(&mut self, put: &mut dyn FnMut(u32, Vec<u8>));
 
-    /// Makes the next save write everything, because the states have a new place in the checkpoint.
-    fn save_all(&mut self);
+    /// Prepares the states for another node or shard: the next save writes everything, because they have a new place in the
+    /// checkpoint, and the caches of the old node's lambdas are dropped.
+    fn transfer(&mut self);
 
     /// Loads a chunk from [`Self::save`]. An error means that the bytes are not this node's state.
     /// They are damaged, or from another version of Farad.
@@ -253,7 +254,8 @@ impl<S: GroupState> AnyStates for States<S> {
         }
     }
 
-    fn save_all(&mut self) {
+    fn transfer(&mut self) {
+        self.clear_bindings();
         self.due_saved = None;
         self.sparse_dirty.extend(self.sparse.keys().map(|group| group / CHUNK as u32));
         for chunk in 0..self.used.len() {
@@ -358,7 +360,7 @@ mod tests {
                 if chance.one_in(30) {
                     if chance.one_in(5) {
                         disk.clear();
-                        states.save_all();
+                        states.transfer();
                     }
                     states.save(&mut |chunk, bytes| drop(disk.insert(chunk, bytes)));
                     let mut loaded = States::default();

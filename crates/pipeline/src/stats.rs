@@ -3,7 +3,7 @@
 
 use crate::counter::Counter;
 use crate::health::{Health, Verdict};
-use crate::reasons::Reasons;
+use crate::reasons::{Reason, Reasons};
 use crate::recent::Recent;
 use model::Time;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -42,6 +42,14 @@ impl NodeStats {
     /// Whether the node fails on every point.
     pub fn verdict(&self) -> Verdict {
         self.health.verdict(self.collected.skipped_at())
+    }
+
+    /// Says that the node `name` fails on every point, with its last error.
+    pub fn failing_reason(&self, name: &str) -> Option<String> {
+        let reasons = self.reasons();
+        let Reason { what, last, .. } = reasons.iter().max_by_key(|reason| reason.at)?;
+        let separator = if last.is_empty() { "" } else { ": " };
+        Some(format!("{name} fails on all of its input: {what}{separator}{last}"))
     }
 
     /// Mean nanoseconds per message, of the sampled ones.

@@ -4,6 +4,7 @@ use crate::edge::EdgeKind;
 use crate::fusion::{self, Half};
 use crate::graph::Graph;
 use crate::group::GroupBy;
+use crate::health::Verdict;
 use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
@@ -270,6 +271,11 @@ impl Task {
     /// The first shard in which it failed, and why.
     pub fn failure(&self) -> Option<(u32, Failure)> {
         self.lock_failed().clone()
+    }
+
+    /// The first node that fails on every point.
+    pub fn failing_node(&self) -> Option<usize> {
+        (0..self.names.len()).find(|node| self.stats(*node).verdict() == Verdict::Failing)
     }
 
     fn lock_failed(&self) -> MutexGuard<'_, Option<(u32, Failure)>> {

@@ -57,8 +57,8 @@ impl Trace {
         earlier.map(|(at, value)| (Time::from(*at) * SECOND, f64::from(*value))).chain(self.latest).collect()
     }
 
-    pub fn limits(&self) -> impl Iterator<Item = (Level, f64)> {
-        Level::ALL[1..].iter().zip(self.limits).filter_map(|(level, limit)| Some((*level, limit?)))
+    pub fn thresholds(&self) -> impl Iterator<Item = (Level, f64)> {
+        Level::ALL[1..].iter().zip(self.limits).filter_map(|(level, threshold)| Some((*level, threshold?)))
     }
 
     pub(crate) fn alert(&self) -> Option<&Name> {
@@ -92,14 +92,14 @@ impl Trace {
             return is_change;
         }
         if self.samples.len() >= SAMPLES_MAX {
-            self.make_room(seconds(time));
+            self.thin(seconds(time));
         }
         self.samples.push((seconds(time), value as f32));
         true
     }
 
     /// Drops the oldest sample if it is no longer needed, and otherwise every second one.
-    fn make_room(&mut self, now: u32) {
+    fn thin(&mut self, now: u32) {
         let has_lead = !self.is_firing() || self.samples[LEAD_SAMPLES].0 < self.changed;
         if has_lead && now.saturating_sub(self.samples[1].0) >= SPAN_MIN {
             self.samples.remove(0);
@@ -150,7 +150,7 @@ mod tests {
             assert_eq!(points.last(), Some(&((end * 60 - 10) * SECOND, 95.0)));
             let longest = minutes.windows(2).map(|pair| pair[1] - pair[0]).max().expect("samples");
             assert!(longest <= (end - minutes[0]) / 8, "the samples are spread evenly: {minutes:?}");
-            assert_eq!(trace.limits().collect::<Vec<_>>(), [(Level::Critical, 90.0)]);
+            assert_eq!(trace.thresholds().collect::<Vec<_>>(), [(Level::Critical, 90.0)]);
         }
     }
 

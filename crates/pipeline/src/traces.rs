@@ -12,7 +12,6 @@ use std::sync::Arc;
 /// The trace of an alert, with what it shows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AlertTrace {
-    pub task: Name,
     /// A field, or an expression.
     pub title: String,
     pub trace: Trace,
@@ -42,7 +41,7 @@ impl Traces {
     pub(crate) fn wants(&self, group: u32, time: Time, level: Level) -> bool {
         match self.by_group.get(&group) {
             Some(trace) => level != Level::Ok || trace.is_firing() || trace.is_due(time),
-            None => self.budget.has_room_for_trace(level != Level::Ok),
+            None => self.budget.has_trace_capacity(level != Level::Ok),
         }
     }
 
@@ -92,7 +91,7 @@ impl Traces {
 
     /// Takes a saved trace. One that is unusable or exceeds the budget is deleted at the next save.
     pub(crate) fn load(&mut self, group: u32, trace: Option<Trace>) {
-        let Some(trace) = trace.filter(|_| self.budget.has_room_for_trace(true)) else {
+        let Some(trace) = trace.filter(|_| self.budget.has_trace_capacity(true)) else {
             self.changed.insert(group);
             return;
         };
@@ -135,6 +134,6 @@ mod tests {
         assert_eq!(saved(&mut traces), [(20, false)]);
         assert!(traces.of_alert("20").is_none() && traces.of_alert("21").is_some());
         drop(traces);
-        assert!(budget.has_room_for_trace(false));
+        assert!(budget.has_trace_capacity(false));
     }
 }

@@ -9,9 +9,6 @@ use serde_json::{Map, Value as Json, json};
 /// The annotation that holds the link to the rule of a received alert.
 const GENERATOR_URL: &str = "generatorURL";
 
-/// How the default details of an alert node begin. They repeat the event as escaped JSON, which is no description.
-const DEFAULT_DETAILS: &str = "{&#34;Name&#34;:";
-
 /// Alerts whose summaries are in the plain message of a notification.
 const LISTED_MAX: usize = 10;
 
@@ -45,8 +42,7 @@ impl Alert {
         let state = &event.state;
         let name = if event.task.is_empty() { state.id.as_str() } else { &*event.task };
         let labels = [("alertname", name), ("severity", severities.label(state.level))];
-        let description =
-            if state.details.starts_with(DEFAULT_DETAILS) { "" } else { state.details.as_str() };
+        let description = state.description();
         let texts = [("summary", state.message.as_str()), ("description", description)];
         let filled = |(_, value): &(&str, &str)| !value.is_empty();
         let labels = TagSet::new(labels.into_iter().chain(event.tags.iter()).filter(filled));

@@ -3,7 +3,6 @@
 use crate::counters::{Counters, Key, MemberCounts};
 use crate::finding::{Finding, Kind, REPORTER_TAG};
 use crate::transitions::FiringAlerts;
-use alert::DropReason;
 use catalog::Catalog;
 use engine::Engine;
 use engine::status::problems::format::list;
@@ -64,9 +63,7 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
         if Kind::of(&change.id, &change.tags) == Some(Kind::ReceiverFailing) {
             continue;
         }
-        let is_failure =
-            |lost: &&alert::Lost| !matches!(lost.reason, DropReason::Disabled | DropReason::Removed);
-        for lost in lost.iter().filter(is_failure) {
+        for lost in lost.iter().filter(|lost| lost.is_failure()) {
             // The latest change comes first.
             losses.entry((lost.topic.clone(), lost.handler.clone())).or_insert((0, lost)).0 += lost.count;
         }
@@ -75,7 +72,7 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
     let mut failures: BTreeMap<(&str, &str), String> = BTreeMap::new();
     for (key, (_, lost)) in &losses {
         if dropped.is_active(key, window, now) == Some(true) {
-            let why = if lost.error.is_empty() { lost.reason.name() } else { &lost.error };
+            let why = lost.why();
             failures.insert((&lost.topic, &lost.handler), format!("notifications were dropped: {why}"));
         }
     }

@@ -163,7 +163,7 @@ async fn the_list_holds_still_under_the_focus_and_resolve_asks_first() -> Result
     let focused = "[document.activeElement.ariaLabel, document.activeElement.getBoundingClientRect().top]";
     browser.evaluate(&format!("{button}.focus()")).await?;
     let before = browser.evaluate(focused).await?;
-    assert_eq!(before[0], "Acknowledge The disk of web03 is almost full");
+    assert_eq!(before[0], "Ack: The disk of web03 is almost full");
     server.write("d", "r", &[line(0, 99.0, 50), line(1, 10.0, 50), line(4, 99.0, 50)].concat());
     browser.sees(".summary", "2 critical 2 warning").await;
     browser.sees("[data-waiting] li.gone", "web01").await;

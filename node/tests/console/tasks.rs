@@ -31,7 +31,6 @@ async fn a_person_gets_from_the_first_page_to_an_alert() -> Result {
     browser.sees("#next h2", "Preview and enable").await;
     browser.sees("#next .empty", "no data to chart yet").await;
     browser.click("summary", "Show and edit the script").await?;
-    browser.picture("script").await?;
     browser.click("button", "Enable this alert").await?;
     let command = browser.sees("#next pre", "used_percent=91").await.text().await?;
     let end = browser.sees("#next pre", "used_percent=90").await.text().await?;
@@ -139,7 +138,10 @@ async fn a_task_is_watched_and_changed() -> Result {
     browser.click("button", "Preview the rule").await?;
     browser.sees("#tried figcaption", "value").await;
     browser.sees("#tried th", "web4").await;
+    browser.sees("#tried figure", "critical 97").await.scroll_into_view().await?;
     browser.picture("builder").await?;
+    browser.type_in("[name='var.warn']", "0").await?;
+    assert!(!browser.sees("button.primary", "Preview the changed rule first").await.is_enabled().await?);
     browser.click("#tried summary", "4 groups").await?;
     for host in ["web1", "web2"] {
         browser.click("#tried label", host).await?;

@@ -74,6 +74,8 @@ fn status(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -
         outstanding.join("; ")
     } else if !handler.targets.is_empty() {
         format!("forwards to {}{condition}", handler.targets.join(", "))
+    } else if handler.kind == "route" {
+        format!("forwards to the routing tree{condition}")
     } else if handler.sent.as_ref().map_or("OK", |sent| sent.level.as_str()) == topic.level {
         "up to date".to_owned()
     } else if topic.dropped.iter().any(|dropped| dropped.handlers.contains_key(&handler.id)) {

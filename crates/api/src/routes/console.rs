@@ -33,7 +33,7 @@ use catalog::User;
 use console::url::Query;
 use console::{Frame, Markup, Place};
 use form::Sent;
-use http::header::{ACCEPT, HOST, SET_COOKIE};
+use http::header::{ACCEPT, SET_COOKIE};
 use http::{Method, StatusCode};
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,6 +54,8 @@ pub struct Asked {
     address: String,
     /// The browser has the page already, and wants what has changed.
     is_update: bool,
+    /// A link on another site led here, with the session's cookie.
+    is_cross_site: bool,
     /// `None` on pages that need no login.
     notices: Option<Vec<console::frame::Notice>>,
 }
@@ -62,7 +64,6 @@ impl Asked {
     fn of(call: &Call) -> Asked {
         let user = call.parts.extensions.get::<Client>().and_then(Client::user).cloned();
         let change = may_call(&call.server, user.as_deref(), &Method::POST, "/kapacitor/v1/tasks");
-        let scheme = if is_secure(call) { "https" } else { "http" };
         let path = call.path.strip_prefix("/console").unwrap_or_default();
         let query = query::pairs(call.query()).map(|(name, value)| (name.into_owned(), value.into_owned()));
         Asked {
@@ -70,8 +71,9 @@ impl Asked {
             query: Query(query.collect()),
             may_change: change.is_ok(),
             user,
-            address: format!("{scheme}://{}", call.header(HOST)),
+            address: crate::origin::address(call.server.has_tls, &call.parts.headers),
             notices: (!crate::pages::is_open_page(&call.path)).then(|| call.server.banner.last()),
+            is_cross_site: call.parts.headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site"),
             is_update: call.header(ACCEPT).contains("text/event-stream"),
         }
     }
@@ -243,7 +245,7 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         })),
         ["templates", id] => templates::template(server, asked, id).await,
         ["cluster"] => cluster::cluster(own).await,
-        ["start", ..] => start::start(server, asked, None, None).await,
+        ["start"] => start::start(server, asked, None, None).await,
         ["login"] => Ok(login::show(server, asked)),
         _ => Err(Reply::not_found()),
     }

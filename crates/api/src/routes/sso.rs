@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use console::login::Login;
 use http::StatusCode;
-use http::header::{HOST, SET_COOKIE};
+use http::header::SET_COOKIE;
 
 /// How long a user may take at the provider, in seconds.
 const ATTEMPT_SECONDS: u32 = 900;
@@ -75,8 +75,7 @@ fn provider(call: &Call) -> Result<&Oidc, Reply> {
 }
 
 fn origin(call: &Call) -> String {
-    let scheme = if is_secure(call.server.has_tls, &call.parts.headers) { "https" } else { "http" };
-    format!("{scheme}://{}", call.header(HOST))
+    crate::origin::address(call.server.has_tls, &call.parts.headers)
 }
 
 /// Each attempt has its own cookie, so that links in several tabs return to their own pages.

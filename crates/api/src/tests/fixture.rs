@@ -135,7 +135,7 @@ impl Fixture {
                 page_refresh: Duration::ZERO,
                 ..Timeouts::default()
             },
-            origins: Origins { allowed: vec!["https://dash.example".into()], hostname: "localhost".into() },
+            origins: Origins { allowed: vec!["https://dash.example".into()], hosts: Vec::new() },
             auth: AuthSettings { bcrypt_cost: 4, ..AuthSettings::default() },
             opentsdb: ("tsdb".into(), "autogen".into()),
             opentelemetry: ("opentelemetry".into(), "autogen".into()),

@@ -77,7 +77,7 @@ tables! {
         heartbeat_url "heartbeat-url": String = "", own, redacted;
         /// Interval between requests to heartbeat-url.
         heartbeat_interval "heartbeat-interval": Duration = minutes(1), own, filled;
-        /// URL at which people reach Farad, such as https://farad.example.com, without /console. If set,
+        /// URL at which people reach Farad, such as https://farad.example.com, without a path. If set,
         /// notifications link to the page of their alert.
         external_url "external-url": String = "", own;
         /// Handlers whose notifications carry a chart of the alert: any of discord, ntfy, pushover, smtp, telegram

@@ -33,7 +33,10 @@ fn external_url(text: &str) -> Result<(), String> {
         return Err("must name a host, as in https://farad.example.com".to_owned());
     }
     if let Some(c) = text.chars().find(|c| c.is_whitespace() || "?#\"'<>\\|`".contains(*c)) {
-        return Err(format!("must not contain {c:?}: give only the scheme, host, port and path"));
+        return Err(format!("must not contain {c:?}: give only the scheme, host and port"));
+    }
+    if rest.trim_end_matches('/') != authority {
+        return Err("must not have a path: the console is always at /console".to_owned());
     }
     url(text)
 }
@@ -51,9 +54,7 @@ mod tests {
 
     #[test]
     fn external_urls() {
-        for good in
-            ["", "http://f:9092", "https://f.example/", "https://example.com/farad/", "http://[::1]:80"]
-        {
+        for good in ["", "http://f:9092", "https://f.example/", "http://[::1]:80"] {
             assert_eq!(problems(|farad| farad.external_url = good.into()), "", "{good}");
         }
         for (bad, part) in [
@@ -64,6 +65,7 @@ mod tests {
             ("https://ann:s3cret@f", "user or password"),
             ("https://f/?a=b", "'?'"),
             ("https://f/a b", "' '"),
+            ("https://f/console", "must not have a path"),
             ("https://f:port", "invalid url"),
         ] {
             let found = problems(|farad| farad.external_url = bad.into());

@@ -111,7 +111,7 @@ pub fn receiver_fields(query: &Query, ready: &[&str], errors: &Errors) -> Markup
     html! {
         p { "Notify "
             label { span.hidden { "Receiver" } select name="to" aria-invalid=[errors.invalid("to")] {
-                option value="" { "nobody, only show it here" }
+                option value="" { "only the handlers of its topic" }
                 @for method in ready { option value=(method) selected[*method == query.get("to")] { (method) } }
                 option value="post" selected[query.get("to") == "post"] { "a URL, by POST" }
             } }

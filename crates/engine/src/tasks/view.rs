@@ -9,7 +9,6 @@ use member::task_stats::TaskStats;
 use model::Row;
 use pipeline::edge::EdgeKind;
 use pipeline::graph::{DotView, Figures};
-use pipeline::health::Verdict;
 use pipeline::nodes::udf::data::Functions;
 use pipeline::reasons::Reason;
 use pipeline::stats::NodeStats;
@@ -107,10 +106,7 @@ impl TaskView {
 
     fn failing_reason(&self) -> Option<String> {
         let (running, node) = (self.running.as_ref()?, self.failing_node?);
-        let reasons = self.stats(running, node).reasons();
-        let Reason { what, last, .. } = reasons.iter().max_by_key(|reason| reason.at)?;
-        let separator = if last.is_empty() { "" } else { ": " };
-        Some(format!("{} fails on all of its input: {what}{separator}{last}", running.names[node]))
+        self.stats(running, node).failing_reason(&running.names[node])
     }
 
     /// Why it does not start, why and since when it takes no more points, or why it fails on every point.
@@ -261,9 +257,7 @@ impl Engine {
         let running = self.host.router.task(&task.id);
         let throughput = running.as_ref().map_or(0.0, |running| self.host.throughput.of(running));
         let failed = running.as_ref().and_then(|running| running.failure());
-        let failing_node = running.as_ref().and_then(|running| {
-            (0..running.names.len()).find(|node| running.stats(*node).verdict() == Verdict::Failing)
-        });
+        let failing_node = running.as_ref().and_then(|running| running.failing_node());
         let (functions, missing, lost, built) = (self.functions(), Vec::new(), Vec::new(), OnceLock::new());
         let mut view = TaskView {
             task,

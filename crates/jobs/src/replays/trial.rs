@@ -249,12 +249,16 @@ impl Jobs {
         let _stop = StopOnDrop(job.clone());
         let prepared = self.prepare_replay(new, task, folder).await?;
         let prepared = self.engine.compile(|| self.with_probes(prepared, plotted)).await?;
-        let plots = prepared.plots.clone();
+        let (plots, built) = (prepared.plots.clone(), prepared.task.clone());
         // Topics without handlers.
         let prepared =
             Prepared { topics: Topics::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
         let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
+        let failing = built.failing_node().filter(|_| matches!(plotted, Plotted::Alerts));
+        if let Some(why) = failing.and_then(|node| built.stats(node).failing_reason(&built.names[node])) {
+            return Err(TaskError::Invalid(why));
+        }
         Ok((alerts.unwrap_or_default(), plots.take()))
     }
 

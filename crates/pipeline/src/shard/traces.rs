@@ -12,7 +12,7 @@ impl Shard {
             task.nodes_feeding(topic).find_map(|node| {
                 let traces = traces[node].as_ref()?;
                 let trace = traces.of_alert(id)?.clone();
-                Some(AlertTrace { task: task.id.clone(), title: traces.title.clone(), trace })
+                Some(AlertTrace { title: traces.title.clone(), trace })
             })
         })
     }

@@ -76,8 +76,8 @@ impl Sent {
             tried = Some(self.try_script(&task, None, &script).await);
         } else {
             let created = async {
-                self.create_table_for(&script).await?;
-                self.create(json!({"id": id, "script": script, "status": "enabled"})).await
+                self.create(json!({"id": id, "script": script, "status": "enabled"})).await?;
+                self.create_table_for(&script).await
             };
             match created.await {
                 Ok(()) => {

@@ -4,12 +4,12 @@ use super::alerts::ACKNOWLEDGE;
 use super::firing::{Firing, Found, distinct, plain};
 use super::{Asked, Page, history};
 use crate::reply::Reply;
-use crate::routes::alerts::silences_of;
+use crate::routes::alerts::{Alert, silences_of};
 use crate::state::Server;
-use alert::{Hold, RECEIVER_PREFIX};
-use catalog::Catalog;
+use alert::{Handler, Hold, Lost, RECEIVER_PREFIX, Role};
 use catalog::explain::{Explained, Withheld};
 use catalog::received::RECEIVED;
+use catalog::{Catalog, Status};
 use console::Place;
 use console::alert::{Detail, Receiver, Silence};
 use http::Method;
@@ -17,9 +17,14 @@ use model::{Event, Name, Time};
 use serde_json::{Map, Value};
 use std::cmp::Reverse;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
 
 const CHANGES_MAX: usize = 20;
 const RELATED_MAX: usize = 8;
+
+/// The member that has the chart may hang. A later update of the page then brings it.
+const CHART_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let (topic, id) = (asked.query.get("topic"), asked.query.get("id"));
@@ -34,7 +39,8 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         let search = format!("id={}", alert::labels::quoted(id));
         return Err(Reply::see_other(&console::url::page(&["history"], &[("q", &search)])));
     };
-    detail.chart = server.engine.alert_chart(&detail.alert.topic, id).await;
+    detail.chart =
+        timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
     detail.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
     Ok(Page::new(Place::Alerts, id, console::alert::alert(&detail)).live())
 }
@@ -68,18 +74,14 @@ fn detail(server: &Server, firing: &Firing<'_>, found: &Found<'_>) -> Detail {
         alert: firing.row(found),
         since: state.begun(),
         task: firing.task(found.topic, &state.id).unwrap_or_default().to_owned(),
+        is_stopped: catalog.task(found.rule).is_some_and(|task| task.status == Status::Disabled),
         condition,
-        // The default of `.details()` is the whole event as JSON.
-        details: if state.details.starts_with("{&#34;Name&#34;") {
-            String::new()
-        } else {
-            state.details.clone()
-        },
+        details: state.description().to_owned(),
         runbook: annotations.get(Event::RUNBOOK).map(plain).unwrap_or_default(),
         annotations: annotations.iter().map(|(name, text)| (name.clone(), plain(text))).collect(),
         acknowledged: ack.map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
         silences: silences_of(catalog, &whole, now).into_iter().filter_map(silence).collect(),
-        receivers: receivers(catalog, &whole.topics, &state.id, now),
+        receivers: receivers(catalog, &whole, now),
         history: changes
             .take(CHANGES_MAX)
             .map(|(number, change)| history::row(catalog, number, change))
@@ -102,72 +104,70 @@ fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console::alerts::Alert
 }
 
 /// The handlers of the alert's topics, and the receivers of its groups in the routing tree.
-fn receivers(catalog: &Catalog, topics: &[&Name], id: &str, now: Time) -> Vec<Receiver> {
-    let explained = catalog.explain(id, now);
-    let own = explained.iter().filter(|one| topics.contains(&one.topic));
-    let mut receivers: Vec<Receiver> = own.flat_map(|one| handlers(catalog, one, id)).collect();
+fn receivers(catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Vec<Receiver> {
+    let Alert { state, topics, .. } = alert;
+    let lost: Vec<&Lost> = topics.iter().flat_map(|topic| catalog.lost(topic, &state.id)).collect();
+    let explained = catalog.explain(&state.id, now);
+    let own = || explained.iter().filter(|one| topics.contains(&one.topic));
+    let mut receivers: Vec<Receiver> = own().flat_map(|one| handlers(one, &lost)).collect();
     let dispatcher = catalog.dispatcher();
-    let tracked = topics.iter().filter_map(|topic| dispatcher.firing(&((*topic).clone(), id.into())));
-    for (group, is_listed) in tracked.flat_map(|one| one.groups()) {
+    let tracked = own()
+        .filter_map(|one| Some((one, dispatcher.firing(&(one.topic.clone(), state.id.as_str().into()))?)));
+    for (source, (group, is_listed)) in
+        tracked.flat_map(|(source, one)| one.groups().map(move |group| (source, group)))
+    {
         let Some(group) = dispatcher.groups().get(&group) else { continue };
         let topic = format!("{RECEIVER_PREFIX}{}", group.receiver);
         if is_listed {
             let explained = catalog.explain(&group.key, now);
             let own = explained.iter().filter(|one| **one.topic == *topic);
-            receivers.extend(own.flat_map(|one| handlers(catalog, one, &group.key)));
+            receivers.extend(own.flat_map(|one| handlers(one, &lost)));
             continue;
         }
-        let wait = console::text::span(group.due.saturating_sub(now));
-        let status = format!(
-            "Waits for its group, which is due in {wait}, unless it is silenced, inhibited or muted then."
-        );
-        receivers.extend(catalog.topic(&topic).into_iter().flat_map(|one| one.handlers()).map(|handler| {
-            Receiver {
-                name: format!("{} on {topic}", handler.spec.id),
-                topic: topic.clone(),
-                handler: handler.spec.id.to_string(),
-                status: status.clone(),
-                ..Receiver::default()
+        let status = match &source.hold {
+            Some(hold) => format!("Held back: {}.", why(Withheld::Held, Some(hold))),
+            None => {
+                let wait = console::text::span(group.due.saturating_sub(now));
+                format!("Waits for its group, which is due in {wait}, unless it is inhibited or muted then.")
             }
-        }));
+        };
+        let waiting = |handler| Receiver { status: status.clone(), ..named(&topic, handler) };
+        receivers.extend(catalog.topic(&topic).into_iter().flat_map(|one| one.handlers()).map(waiting));
     }
     receivers
 }
 
-fn handlers(catalog: &Catalog, explained: &Explained<'_>, id: &str) -> Vec<Receiver> {
+fn named(topic: &str, handler: &Handler) -> Receiver {
+    let spec = &handler.spec;
+    let channel = spec.options.get("channel").and_then(Value::as_str).unwrap_or_default();
+    let name = match topic.strip_prefix(RECEIVER_PREFIX) {
+        Some(receiver) => format!("{receiver}/{}", spec.id),
+        None if handler.defined => format!("{} ({}) on {topic}", spec.id, spec.kind),
+        None => format!("{} {channel}", spec.kind),
+    };
+    Receiver { name, topic: topic.to_owned(), handler: spec.id.to_string(), ..Receiver::default() }
+}
+
+fn handlers(explained: &Explained<'_>, lost: &[&Lost]) -> Vec<Receiver> {
     let topic = explained.topic;
     let receiver = |one: &catalog::explain::Receiver<'_>| {
         let spec = &one.handler.spec;
-        let lost = catalog.lost(topic, id).find(|lost| lost.handler == spec.id);
+        let lost = lost.iter().find(|lost| lost.topic == *topic && lost.handler == spec.id);
         let (status, error) = match (&one.next, one.withheld, lost) {
-            (Some((next, error)), ..) => {
-                (format!("{} is pending.", next.event.state.level.name()), (*error).to_owned())
-            }
-            (_, Some(withheld), _) => {
-                (format!("Held back: {}.", why(withheld, explained.hold.as_ref())), String::new())
-            }
-            (_, _, Some(lost)) => ("Dropped.".to_owned(), format!("{} {}", lost.reason.name(), lost.error)),
-            _ if one.sent.is_some() => ("Delivered.".to_owned(), String::new()),
-            _ if !spec.matching.is_empty() => {
-                (format!("Takes only alerts with {}.", spec.matching), String::new())
-            }
-            _ => ("Nothing is pending.".to_owned(), String::new()),
+            (Some((next, error)), ..) => (format!("{} is pending.", next.event.state.level.name()), *error),
+            (_, Some(withheld), _) => (format!("Held back: {}.", why(withheld, explained.hold.as_ref())), ""),
+            (_, _, Some(lost)) => ("Dropped.".to_owned(), lost.why()),
+            _ if one.sent.is_some() => ("Delivered.".to_owned(), ""),
+            _ if !spec.matching.is_empty() => (format!("Accepts only alerts with {}.", spec.matching), ""),
+            _ => ("Nothing is pending.".to_owned(), ""),
         };
-        let channel = spec.options.get("channel").and_then(Value::as_str).unwrap_or_default();
-        Receiver {
-            name: if one.handler.defined {
-                format!("{} ({}) on {topic}", spec.id, spec.kind)
-            } else {
-                format!("{} {channel}", spec.kind)
-            },
-            topic: topic.to_string(),
-            handler: spec.id.to_string(),
-            sent: one.sent.map(|sent| (sent.level, sent.at)),
-            status,
-            error,
-        }
+        let sent = one.sent.map(|sent| (sent.level, sent.at));
+        Receiver { sent, status, error: error.to_owned(), ..named(topic, one.handler) }
     };
-    explained.receivers.iter().map(receiver).collect()
+    // The topics and the receivers that these forward to are listed instead.
+    let is_final =
+        |one: &&catalog::explain::Receiver<'_>| !matches!(one.handler.role, Role::Route | Role::Publish(_));
+    explained.receivers.iter().filter(is_final).map(receiver).collect()
 }
 
 fn why(withheld: Withheld, hold: Option<&Hold>) -> &'static str {

@@ -9,14 +9,16 @@ use crate::reply::Reply;
 use crate::routes::tasks::failed;
 use crate::routes::{alerts as api, resolve};
 use crate::state::Server;
-use alert::labels::{quoted, write};
+use alert::labels::{Matcher, quoted, write};
+use catalog::Catalog;
 use console::Place;
-use console::alerts::{Alerts, Group, LENGTH};
+use console::alerts::{Alert, Alerts, Group, LENGTH};
+use hashbrown::HashMap;
 use http::Method;
 use model::{Level, Name, Time};
 use serde_json::json;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub const ACKNOWLEDGE: &str = "/kapacitor/v1/alerts/acknowledge";
@@ -43,9 +45,11 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     let hides = asked.query.get("handled") == "hide";
     let mut alerts =
         Alerts { query: asked.query.clone(), problems: search.errors.clone(), ..Alerts::default() };
-    let mut groups: BTreeMap<&str, Vec<(Urgency, Found<'_>)>> = BTreeMap::new();
+    let unhandled = firing.partly_handled();
+    let mut groups: HashMap<&str, Vec<(Urgency, Found<'_>)>> = HashMap::new();
     for found in distinct(firing.all().filter(|found| search.matches(&found.subject()))) {
-        let (is_handled, level) = (firing.is_handled(&found), found.state.level);
+        let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.identity());
+        let level = found.state.level;
         alerts.counts[level as usize - 1] += 1;
         alerts.handled += usize::from(is_handled);
         if !(hides && is_handled) {
@@ -61,7 +65,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         alerts.problems = search.unknown(|| firing.all().map(|found| found.subject()), &tasks);
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
-    groups.sort_by_cached_key(|(_, all)| all.iter().map(|(urgency, _)| *urgency).min());
+    groups.sort_by_cached_key(|(name, all)| (all.iter().map(|(urgency, _)| *urgency).min(), *name));
     // A single group is paged by its alerts. Several share a page, so that a storm in one does not hide the others.
     let skipped = (asked.page() - 1) * LENGTH;
     let (length, rows) = match &groups[..] {
@@ -88,7 +92,9 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
             (by, "") => (format!("Without {by}"), format!("tag:{by}=\"\"")),
             (by, value) => (format!("{by}={value}"), format!("tag:{by}={}", quoted(value))),
         };
-        let shown = all.iter().skip(rows.start).map(|(_, found)| firing.row(found)).collect();
+        let row =
+            |(urgency, found): &(Urgency, Found<'_>)| Alert { is_handled: urgency.0, ..firing.row(found) };
+        let shown = all.iter().skip(rows.start).map(row).collect();
         alerts.groups.push(Group { name, term, total, shown });
     }
     let failing = firing.catalog.failing();
@@ -112,17 +118,41 @@ fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<(Name, Name, 
     if alerts.is_empty() { Err(Reply::bad_request("Select at least one alert.")) } else { Ok(alerts) }
 }
 
-/// Matches any of the values.
+/// Matches any of the values. What they have in common at either end is written once, since a matcher's length is limited.
 fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
-    match Vec::from_iter(values.collect::<BTreeSet<_>>())[..] {
-        [only] => write(label, only, false, false),
-        ref several => write(
-            label,
-            &several.iter().map(|one| regex::escape(one)).collect::<Vec<_>>().join("|"),
-            true,
-            false,
-        ),
+    let mut values: Vec<&str> = values.map(|value| &**value).collect::<BTreeSet<_>>().into_iter().collect();
+    let first = values.first().copied().unwrap_or_default();
+    if values.len() == 1 {
+        return write(label, first, false, false);
     }
+    let mut starts = first.char_indices().map(|(at, _)| &first[..at]).rev();
+    let prefix = starts.find(|start| values.iter().all(|one| one.starts_with(start))).unwrap_or_default();
+    values.iter_mut().for_each(|one| *one = &one[prefix.len()..]);
+    let first = &first[prefix.len()..];
+    let mut ends = first.char_indices().map(|(at, _)| &first[at..]);
+    let suffix = ends.find(|end| values.iter().all(|one| one.ends_with(end))).unwrap_or_default();
+    let middles: Vec<String> =
+        values.iter().map(|one| regex::escape(&one[..one.len() - suffix.len()])).collect();
+    write(
+        label,
+        &format!("{}({}){}", regex::escape(prefix), middles.join("|"), regex::escape(suffix)),
+        true,
+        false,
+    )
+}
+
+/// Matchers for the selected alerts. If their ids do not fit into one, the tags that they share stand for them, and the
+/// form's preview shows what else those match.
+fn matchers(catalog: &Catalog, alerts: &[(Name, Name, Level)]) -> Vec<String> {
+    let topics = one_of("topic", alerts.iter().map(|(topic, ..)| topic));
+    let ids = one_of("id", alerts.iter().map(|(_, id, _)| id));
+    if Matcher::parse(&ids).is_ok() {
+        return vec![ids, topics];
+    }
+    let tags: Vec<_> = alerts.iter().filter_map(|(topic, id, _)| catalog.topic(topic)?.tags(id)).collect();
+    let shared = tags.first().into_iter().flat_map(|first| first.iter());
+    let shared = shared.filter(|(key, value)| tags.iter().all(|one| one.get(key) == Some(value)));
+    shared.map(|(key, value)| format!("tag:{key}={}", quoted(value))).chain([topics]).collect()
 }
 
 pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
@@ -130,6 +160,7 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
     let (author, comment) = (asked.user_name(), form.get("comment").to_owned());
     let by_matchers = json!({"matchers": Vec::from_iter(form.all("match")), "undo": form.get("undo") == "true", "author": author});
     match asked.path.first().map(String::as_str) {
+        // No page has these two forms, but earlier releases offered them.
         Some("acknowledge") => sent.ask(Method::POST, ACKNOWLEDGE, by_matchers, api::acknowledge).await?,
         Some("resolve") => sent.ask(Method::POST, RESOLVE, by_matchers, resolve::resolve).await?,
         _ => {
@@ -152,11 +183,9 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
                         .await
                 }
                 "silence" => {
-                    let (ids, topics) = (
-                        one_of("id", alerts.iter().map(|one| &one.1)),
-                        one_of("topic", alerts.iter().map(|one| &one.0)),
-                    );
-                    let query = [("match", &*ids), ("match", &*topics), ("comment", &*comment)];
+                    let matchers = matchers(&server.engine.catalog(), &alerts);
+                    let mut query: Vec<_> = matchers.iter().map(|one| ("match", one.as_str())).collect();
+                    query.push(("comment", &comment));
                     return Ok(Reply::see_other(&console::url::page(&["silences"], &query)));
                 }
                 _ => return Err(Reply::not_found()),

@@ -3,10 +3,10 @@
 use super::search::Subject;
 use crate::routes::alerts::{Alert, is_inhibited, silences_of};
 use crate::state::Server;
-use alert::Labels;
+use alert::{Labels, Topic};
 use catalog::{Catalog, Task};
-use hashbrown::HashSet;
-use model::{EventState, Name, TagSet, Time};
+use hashbrown::{HashMap, HashSet};
+use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +16,8 @@ pub struct Firing<'c> {
     pub now: Time,
     server: &'c Server,
     publishers: BTreeMap<String, Vec<Name>>,
+    /// The topics that can have the same alert as another topic.
+    overlapping: HashSet<&'c str>,
     no_tags: TagSet,
 }
 
@@ -27,9 +29,18 @@ pub struct Found<'c> {
     pub tags: &'c TagSet,
     /// The name of its task, or else its `alertname` or its topic.
     pub rule: &'c str,
+    /// Another topic may have it too.
+    may_repeat: bool,
 }
 
+/// The same for an alert in all of its topics. Two tasks may use the same id, but hardly with the same message and time.
+type Identity<'c> = (&'c str, Time, Level, &'c str);
+
 impl<'c> Found<'c> {
+    pub fn identity(&self) -> Identity<'c> {
+        (&self.state.id, self.state.time, self.state.level, &self.state.message)
+    }
+
     pub fn subject(&self) -> Subject<'c> {
         let labels =
             Labels { topic: self.topic, id: &self.state.id, level: self.state.level, tags: self.tags };
@@ -37,10 +48,10 @@ impl<'c> Found<'c> {
     }
 }
 
-/// Drops alerts that were seen in another topic. Two tasks may give theirs the same id, but hardly the same message and time.
+/// Drops alerts that were seen in another topic.
 pub fn distinct<'c>(all: impl Iterator<Item = Found<'c>>) -> impl Iterator<Item = Found<'c>> {
     let mut seen = HashSet::new();
-    all.filter(move |one| seen.insert((one.state.id.as_str(), one.state.time, one.state.message.as_str())))
+    all.filter(move |one| !one.may_repeat || seen.insert(one.identity()))
 }
 
 /// A JSON value as text: a string without its quotes.
@@ -48,19 +59,42 @@ pub fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// The topics of tasks that have several, and both ends of handlers that forward alerts.
+fn overlapping<'c>(catalog: &'c Catalog, publishers: &BTreeMap<String, Vec<Name>>) -> HashSet<&'c str> {
+    let mut counts: HashMap<&Name, usize> = HashMap::new();
+    publishers.values().flatten().for_each(|task| *counts.entry(task).or_default() += 1);
+    let mut found = HashSet::new();
+    for (name, topic) in catalog.topics() {
+        let targets = || topic.handlers().iter().flat_map(|handler| handler.role.topics());
+        let has_siblings = publishers.get(&**name).into_iter().flatten().any(|task| counts[task] > 1);
+        if has_siblings || targets().next().is_some() {
+            found.extend(targets().chain([name]).map(|name| &**name));
+        }
+    }
+    found
+}
+
 impl<'c> Firing<'c> {
     pub fn new(server: &'c Server, catalog: &'c Catalog) -> Firing<'c> {
         let (now, publishers) = (engine::clock::wall(), server.engine.publishers());
-        Firing { catalog, now, server, publishers, no_tags: TagSet::empty() }
+        let overlapping = overlapping(catalog, &publishers);
+        Firing { catalog, now, server, publishers, overlapping, no_tags: TagSet::empty() }
     }
 
     pub fn all(&self) -> impl Iterator<Item = Found<'_>> {
-        self.catalog.topics().flat_map(move |(name, topic)| {
-            let only = self.only_task(name);
-            topic.firing().map(move |(state, tags)| {
-                self.found(name, state, tags, only.or_else(|| self.task(name, &state.id)))
-            })
+        self.catalog.topics().flat_map(|(name, topic)| self.of_topic(name, topic))
+    }
+
+    fn of_topic<'a>(&'a self, name: &'a Name, topic: &'a Topic) -> impl Iterator<Item = Found<'a>> {
+        let (only, may_repeat) = (self.only_task(name), self.overlapping.contains(&**name));
+        topic.firing().map(move |(state, tags)| Found {
+            may_repeat,
+            ..self.found(name, state, tags, only.or_else(|| self.task(name, &state.id)))
         })
+    }
+
+    fn overlapping_topics(&self) -> impl Iterator<Item = (&Name, &Topic)> {
+        self.catalog.topics().filter(|(name, _)| self.overlapping.contains(&***name))
     }
 
     /// An alert at any level. Without a topic, the worst one with that id.
@@ -80,7 +114,13 @@ impl<'c> Firing<'c> {
         task: Option<&'a str>,
     ) -> Found<'a> {
         let tags = tags.unwrap_or(&self.no_tags);
-        Found { topic, state, tags, rule: task.or_else(|| tags.get("alertname")).unwrap_or(topic) }
+        Found {
+            topic,
+            state,
+            tags,
+            rule: task.or_else(|| tags.get("alertname")).unwrap_or(topic),
+            may_repeat: true,
+        }
     }
 
     fn only_task<'a>(&'a self, topic: &'a str) -> Option<&'a str> {
@@ -108,9 +148,24 @@ impl<'c> Firing<'c> {
                 )
     }
 
+    /// The alerts that are handled in one topic, but still notify in another.
+    pub fn partly_handled(&self) -> HashSet<Identity<'_>> {
+        let all = || self.overlapping_topics().flat_map(|(name, topic)| self.of_topic(name, topic));
+        let handled: HashSet<_> =
+            all().filter(|one| self.is_handled(one)).map(|one| one.identity()).collect();
+        if handled.is_empty() {
+            return handled;
+        }
+        let others = all().filter(|one| handled.contains(&one.identity()) && !self.is_handled(one));
+        others.map(|one| one.identity()).collect()
+    }
+
     /// The alert in all topics that have it.
     pub fn whole<'a>(&'a self, found: &Found<'a>) -> Alert<'a> {
-        let Found { state, tags, .. } = *found;
+        let Found { topic, state, tags, may_repeat, .. } = *found;
+        if !may_repeat {
+            return Alert { state, topics: vec![topic], tags: tags.clone() };
+        }
         let is_same = |other: &EventState| {
             (other.time, other.level, &other.message) == (state.time, state.level, &state.message)
         };
@@ -147,8 +202,7 @@ impl<'c> Firing<'c> {
             ("Silenced", !silences_of(catalog, &alert, self.now).is_empty()),
             ("Inhibited", is_inhibited(catalog, &alert)),
         ];
-        let elapsed =
-            if state.level == model::Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
+        let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
         console::alerts::Alert {
             topic: found.topic.to_string(),
             id: state.id.clone(),
@@ -159,6 +213,7 @@ impl<'c> Firing<'c> {
             tags: found.tags.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             values: values.into_iter().map(rounded).collect(),
             states: states.into_iter().filter_map(|(name, holds)| holds.then_some(name)).collect(),
+            is_handled: false,
             has_failed_delivery: topics().any(|(name, _)| catalog.lost(name, &state.id).next().is_some()),
         }
     }

@@ -17,17 +17,17 @@ pub async fn notices(server: &Arc<Server>, patience: Duration) -> Vec<Notice> {
 async fn find(own: Arc<Server>) -> Vec<Notice> {
     let server = own.clone().for_reading();
     let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
-    let worst = status.problems.iter().min_by_key(|problem| problem.severity != Severity::Critical);
+    // A problem that is over needs no action.
+    let open = status.problems.iter().filter(|problem| !problem.advice.starts_with("nothing"));
+    let worst = open.min_by_key(|problem| problem.severity != Severity::Critical);
     let cluster = worst.map(|problem| Notice {
         is_critical: problem.severity == Severity::Critical,
         text: problem.what.clone(),
         page: "/console/cluster",
     });
     let catalog = server.engine.catalog();
-    let failing = catalog
-        .lanes()
-        .filter(|(.., lane)| catalog.queue_head(lane).is_some_and(|(_, error)| !error.is_empty()));
-    let receivers: Vec<String> = failing.map(|(topic, handler, _)| format!("{handler} on {topic}")).collect();
+    let failing = catalog.failing_handlers(engine::clock::wall()).into_keys();
+    let receivers: Vec<String> = failing.map(|(topic, handler)| format!("{handler} on {topic}")).collect();
     let lists = [
         ("Failing receivers", receivers, "/console/receivers"),
         ("Failing tasks", tasks, "/console/tasks?state=failed"),

@@ -66,17 +66,10 @@ fn gather(routes: &Routes, topics: Vec<String>, typed: &str) -> view::Routes {
 
 /// Reads labels with spaces or commas between them, also in Prometheus' form `{a="1", b="2"}`.
 fn labels(typed: &str) -> Result<TagSet, String> {
-    let typed = typed.trim();
-    let inner = typed.strip_prefix('{').and_then(|inner| inner.strip_suffix('}')).unwrap_or(typed);
-    let (mut is_quoted, mut is_escaped) = (false, false);
-    let words = inner.split(|char: char| {
-        is_quoted ^= char == '"' && !is_escaped;
-        is_escaped = char == '\\' && !is_escaped;
-        !is_quoted && (char == ',' || char.is_whitespace())
-    });
+    let is_closed = typed.replace(r"\\", "").replace("\\\"", "").matches('"').count().is_multiple_of(2);
     let pairs: Vec<_> =
-        words.filter(|word| !word.is_empty()).map(routing::parse_label).collect::<Result<_, _>>()?;
-    if is_quoted { Err("a quotation mark is not closed".to_owned()) } else { Ok(TagSet::new(pairs)) }
+        super::search::split(typed).into_iter().map(routing::parse_label).collect::<Result<_, _>>()?;
+    if is_closed { Ok(TagSet::new(pairs)) } else { Err("a quotation mark is not closed".to_owned()) }
 }
 
 fn route(own: &Route, ends: &[&Route], current: &[Name]) -> view::Route {

@@ -1,7 +1,7 @@
 //! The search box of the alert list and the history: the matchers of silences, the name of a rule, and free text.
 
 use alert::Labels;
-use alert::labels::{Matcher, quoted};
+use alert::labels::{Matcher, operator, quoted, write};
 use console::url::Query;
 use model::Level;
 use regex::{Regex, RegexBuilder};
@@ -9,7 +9,7 @@ use regex::{Regex, RegexBuilder};
 const TERMS_MAX: usize = 20;
 
 /// Labels that stand for the rule of an alert that has no such tag.
-const RULE_LABELS: [&str; 3] = ["task", "rule", "alertname"];
+pub const RULE_LABELS: [&str; 3] = ["task", "rule", "alertname"];
 
 pub struct Search {
     /// All terms, as the search box shows them.
@@ -32,8 +32,21 @@ pub struct Subject<'a> {
     pub message: &'a str,
 }
 
-/// Splits at spaces and commas that are outside quotes and braces.
-fn split(text: &str) -> Vec<&str> {
+/// A matcher on one line, with its value in quotes.
+pub fn text(matcher: &Matcher) -> String {
+    let (name, value, is_pattern, negated) = matcher.parts();
+    format!("{name}{}{}", operator(is_pattern, negated), quoted(value))
+}
+
+/// The matcher that was probably meant by a value with `*` as a wildcard.
+pub fn as_pattern(name: &str, value: &str) -> String {
+    write(name, &value.split('*').map(regex::escape).collect::<Vec<_>>().join(".*"), true, false)
+}
+
+/// Splits at spaces and commas that are outside quotes and braces. The whole text may be in braces, as in Prometheus.
+pub fn split(text: &str) -> Vec<&str> {
+    let text = text.trim();
+    let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
     let (mut is_quoted, mut is_escaped, mut in_braces) = (false, false, false);
     let separates = |char: char| {
         is_quoted ^= char == '"' && !is_escaped;
@@ -74,17 +87,11 @@ impl Term {
 impl Search {
     /// Reads `q`, and the parameters `match`, `task`, `topic` and `level` of earlier links.
     pub fn of(query: &Query) -> Search {
-        let typed = query.get("q").trim();
-        let typed = typed.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(typed);
-        let mut texts: Vec<String> = split(typed).into_iter().map(str::to_owned).collect();
+        let mut texts: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
         let given = |name| query.all(name).filter(|text| !text.is_empty());
-        texts.extend(given("match").map(|text| match Matcher::parse(text) {
-            Ok(matcher) => {
-                let (name, value, is_pattern, negated) = matcher.parts();
-                format!("{name}{}{}", alert::labels::operator(is_pattern, negated), quoted(value))
-            }
-            Err(_) => text.to_owned(),
-        }));
+        texts.extend(
+            given("match").map(|one| Matcher::parse(one).as_ref().map_or_else(|_| one.to_owned(), text)),
+        );
         for name in ["task", "topic"] {
             texts.extend(given(name).map(|value| format!("{name}={}", quoted(value))));
         }
@@ -126,8 +133,8 @@ impl Search {
             Term::Label(matcher) => match matcher.parts() {
                 (name, ..) if name == "level" => None,
                 (name, value, false, _) if value.contains('*') => Some(format!(
-                    "{text} looks for a literal *. For a pattern, enter {name}=~{}.",
-                    value.replace('*', ".*")
+                    "{text} looks for a literal *. For a pattern, enter {}.",
+                    as_pattern(&name, value)
                 )),
                 _ => Some(format!("No firing alert has {text}. Check its name and value.")),
             },

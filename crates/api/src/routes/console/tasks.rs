@@ -14,7 +14,7 @@ use console::trial::Tried;
 use engine::TaskView;
 use engine::definition::compile_script;
 use engine::trends::{INTERVAL, Trend as Samples};
-use offline::plots::Compared;
+use offline::plots::thresholds_near;
 use pipeline::graph::Graph;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,6 +43,7 @@ fn trend(samples: Option<&Samples>) -> Trend {
         points: samples.into_iter().flatten().map(|sample| sample.points).collect(),
         errors: samples.into_iter().flatten().map(|sample| sample.errors).collect(),
         interval: INTERVAL.as_secs(),
+        end: engine::clock::wall(),
     }
 }
 
@@ -191,14 +192,14 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
     let names = |nodes: &[usize]| {
         nodes.iter().filter(|&&node| node > 0).map(|&node| running.names[node].to_string()).collect()
     };
-    let near = Compared::near(&running.graph, Some(at)).into_iter();
-    let history = match trial::period(asked.query.get("data")) {
+    let near = thresholds_near(&running.graph, Some(at)).into_iter();
+    let history = match trial::period(asked.query.get("data")).filter(|_| !asked.is_cross_site) {
         Some(past) => Some(history(server, asked, id, name, past).await),
         None => None,
     };
     let may_try = trial::may_try(server, asked).is_ok();
     let shown = console::node::Node {
-        thresholds: near.map(|(_, compared)| (compared.title(), compared.constants)).collect(),
+        thresholds: near.map(|(_, compared)| (compared.title, compared.constants)).collect(),
         query: asked.query.clone(),
         periods: trial::periods().filter(|_| may_try).collect(),
         history,

@@ -5,20 +5,25 @@ use crate::tests::fixture::Fixture;
 use crate::tests::silences::told;
 use console::url::page;
 use serde_json::json;
-use test_support::until;
+use test_support::http::{Response, Server};
+use test_support::{until, until_async};
 
 const SCRIPT: &str = r#"stream|from().groupBy('host')|alert().id('{{ index .Tags "host" }}').topic('disk')
     .crit(lambda: "used_percent" > 90.0).runbook('https://wiki.example/disk')"#;
 
 async fn with_alerts() -> Fixture {
     let server = Fixture::start(0).await;
+    fire(&server).await;
+    server
+}
+
+async fn fire(server: &Fixture) {
     let task =
         json!({"id": "disk_used", "dbrps": [{"db": "d", "rp": "r"}], "script": SCRIPT, "status": "enabled"});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
     let points = "disk,host=web1 used_percent=95.143233\ndisk,host=<b>db1 used_percent=99";
     assert_eq!(server.post("/write?db=d&rp=r", points).await.status, 204);
     server.settle().await;
-    server
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,4 +104,86 @@ async fn an_alert_on_batches_has_a_chart() {
     server.settle().await;
     let shown = server.get(&console::alerts::address("t", "a")).await;
     assert!(shown.text().contains("critical 7") && shown.text().contains("<b>12.5</b>"), "{}", shown.text());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_selection_of_any_size_can_be_silenced() {
+    let server = with_alerts().await;
+    let points: String =
+        (0..300).map(|host| format!("disk,host=web-{host}.eu.example.com used_percent=99\n")).collect();
+    assert_eq!(server.post("/write?db=d&rp=r", &points).await.status, 204);
+    server.settle().await;
+    for (selected, matched) in [(2, 2), (100, 100), (300, 302)] {
+        let key = |host| json!([format!("web-{host}.eu.example.com"), "CRITICAL", ["disk"]]).to_string();
+        let keys: Vec<String> = (0..selected).map(key).collect();
+        let form: Vec<_> =
+            keys.iter().map(|key| ("alert", key.as_str())).chain([("do", "silence")]).collect();
+        let response = send_form(&server, "/console/alerts", &[], &form).await;
+        let shown = server.get(response.header("Location").expect("a redirect")).await;
+        assert!(shown.text().contains(&format!("Silence {matched} alerts")), "{}", shown.text());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_forms_of_earlier_releases_acknowledge_and_resolve() {
+    let server = with_alerts().await;
+    for (path, expected) in [("/console/acknowledge", "Hide 1 handled"), ("/console/resolve", "1 critical")] {
+        assert_eq!(send_form(&server, path, &[], &[("match", "id=web1")]).await.status, 303);
+        assert!(server.get("/console").await.text().contains(expected), "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_is_handled_once_all_of_its_topics_are_silenced() {
+    let server = Fixture::start(0).await;
+    let handler = json!({"id": "copy", "kind": "publish", "options": {"topics": ["ops"]}});
+    assert_eq!(
+        server.post("/kapacitor/v1/alerts/topics/disk/handlers", &handler.to_string()).await.status,
+        200
+    );
+    fire(&server).await;
+    for (topic, is_handled) in [("disk", false), ("ops", true)] {
+        let silence = json!({"matchers": [format!("topic={topic}")], "duration": "1h"});
+        assert!(server.post("/kapacitor/v1/alerts/silences", &silence.to_string()).await.status < 300);
+        assert_eq!(server.get("/console").await.text().contains("Hide 2 handled"), is_handled);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_banner_names_a_receiver_that_rejects_notifications() {
+    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(400)));
+    let handler = json!({"id": "pager", "kind": "post", "options": {"url": receiver.url()}});
+    assert_eq!(
+        server.post("/kapacitor/v1/alerts/topics/disk/handlers", &handler.to_string()).await.status,
+        200
+    );
+    fire(&server).await;
+    until("the deliveries to be dropped", || server.engine.catalog().history().with_losses().count() == 2)
+        .await;
+    assert!(server.get("/console/receivers").await.text().contains("1 failing"));
+    until_async("the banner", async || {
+        server.get("/console/banner").await.text().contains("Failing receivers: pager on disk")
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_names_the_routed_receiver_that_refused_it() {
+    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(404)));
+    let receivers = json!([{"name": "ops", "webhook_configs": [{"url": receiver.url()}]}]);
+    let tree = json!({"config": {"route": {"receiver": "ops", "group_wait": "0s"}, "receivers": receivers}});
+    assert!(
+        server.send("PUT", "/kapacitor/v1/alerts/routes", &[], tree.to_string().as_bytes()).await.status
+            < 300
+    );
+    let handler = r#"{"id": "tree", "kind": "route"}"#;
+    assert_eq!(server.post("/kapacitor/v1/alerts/topics/disk/handlers", handler).await.status, 200);
+    fire(&server).await;
+    until("the loss", || server.engine.catalog().lost(&"disk".into(), "web1").next().is_some()).await;
+    let shown = server.get(&console::alerts::address("disk", "web1")).await;
+    for part in [">ops/webhook0<", "Dropped.", "404"] {
+        assert!(shown.text().contains(part), "{part} in {}", shown.text());
+    }
+    assert!(server.get("/console").await.text().contains("Delivery failed"));
+    assert!(server.get("/console/receivers").await.text().contains("1 failing"));
 }

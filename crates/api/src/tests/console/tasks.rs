@@ -451,3 +451,17 @@ async fn the_editor_knows_what_arrives() {
     let about = window.expect("a node")["about"].as_str().expect("a text");
     assert!(about.starts_with("Collects the points of a period"), "{about}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_trial_names_a_node_that_fails_on_every_point() {
+    let server = Fixture::start(0).await;
+    enable(&server, "t", "stream|from().measurement('m')|log()").await;
+    write(&server, "m v=1.5").await;
+    let script =
+        "stream|from().measurement('m')|eval(lambda: 100 - \"v\").as('w')|alert().crit(lambda: \"w\" > 1)";
+    let form = [("script", script), ("do", "try"), ("data", "last:10")];
+    assert_has(
+        &send_form(&server, "/console/tasks/t", &[], &form).await,
+        &["eval2 fails on all of its input"],
+    );
+}

@@ -8,11 +8,16 @@ use model::{Level, Time, Value};
 use std::sync::Arc;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 
-/// What an alert compares, and the constant thresholds among those that it compares it with.
+/// What an alert compares, and its thresholds.
 #[derive(Clone, Debug)]
 pub struct Thresholds {
     pub value: Arc<Expr>,
-    pub levels: Vec<(Level, f64)>,
+    /// The name of the field, or else the expression.
+    pub title: String,
+    /// Thresholds that are the same for all points.
+    pub constants: Vec<(Level, f64)>,
+    /// Thresholds that come with each point, as from a table.
+    pub fields: Vec<(Level, String)>,
 }
 
 pub(super) struct Watched {
@@ -20,6 +25,7 @@ pub(super) struct Watched {
     value: Arc<Lambda>,
     /// From INFO to CRITICAL. A threshold can be a field, as with `sideload`.
     limits: [Option<Arc<Lambda>>; 3],
+    fields: Vec<(Level, String)>,
 }
 
 /// The comparisons of order in a condition, each as value and threshold. Tests for equality follow them.
@@ -65,23 +71,35 @@ impl Watched {
     /// between levels, or else the first of the highest level.
     pub fn of(conditions: &[Option<Arc<Expr>>; 3]) -> Option<Watched> {
         let by_level = conditions.each_ref().map(|one| one.as_deref().map(comparisons).unwrap_or_default());
-        let limits_of = |value: &Expr| {
+        let thresholds_of = |value: &Expr| {
             let text = tick::format_expr(value);
             by_level.each_ref().map(|all| Some(all.iter().find(|one| tick::format_expr(one.0) == text)?.1))
         };
         let differs = |value: &&Expr| {
-            let limits: Vec<String> = limits_of(value).into_iter().flatten().map(tick::format_expr).collect();
+            let limits: Vec<String> =
+                thresholds_of(value).into_iter().flatten().map(tick::format_expr).collect();
             limits.windows(2).any(|pair| pair[0] != pair[1])
         };
         let values = || by_level.iter().rev().flatten().map(|(value, _)| *value);
         let expr = values().find(differs).or_else(|| values().next())?;
         if let Some(value) = stateless(expr) {
-            let limits = limits_of(expr).map(|limit| stateless(limit?));
-            return Some(Watched { expr: Arc::new(expr.clone()), value, limits });
+            let limits = thresholds_of(expr).map(|threshold| stateless(threshold?));
+            let fields = Level::ALL[1..].iter().zip(thresholds_of(expr)).filter_map(|(level, threshold)| {
+                match &threshold?.kind {
+                    ExprKind::Reference(field) => Some((*level, field.clone())),
+                    _ => None,
+                }
+            });
+            return Some(Watched { expr: Arc::new(expr.clone()), value, limits, fields: fields.collect() });
         }
         // A function such as `sigma` cannot be evaluated a second time, so its input is shown.
         let expr = first_reference(expr)?;
-        Some(Watched { expr: Arc::new(expr.clone()), value: stateless(expr)?, limits: Default::default() })
+        Some(Watched {
+            expr: Arc::new(expr.clone()),
+            value: stateless(expr)?,
+            limits: Default::default(),
+            fields: Vec::new(),
+        })
     }
 
     pub fn title(&self) -> String {
@@ -92,19 +110,20 @@ impl Watched {
     }
 
     pub fn thresholds(&self) -> Thresholds {
-        let constant = |limit: &Option<Arc<Lambda>>| {
-            let limit = limit.as_ref().filter(|limit| limit.references().is_empty())?;
-            number(limit, &Nothing, &lambda::Env::utc(0))
+        let constant = |threshold: &Option<Arc<Lambda>>| {
+            let threshold = threshold.as_ref().filter(|threshold| threshold.references().is_empty())?;
+            number(threshold, &Nothing, &lambda::Env::utc(0))
         };
         let levels = Level::ALL[1..].iter().zip(&self.limits);
-        let levels = levels.filter_map(|(level, limit)| Some((*level, constant(limit)?))).collect();
-        Thresholds { value: self.expr.clone(), levels }
+        let constants =
+            levels.filter_map(|(level, threshold)| Some((*level, constant(threshold)?))).collect();
+        Thresholds { value: self.expr.clone(), title: self.title(), constants, fields: self.fields.clone() }
     }
 
     /// `None` if the point has no number for the value.
     pub fn read(&self, scope: &RowScope<'_>, env: &lambda::Env, time: Time, level: Level) -> Option<Reading> {
         let value = number(&self.value, scope, env)?;
-        let limits = self.limits.each_ref().map(|limit| number(limit.as_ref()?, scope, env));
+        let limits = self.limits.each_ref().map(|threshold| number(threshold.as_ref()?, scope, env));
         Some(Reading { time, value, limits, level })
     }
 }
@@ -145,7 +164,7 @@ mod tests {
                 "left [(Warning, 24.0), (Critical, 4.0)]",
             ),
             (r#""w" > 1"#, r#"abs("v") > 2 * 3"#, r#"abs("v") [(Critical, 6.0)]"#),
-            ("", r#"hour("time") > 8 AND "v" > "limit""#, "v []"),
+            ("", r#"hour("time") > 8 AND "v" > "threshold""#, "v []"),
             ("", r#"sigma("v") > 3"#, "v []"),
             ("", r#""up" == 0"#, "up [(Critical, 0.0)]"),
             ("", r#""state" == 'down'"#, "none"),
@@ -153,7 +172,7 @@ mod tests {
         ] {
             let parse = |text: &str| (!text.is_empty()).then(|| tick::parse_lambda(text).expect(text));
             let found = Watched::of(&[None, parse(warn), parse(crit)]);
-            let found = found.map(|found| format!("{} {:?}", found.title(), found.thresholds().levels));
+            let found = found.map(|found| format!("{} {:?}", found.title(), found.thresholds().constants));
             assert_eq!(found.as_deref().unwrap_or("none"), expected, "{crit}");
         }
     }

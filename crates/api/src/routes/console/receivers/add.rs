@@ -1,7 +1,7 @@
 //! Adds a handler to a topic, or a service to the configuration.
 
 use super::fields::{self, Declared};
-use super::{inventory, services};
+use super::services;
 use crate::path::BASE;
 use crate::reply::Reply;
 use crate::routes::console::form::Sent;
@@ -131,5 +131,5 @@ async fn add_handler(sent: &Sent, kind: &Kind, options: Map<String, Value>) -> R
     alert::check_topic_name(topic).map_err(|error| Reply::bad_request(&error.to_string()))?;
     let body = json!({ "id": id, "kind": kind.name, "match": matching, "options": options });
     sent.ask(Method::POST, &format!("{BASE}/alerts/topics/{topic}/handlers"), body, handlers::create).await?;
-    Ok(inventory::handler_address(topic, id))
+    Ok(console::receivers::handler_address(topic, id))
 }

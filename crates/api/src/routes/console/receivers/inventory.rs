@@ -3,14 +3,13 @@
 use super::services::{self, Service};
 use crate::path::BASE;
 use crate::routes::console::Asked;
+use crate::routes::console::firing::plain;
 use crate::state::Server;
 use alert::{Handler, HandlerSpec, RECEIVER_PREFIX, Role, Topic};
 use catalog::{Catalog, Task};
-use console::receivers::{Queue, Receiver, Section, Source};
-use console::url::page;
+use console::receivers::{Queue, Receiver, Section, Source, handler_address};
 use http::Method;
 use model::Name;
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The settings of an integration that say where it sends. No others are shown, so that no secret can be.
@@ -61,12 +60,12 @@ pub fn all(server: &Server) -> Vec<Entry> {
 }
 
 fn handlers(catalog: &Catalog) -> Vec<Entry> {
+    let failing = catalog.failing_handlers(engine::clock::wall());
     let queues = catalog.lanes().map(|(topic, id, lane)| {
-        let head = catalog.queue_head(lane);
         let queue = Queue {
             length: lane.pending.len(),
-            since: head.map(|(since, _)| since),
-            error: head.map_or_else(String::new, |(_, error)| error.to_owned()),
+            since: catalog.queue_head(lane).map(|(since, _)| since),
+            error: failing.get(&(topic, id)).copied().unwrap_or_default().to_owned(),
             dropped: lane.dropped.values().sum(),
         };
         ((topic.clone(), id.clone()), queue)
@@ -103,14 +102,6 @@ fn handlers(catalog: &Catalog) -> Vec<Entry> {
         entries.push(Entry { target, queue });
     }
     entries
-}
-
-pub fn handler_address(topic: &str, id: &str) -> String {
-    page(&["receivers", "handler"], &[("topic", topic), ("id", id)])
-}
-
-fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 impl Entry {

@@ -76,6 +76,14 @@ pub async fn add(sent: &Sent, kind: &Kind, mut settings: Map<String, Value>) -> 
     if template(kind).iter().any(|(field, _)| field.key == ENABLED) {
         settings.insert(ENABLED.to_owned(), true.into());
     }
+    // Of several elements one must be the default, and it stays the one that handlers use now.
+    let is_implied = |service: &Service| {
+        service.kind.table == kind.table && service.is_default && service.options.contains(&"default")
+    };
+    if let Some(first) = enabled(&config).into_iter().find(is_implied) {
+        let change = json!({ "set": { "default": true } });
+        sent.ask(Method::POST, &format!("{}/{}", path(kind), first.name), change, api::change).await?;
+    }
     let exists = config.shown().get(kind.table).is_some_and(|all| all.iter().any(|one| one.name == name));
     let (path, change) = match key {
         Some(key) if !exists => {

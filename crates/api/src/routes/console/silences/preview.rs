@@ -1,16 +1,16 @@
 //! What the matchers in a silence form match, and whether the user has seen that.
 
+use crate::routes::console::firing::{Firing, Found, distinct};
+use crate::routes::console::search::{RULE_LABELS, as_pattern, text};
 use crate::state::Server;
 use alert::labels::{self, Matcher};
-use alert::{Labels, Silence, SilenceSpec};
+use alert::{Silence, SilenceSpec};
 use catalog::{Catalog, Task};
 use console::silences::{Matched, Matches, Preview};
-use hashbrown::HashTable;
-use hashbrown::hash_table::Entry;
-use model::{EventState, Name, TagSet, Time};
+use model::{TagSet, Time};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Alerts that the preview lists.
 const LISTED_MAX: usize = 25;
@@ -25,12 +25,9 @@ pub fn matchers(lines: &str) -> Vec<&str> {
 
 /// The text of a form with these matchers. A value with a line break is quoted, so that it stays one matcher.
 pub fn lines<'t>(matchers: impl Iterator<Item = &'t str>) -> String {
-    let line = |text: &str| match text.contains('\n').then(|| Matcher::parse(text)) {
-        Some(Ok(matcher)) => {
-            let (name, value, is_pattern, negated) = matcher.parts();
-            format!("{name}{}{}", labels::operator(is_pattern, negated), labels::quoted(value))
-        }
-        _ => text.to_owned(),
+    let line = |given: &str| match given.contains('\n').then(|| Matcher::parse(given)) {
+        Some(Ok(matcher)) => text(&matcher),
+        _ => given.to_owned(),
     };
     matchers.map(line).collect::<Vec<_>>().join("\n")
 }
@@ -55,7 +52,7 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
     let matches: Result<Matches, String> = permit.run(|| {
         let silence = Silence::new(spec).map_err(|error| error.to_string())?;
         let catalog = server.engine.catalog_in_turn();
-        let (count, first) = matching(&catalog, &silence);
+        let (count, first) = matching(&Firing::new(server, &catalog), &silence);
         let warnings = silence.matchers().iter().filter_map(|one| warning(server, &catalog, one, count));
         Ok(Matches { count, first, warnings: warnings.collect() })
     });
@@ -64,37 +61,17 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
 }
 
 /// The number of firing alerts that a silence matches, and the most severe ones. An alert in several topics counts once.
-fn matching(catalog: &Catalog, silence: &Silence) -> (usize, Vec<Matched>) {
-    let (no_tags, mut known) = (TagSet::empty(), HashTable::<(u64, &EventState)>::new());
-    let mut found: Vec<(&Name, &EventState)> = Vec::new();
-    for (name, topic) in catalog.topics() {
-        for (state, tags) in topic.firing() {
-            let labels =
-                Labels { topic: name, id: &state.id, level: state.level, tags: tags.unwrap_or(&no_tags) };
-            if !silence.matches(&labels) {
-                continue;
-            }
-            let hash = xxh3_64_with_seed(state.id.as_bytes(), state.time as u64);
-            let is_same = |(known, other): &(u64, &EventState)| {
-                *known == hash
-                    && (other.level, &other.id, &other.message) == (state.level, &state.id, &state.message)
-            };
-            if let Entry::Vacant(place) = known.entry(hash, is_same, |(hash, _)| *hash) {
-                place.insert((hash, state));
-                found.push((name, state));
-            }
-        }
-    }
-    let count = found.len();
+fn matching(firing: &Firing<'_>, silence: &Silence) -> (usize, Vec<Matched>) {
+    let mut found: Vec<_> =
+        distinct(firing.all().filter(|one| silence.matches(&one.subject().labels))).collect();
     // Stable and nearly sorted already, so it takes about one pass.
-    found.sort_by_key(|(_, state)| Reverse(state.level));
-    let first = found.into_iter().take(LISTED_MAX);
-    let first = first.map(|(topic, state)| Matched {
+    found.sort_by_key(|one| Reverse(one.state.level));
+    let first = found.iter().take(LISTED_MAX).map(|Found { topic, state, .. }| Matched {
         topic: topic.to_string(),
         id: state.id.clone(),
         level: state.level,
     });
-    (count, first.collect())
+    (found.len(), first.collect())
 }
 
 /// Whether a firing alert, or one in the history, has the label that a matcher names.
@@ -125,19 +102,20 @@ fn warning(server: &Server, catalog: &Catalog, matcher: &Matcher, count: usize) 
     if count > 0 && !matcher.matches_empty() {
         return None;
     }
-    if !is_known_label(catalog, &name) {
-        let of_task = (name == "task" && !negated).then(|| topics_of_task(server, value)).flatten();
-        let advice =
-            of_task.map(|matcher| format!(" To silence this task, use {matcher}")).unwrap_or_default();
-        return Some(format!("No alert has the label {}.{advice}", tick::quote(&name)));
+    let is_known = is_known_label(catalog, &name);
+    let names_task = RULE_LABELS.contains(&&*name) && !negated && (count == 0 || !is_known);
+    if let Some(topics) = names_task.then(|| topics_of_task(server, value)).flatten() {
+        return Some(format!("No alert has the label {name}={value}. To silence this task, use {topics}"));
+    }
+    if !is_known {
+        return Some(format!("No alert has the label {}.", tick::quote(&name)));
     }
     if count > 0 || is_pattern || negated {
         None
-    } else if value.contains(',') && value.contains('=') {
+    } else if value.contains([',', ' ']) && value.contains('=') {
         Some(format!("{} is read as one value. Put each matcher on its own line.", tick::quote(value)))
     } else if value.contains('*') {
-        let pattern = value.split('*').map(regex::escape).collect::<Vec<_>>().join(".*");
-        Some(format!("* is not a wildcard. Use {}", labels::write(&name, &pattern, true, false)))
+        Some(format!("* is not a wildcard. Use {}", as_pattern(&name, value)))
     } else {
         None
     }

@@ -134,3 +134,14 @@ async fn a_receiver_of_the_routing_tree_is_tested() {
     assert!(!list.text().contains(SECRET) && !tested.text().contains(SECRET));
     shows(&Form::new(&address, &[("do", "delete")]).submit(&server).await, &["Not deleted: "]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_workspace_is_added() {
+    let server = Fixture::start(0).await;
+    for workspace in ["", "second"] {
+        let form = Form::open(&server, "/console/receivers/new-service?kind=slack").await;
+        let settings = [("option-url", "http://127.0.0.1:1/"), ("option-workspace", workspace)];
+        shows(&form.with(&settings).save(&server).await, &["Added."]);
+    }
+    shows(&server.get("/console/receivers").await, &["2 receivers", "slack second"]);
+}
