@@ -120,7 +120,7 @@ async fn a_selection_of_any_size_can_be_silenced() {
             keys.iter().map(|key| ("alert", key.as_str())).chain([("do", "silence")]).collect();
         let response = send_form(&server, "/console/alerts", &[], &form).await;
         let shown = server.get(response.header("Location").expect("a redirect")).await;
-        assert!(shown.text().contains(&format!("Silence {matched} alerts")), "{}", shown.text());
+        assert!(shown.text().contains(&format!("matches {matched} alerts.")), "{}", shown.text());
     }
 }
 
