@@ -171,7 +171,7 @@ async fn the_banner_names_a_receiver_that_rejects_notifications() {
 async fn an_alert_names_the_routed_receiver_that_refused_it() {
     let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(404)));
     let receivers = json!([{"name": "ops", "webhook_configs": [{"url": receiver.url()}]}]);
-    let tree = json!({"config": {"route": {"receiver": "ops", "group_wait": "0s"}, "receivers": receivers}});
+    let tree = json!({"config": {"route": {"receiver": "ops", "group_by": ["host"], "group_wait": "0s"}, "receivers": receivers}});
     assert!(
         server.send("PUT", "/kapacitor/v1/alerts/routes", &[], tree.to_string().as_bytes()).await.status
             < 300
