@@ -209,10 +209,10 @@ class Upgrade:
             lambda: all(server.storage_format() == version for server in self.servers),
         )
         for server in self.upgraded:
-            # A member of version 2 could not decode this permission.
-            user = {"name": server.name, "password": "secret", "type": "normal", "permissions": ["on_call"]}
-            if version < 3 and server.request("POST", "/kapacitor/v1/users", user).status != 503:
-                raise Failure(f"{server.name} did not refuse a permission of version 3")
+            # A member of version 2 could not decode the time zone.
+            silence = {"matchers": ["host=none"], "duration": "1h", "every": "1d", "time-zone": "Europe/Berlin"}
+            if version < 3 and server.request("POST", "/kapacitor/v1/alerts/silences", silence).status != 503:
+                raise Failure(f"{server.name} did not refuse a silence that needs version 3")
 
     def require_no_rollback(self, server: Server) -> None:
         print(f"Checking that the old build refuses the directory of {server.name}", flush=True)
