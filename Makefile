@@ -1,6 +1,7 @@
 # make run           start the demo: a server, a task, this machine's CPU and memory, alerts
 # make test          the test suite; TESTS="engine/ wipe" selects tests by name
 # make test-all      also all cluster scenarios and the Docker, Kubernetes and AWS tests
+# make stress        repeat the tests that use sockets, threads or clocks beside a CPU load: ROUNDS=20 TESTS=api/
 # make upgrade-test  a rolling upgrade from the last release, under load
 # make soak          seeded faults on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak,
 #                    then `make simulate`
@@ -24,7 +25,7 @@ TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"targ
 # Cargo hides the output of build scripts, so RocksDB's build reports its progress to this file.
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
-.PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all upgrade-test \
+.PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all stress upgrade-test \
 	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
 	load-routes load-idle fmt lint deny fresh proto check
 
@@ -44,6 +45,9 @@ test: prerequisites-test
 
 test-all: prerequisites-test-all
 	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --all $(TESTS)
+
+stress: prerequisites-test
+	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --stress $(or $(ROUNDS),3) $(ARGS) $(TESTS)
 
 # Builds the binaries with the same features as `make test`, so that the two share their dependencies.
 upgrade-test: prerequisites-test

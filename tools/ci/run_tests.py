@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from testrun import discover, execute, report, schedule, suite
+from testrun import discover, execute, report, schedule, stress, suite
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -26,6 +26,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--jobs", type=positive, default=min(cores + 1, 8), help="programs at a time (default: %(default)s)")
     add("--threads", type=positive, default=4, help="tests at a time in each Rust program (default: %(default)s)")
     add("--time-limit", type=positive, default=2400, metavar="SECONDS", help="for each program (default: 2400)")
+    add("--stress", type=positive, metavar="ROUNDS", help="repeat the tests that depend on timing beside a CPU load")
+    add("--load", type=positive, default=cores, help="busy processes for --stress (default: %(default)s)")
     build = parser.add_mutually_exclusive_group()
     build.add_argument("--build-only", action="store_true", help="build the tests and exit")
     build.add_argument("--no-build", action="store_true", help="run what this script built last time")
@@ -58,6 +60,8 @@ def main() -> int:
     began = time.monotonic()
     programs = discover.programs(workspace, artifacts)
     suite.check_names(programs)
+    if options.stress:
+        programs = [program for program in programs if stress.depends_on_timing(program)]
     jobs = suite.select(programs, options.filters, options.all)
     if not jobs:
         sys.exit(f"No test matches: {' '.join(options.filters)}")
@@ -68,6 +72,9 @@ def main() -> int:
 
     durations = schedule.Durations(logs / ("durations-all.json" if options.all else "durations.json"))
     limits = execute.Limits(options.jobs, options.threads, options.time_limit)
+    if options.stress:
+        with stress.cpu_load(options.load):
+            return 0 if stress.repeat(durations.longest_first(jobs), options.stress, limits, logs / "stress") else 1
     results = []
     for result in execute.run(durations.longest_first(jobs), limits, logs):
         results.append(result)

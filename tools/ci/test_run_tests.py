@@ -1,13 +1,15 @@
 """The test runner must never report a test as passed that failed, was skipped or did not run."""
 
+import io
 import sys
 import tempfile
 import textwrap
 import time
 import unittest
+from contextlib import redirect_stdout
 from pathlib import Path
 
-from testrun import discover, execute, report, schedule, suite
+from testrun import discover, execute, report, schedule, stress, suite
 from testrun.model import Job, Program
 
 
@@ -118,6 +120,34 @@ class Runner(unittest.TestCase):
         jobs = [self.shell("", name=name, exclusive=name == "docker") for name in ("docker", "short", "long")]
         ordered = schedule.Durations(path).longest_first(jobs)
         self.assertEqual([job.program.name for job in ordered], ["long", "short", "docker"])
+
+    def repeat(self, job):
+        with redirect_stdout(io.StringIO()) as output:
+            passed = stress.repeat([job], 3, execute.Limits(1, 1, 120), self.directory / "stress")
+        return passed, output.getvalue()
+
+    def test_stress_counts_a_failure_that_later_rounds_do_not_repeat(self):
+        script = """echo 'test a ... ok'; echo 'test c ... ignored'
+                    if [ -e ran ]; then echo 'test b ... ok'; else touch ran; echo 'test b ... FAILED'; fi"""
+        passed, output = self.repeat(self.shell(script, "abc"))
+        self.assertFalse(passed)
+        self.assertIn("FAILED 1 of 3 runs: fake::b\n2 tests ran 3 times\n6 runs, 1 failed", output)
+        logs = self.directory / "stress"
+        self.assertEqual((logs / "counts.tsv").read_text().splitlines()[1:], ["3\t0\tfake::a", "3\t1\tfake::b"])
+        self.assertIn("FAILED", (logs / "round-1/fake.stdout").read_text())
+        self.assertTrue(self.repeat(self.shell(script, "abc"))[0])
+        self.assertFalse(self.repeat(self.shell(script, "c"))[0], "no test ran")
+
+    def test_the_cpu_load_ends_with_the_run(self):
+        with stress.cpu_load(2) as processes:
+            self.assertEqual([process.poll() for process in processes], [None, None])
+        self.assertEqual([process.returncode for process in processes], [0, 0])
+
+    def test_stress_selects_packages_that_depend_on_timing(self):
+        (self.directory / "tests").mkdir()
+        for code, expected in [("1 + 1", False), ("Instant::now()", True), ("#[tokio::test]", True)]:
+            (self.directory / "tests/main.rs").write_text(code)
+            self.assertEqual(stress.depends_on_timing(Program("a/lib", [], self.directory)), expected, code)
 
     def test_doctests_are_found(self):
         self.assertTrue(discover.has_doctest("//! ```text\n//! ```\n    /// ```\n    /// f();\n    /// ```\n"))
