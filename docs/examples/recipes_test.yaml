@@ -1,8 +1,8 @@
 script: ../manual/recipes.md#hello.tick
 
 tests:
-  - name: every point notifies Teams
+  - name: the first point notifies Teams
     input: hello,host=db1 value=1 10s
     expect:
       deliveries:
-        - {to: post, message: Hello from db1, options: {endpoint: teams}}
+        - {to: teams, message: Hello from db1}
