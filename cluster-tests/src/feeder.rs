@@ -173,11 +173,11 @@ impl Shared {
 
 /// Members that failed lately, and the time until which others are asked first, as a load balancer does.
 #[derive(Debug, Default)]
-struct Shunned(BTreeMap<SocketAddr, Instant>);
+pub(crate) struct Shunned(BTreeMap<SocketAddr, Instant>);
 
 impl Shunned {
     /// The next target in turn that is not shunned; when all are, the one whose turn it is.
-    fn choose(&self, targets: &[SocketAddr], turn: u64) -> Option<SocketAddr> {
+    pub(crate) fn choose(&self, targets: &[SocketAddr], turn: u64) -> Option<SocketAddr> {
         let now = Instant::now();
         let first = turn as usize % targets.len().max(1);
         let (before, after) = targets.split_at_checked(first)?;
@@ -186,12 +186,12 @@ impl Shunned {
         good.or(after.first()).copied()
     }
 
-    fn shun(&mut self, target: SocketAddr, time: Duration) {
+    pub(crate) fn shun(&mut self, target: SocketAddr, time: Duration) {
         self.0.insert(target, Instant::now() + time);
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

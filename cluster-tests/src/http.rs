@@ -1,5 +1,6 @@
 //! Just enough HTTP to talk to members: every wait has a limit, and a write says how far it got.
 
+use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -69,6 +70,31 @@ pub fn write(to: SocketAddr, path: &str, key: &str, body: &str, limits: WriteLim
     }
 }
 
+/// Writes as Telegraf does: on persistent connections, without a key, and without waiting for `100 Continue`.
+#[derive(Default)]
+pub struct Agent {
+    connections: BTreeMap<SocketAddr, TcpStream>,
+}
+
+impl Agent {
+    pub fn write(&mut self, to: SocketAddr, path: &str, body: &str, limit: Duration) -> Written {
+        let mut stream = match self.connections.remove(&to).map_or_else(|| open(to, limit), Ok) {
+            Ok(stream) => stream,
+            Err(error) => return Written::Untaken(error.to_string()),
+        };
+        let request =
+            format!("POST {path} HTTP/1.1\r\nHost: {to}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        match stream.write_all(request.as_bytes()).and_then(|()| read_headers(&mut stream)) {
+            Ok(headers) if headers.starts_with("HTTP/1.1 204") => {
+                self.connections.insert(to, stream);
+                Written::Acknowledged
+            }
+            Ok(headers) => Written::Doubtful(headers),
+            Err(error) => Written::Doubtful(error.to_string()),
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub struct WriteLimits {
     /// For `100 Continue`.
@@ -89,20 +115,23 @@ fn announce(
         "POST {path} HTTP/1.1\r\nHost: {to}\r\nConnection: close\r\nIdempotency-Key: {key}\r\nExpect: 100-continue\r\nContent-Length: {length}\r\n\r\n"
     );
     stream.write_all(head.as_bytes()).map_err(|error| error.to_string())?;
-    let mut line = Vec::new();
-    let mut byte = [0];
-    while !line.ends_with(b"\r\n\r\n") && line.len() < 4096 {
-        match stream.read(&mut byte) {
-            Ok(0) => return Err("the connection ended before the body was wanted".to_owned()),
-            Ok(_) => line.push(byte[0]),
-            Err(error) => return Err(error.to_string()),
-        }
-    }
-    let line = String::from_utf8_lossy(&line);
+    let line = read_headers(&mut stream).map_err(|error| error.to_string())?;
     match line.starts_with("HTTP/1.1 100") {
         true => Ok(stream),
         false => Err(format!("refused: {}", line.lines().next().unwrap_or_default())),
     }
+}
+
+/// Reads a response up to its body.
+fn read_headers(stream: &mut TcpStream) -> std::io::Result<String> {
+    let (mut headers, mut byte) = (Vec::new(), [0]);
+    while !headers.ends_with(b"\r\n\r\n") && headers.len() < 4096 {
+        if stream.read(&mut byte)? == 0 {
+            return Err(std::io::Error::other("the connection ended before the response"));
+        }
+        headers.push(byte[0]);
+    }
+    Ok(String::from_utf8_lossy(&headers).into_owned())
 }
 
 fn open(to: SocketAddr, limit: Duration) -> std::io::Result<TcpStream> {

@@ -33,6 +33,7 @@ pub mod sockets;
 pub mod sums;
 pub mod tasks;
 pub mod timeline;
+pub mod unkeyed;
 pub mod wait;
 
 pub use failure::{Failure, Outcome};

@@ -13,6 +13,7 @@ use crate::points::{DATABASE, HOSTS};
 use crate::receiver::Receiver;
 use crate::tasks::BULK;
 use crate::timeline::Timeline;
+use crate::unkeyed;
 use crate::wait;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -68,7 +69,8 @@ impl Stage {
 pub struct Run {
     pub cluster: Cluster,
     pub receiver: Receiver,
-    pub feeder: Feeder,
+    feeder: Feeder,
+    unkeyed: unkeyed::Writers,
     stage: Stage,
     marks: Vec<(Instant, String, Option<Duration>)>,
 }
@@ -88,15 +90,22 @@ impl Run {
         // Every member must know the tasks before it may be written to: Kapacitor takes points that no
         // task wants.
         catalogs::equal(&cluster)?;
+        let unkeyed = unkeyed::Writers::start(&cluster)?;
         let feeder = Feeder::start(cluster.targets());
-        let mut run = Run { cluster, receiver, feeder, stage: stage.clone(), marks: Vec::new() };
+        let mut run = Run { cluster, receiver, feeder, unkeyed, stage: stage.clone(), marks: Vec::new() };
         run.goes_on(100)?;
-        run.step("three tasks run, writes are acknowledged");
+        run.step("the tasks run, writes with and without keys are acknowledged");
         Ok(run)
     }
 
     pub fn step(&self, what: &str) {
         self.stage.timeline.step(what);
+    }
+
+    /// Directs all writers to these members.
+    pub fn aim(&self, targets: Vec<SocketAddr>) {
+        self.unkeyed.aim(targets.clone());
+        self.feeder.aim(targets);
     }
 
     /// Waits until so many more writes are acknowledged, while no member ends by itself.
@@ -168,14 +177,20 @@ impl Run {
         })
     }
 
+    /// Checks only the points without keys, for scenarios that check their own events.
+    pub fn verify_unkeyed(self) -> Outcome {
+        self.unkeyed.finish()?.verify(&self.cluster, &self.stage.timeline)
+    }
+
     /// Stops writing, and checks all events and counts. Members that do not run are not asked.
     pub fn verify(mut self) -> Outcome {
         self.cluster.check()?;
         self.cluster.whole()?;
         self.step("the members are a whole cluster");
         let ended = Instant::now();
-        let Run { cluster, receiver, feeder, stage, marks } = self;
+        let Run { cluster, receiver, feeder, unkeyed, stage, marks } = self;
         let journal = feeder.finish()?;
+        let ledger = unkeyed.finish()?;
         let bodies = journal.acknowledged.len() as u64;
         stage.timeline.step(&format!(
             "writing ends: {} points acknowledged, {} writes in doubt, {} attempts that nobody took",
@@ -200,6 +215,7 @@ impl Run {
         tell(&stage.timeline, &figures, &verdict);
         counted?;
         conclude(&verdict, &figures)?;
+        ledger.verify(&cluster, &stage.timeline)?;
         catalogs::equal(&cluster)?;
         stage.timeline.step("all members' catalogs are equal");
         Ok(())

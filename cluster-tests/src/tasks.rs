@@ -289,6 +289,20 @@ pulse
 "#,
 };
 
+/// Counts the points that are written without an idempotency key.
+pub const UNKEYED: Task = Task {
+    id: "unkeyed",
+    script: r#"
+stream
+    |from()
+        .measurement('unkeyed')
+        .groupBy('host')
+    |eval(lambda: count())
+        .as('n')
+    |httpOut('counts')
+"#,
+};
+
 /// Points that only some members get.
 pub const SIDE: Task = Task {
     id: "side",

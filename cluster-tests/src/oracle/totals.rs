@@ -12,8 +12,13 @@ pub struct Totals(pub BTreeMap<(String, String), u64>);
 impl Totals {
     /// Asks a member. It must know all groups, whichever member counts them.
     pub fn ask(member: &Member) -> Result<Totals, String> {
+        Totals::of_endpoints(member, &TOTALS)
+    }
+
+    /// The same for the given tasks and their endpoints.
+    pub fn of_endpoints(member: &Member, endpoints: &[(&str, &str)]) -> Result<Totals, String> {
         let mut totals = Totals::default();
-        for (task, endpoint) in TOTALS {
+        for &(task, endpoint) in endpoints {
             let shown = member.json(&format!("/kapacitor/v1/tasks/{task}/{endpoint}"))?;
             for row in shown["series"].as_array().into_iter().flatten() {
                 let (group, count) = read(row).ok_or_else(|| format!("{task}/{endpoint} shows {row}"))?;

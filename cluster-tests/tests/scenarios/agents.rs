@@ -45,7 +45,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
         )));
     }
     run.step(&format!("{count} points came back, each once"));
-    Ok(())
+    run.verify_unkeyed()
 }
 
 /// Writes further points. Returns the number of all.

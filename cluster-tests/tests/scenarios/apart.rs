@@ -130,7 +130,7 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     oracle::define_one(&run.cluster, &SIDE.request(&run.receiver.url()))?;
     catalogs::equal(&run.cluster)?;
     let members = run.cluster.targets();
-    run.feeder.aim(vec![members[0]]);
+    run.aim(vec![members[0]]);
     let side = Side { to: members[1], points: 0 };
     let mut side = side.level(&run, 1)?;
     let (one, two) = (run.cluster.member(0)?.ip(), run.cluster.member(1)?.ip());
@@ -157,7 +157,7 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
         let answer = member.request("GET", "/kapacitor/v1/tasks/side/counts", "")?.body;
         if answer.replace(['\n', ' '], "").contains(&count) { Ok(()) } else { Err(answer) }
     })?;
-    run.feeder.aim(members);
+    run.aim(members);
     run.receiver.forget(SIDE.id);
     run.verify()
 }

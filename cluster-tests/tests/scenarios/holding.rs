@@ -62,7 +62,7 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
         }
     })?;
     run.step(&format!("ten events came one by one, and put together in {summaries}"));
-    Ok(())
+    run.verify_unkeyed()
 }
 
 pub fn handle(run: &Run, topic: &str, handler: &Value) -> Outcome {

@@ -43,7 +43,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
         return Err(Failure::broken(format!("{wanted} points were written, {count} went round")));
     }
     run.step(&format!("{count} points went round, each once"));
-    Ok(())
+    run.verify_unkeyed()
 }
 
 /// Writes with numbers from `first` on.

@@ -19,7 +19,7 @@ pub const HOSTS: [&str; 4] = ["h0", SILENCED, ACKNOWLEDGED, "h3"];
 pub fn across_kills(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     // Ends the writes of all scenarios. Here other points count.
-    run.feeder.aim(Vec::new());
+    run.aim(Vec::new());
     let url = run.receiver.url();
     oracle::define_one(&run.cluster, &LOAD.request(&url))?;
     for topic in ["load", "groups", "boss"] {

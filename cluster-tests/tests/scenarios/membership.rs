@@ -82,7 +82,7 @@ pub fn grow_and_shrink(stage: &Stage) -> Outcome {
                 _ => Err(roles.list()),
             }
         })?;
-        run.feeder.aim(run.cluster.targets());
+        run.aim(run.cluster.targets());
         run.goes_on(100)?;
     }
     run.cluster.whole()?;
@@ -90,7 +90,7 @@ pub fn grow_and_shrink(stage: &Stage) -> Outcome {
     for who in [run.cluster.control_leader()?, 3] {
         let name = run.cluster.member(who)?.name();
         let left = run.cluster.targets().into_iter().filter(|target| target.ip().to_string() != name);
-        run.feeder.aim(left.collect());
+        run.aim(left.collect());
         run.act(&format!("{name} is removed"), None, |cluster| {
             remove(cluster, who)?;
             // A removed member ends by itself, with any exit status.

@@ -84,10 +84,10 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     let (one, two) = (run.cluster.member(one)?.ip(), run.cluster.member(two)?.ip());
     run.act(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
     for target in run.cluster.targets() {
-        run.feeder.aim(vec![target]);
+        run.aim(vec![target]);
         run.goes_on(60)?;
     }
-    run.feeder.aim(run.cluster.targets());
+    run.aim(run.cluster.targets());
     wait::until("every member to be healthy, and to name the link", MISSED, || {
         run.cluster.running_members().try_for_each(|member| {
             let (health, status) = (member.json("/health")?, member.json("/kapacitor/v1/cluster")?);

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 pub fn across_a_kill(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     // Ends the writes of all scenarios. Here other points count.
-    run.feeder.aim(Vec::new());
+    run.aim(Vec::new());
     let url = run.receiver.url();
     oracle::define_one(&run.cluster, &LOAD.request(&url))?;
     change(&run, "httppost", &json!({"add": {"endpoint": "pager", "url": format!("{url}/first")}}))?;

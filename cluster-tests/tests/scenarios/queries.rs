@@ -46,7 +46,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
         )));
     }
     run.step(&format!("{} runs, each once", seconds.len()));
-    Ok(())
+    run.verify_unkeyed()
 }
 
 fn more_runs(run: &Run) -> Outcome {

@@ -4,7 +4,7 @@ use cluster_tests::cluster::Cluster;
 use cluster_tests::failure::Trying;
 use cluster_tests::member::Member;
 use cluster_tests::run::Stage;
-use cluster_tests::{Failure, Outcome, wait};
+use cluster_tests::{Failure, Outcome, unkeyed, wait};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -30,6 +30,7 @@ pub fn lost_by_follower(stage: &Stage) -> Outcome {
 /// A member loses both others, which are killed, and gets them back.
 fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome {
     let mut cluster = Cluster::start(stage.plan(3))?;
+    let writers = unkeyed::Writers::start(&cluster)?;
     let who = choose(&cluster)?;
     let others: Vec<usize> = cluster.running().into_iter().filter(|index| *index != who).collect();
     let names = others.iter().map(|index| Ok(cluster.member(*index)?.name())).collect::<Outcome<Vec<_>>>()?;
@@ -86,7 +87,7 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
         Ok(())
     })?;
     stage.timeline.step("everybody is back, and shown as there since then");
-    Ok(())
+    writers.finish()?.verify(&cluster, &stage.timeline)
 }
 
 /// Counts each line of a member's log, without its time.

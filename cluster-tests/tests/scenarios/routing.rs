@@ -45,7 +45,8 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     run.cluster.whole()?;
     // One host, because the recoveries of several shards could fall into two notifications.
     write(&run, "queue", &HOSTS[..1], 99)?;
-    until_notified(&run, &[("firing", HOSTS.len()), ("firing", HOSTS.len() - 1)])
+    until_notified(&run, &[("firing", HOSTS.len()), ("firing", HOSTS.len() - 1)])?;
+    run.verify_unkeyed()
 }
 
 /// Waits until a list below `/alerts` has an entry for each host.

@@ -42,7 +42,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
         )));
     }
     run.step(&format!("two events came, {} and {}", levels[0], levels[1]));
-    Ok(())
+    run.verify_unkeyed()
 }
 
 fn level(event: &str) -> Option<&'static str> {
