@@ -23,7 +23,7 @@ const OWNED: [(&str, &str); 9] = [
 ];
 
 /// Crates whose answers depend on nothing but what they are given.
-const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert routing timeline catalog ide console";
+const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert routing timeline catalog frozen ide console";
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
 /// time zone of the system.

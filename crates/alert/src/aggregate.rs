@@ -1,11 +1,13 @@
 //! The events that an `aggregate` handler makes of those that came in an interval.
 
+use crate::decide::refusal;
 use crate::role::Aggregate;
 use crate::summary::Summary;
 use crate::{Delivery, Matching, Topics};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The shard in the identity of events that no shard made.
 pub const NO_SHARD: u32 = u32::MAX;
@@ -19,14 +21,14 @@ pub fn via(topic: &str, handler: &str) -> Name {
 }
 
 /// Makes events of the deliveries to an `aggregate` handler of a topic: one, or one for each group of tags. `index` must
-/// be different for each call.
-pub fn aggregate(
+/// be different for each call. `firing` are the topic's alerts that may belong to the groups, with their tags.
+pub fn aggregate<'a>(
     handler: &Aggregate,
     index: u64,
-    waiting: &[Delivery],
-    topics: &Topics,
+    waiting: &'a [Delivery],
+    firing: impl Iterator<Item = (&'a Arc<EventState>, Option<&'a TagSet>)>,
+    topics: &'a Topics,
     now: Time,
-    is_v2: bool,
 ) -> Vec<Event> {
     let Some(first) = waiting.first() else { return Vec::new() };
     if !handler.follows_alerts() {
@@ -42,7 +44,7 @@ pub fn aggregate(
         group.alerts.insert(&state.id, latest);
         group.deliveries.push(delivery);
     }
-    add_lasting(topics, handler, first, &mut groups, now, is_v2);
+    add_lasting(topics, handler, first, firing, &mut groups, now);
     let groups = groups.into_iter().zip(0..).map(|((tags, group), sequence)| {
         let mut states: Vec<EventState> = group
             .alerts
@@ -80,20 +82,16 @@ fn add_lasting<'a>(
     topics: &'a Topics,
     role: &Aggregate,
     first: &Delivery,
+    firing: impl Iterator<Item = (&'a Arc<EventState>, Option<&'a TagSet>)>,
     groups: &mut BTreeMap<TagSet, Group<'a>>,
     now: Time,
-    is_v2: bool,
 ) {
-    let refusal = if is_v2 { crate::v2::refusal } else { crate::decide::refusal };
     let Some(topic) = topics.get(&first.topic) else { return };
     let Some(handler) = topic.handler(&first.handler.id) else { return };
-    let is_unknown = |id: &str| {
-        let suppressed = topics.v2.suppressed.get(&first.topic, &id.into()).filter(|one| one.event.is_some());
-        known_level(topics, first, id).or(suppressed.map(|one| one.known_level)) == Some(Level::Ok)
-    };
+    let is_unknown = |id: &str| known_level(topics, first, id) == Some(Level::Ok);
     let none = TagSet::empty();
-    for state in topic.events(Level::Info) {
-        let tags = topic.tags(&state.id).unwrap_or(&none);
+    for (state, tags) in firing {
+        let tags = tags.unwrap_or(&none);
         let Some(group) = groups.get_mut(&tags.project(&role.by)) else { continue };
         // The topic does not remember the task and the measurement, so they are taken from another alert of the group.
         let matches = |other: &&Delivery| {

@@ -216,7 +216,7 @@ pub(crate) fn published(targets: &[Name], reached: &mut Vec<Name>) -> Verdict {
 
 /// Gives an event id one level in the two topics of an alert, after the alert has continued from a level that they
 /// remembered. The anonymous topic decides. If it does not know the id, it takes the state from the named one.
-pub(crate) fn repair(topics: &mut Topics, event: &Event) -> Option<Corrected> {
+fn repair(topics: &mut Topics, event: &Event) -> Option<Corrected> {
     let [anonymous, named] = &event.topics[..] else { return None };
     let id = &event.state.id;
     let state = |name: &Name| topics.get(name).and_then(|topic| topic.event(id)).cloned();

@@ -23,7 +23,6 @@ mod summary;
 pub mod topic;
 pub mod topics;
 mod unsettled;
-pub mod v2;
 
 pub use ack::Ack;
 pub use aggregate::{NO_SHARD, aggregate};

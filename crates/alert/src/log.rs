@@ -25,6 +25,11 @@ pub struct Sent {
 }
 
 impl Sent {
+    /// A level that a receiver is taken to have, although no delivery is recorded.
+    pub fn assumed(handler: Name, level: Level, time: Time) -> Sent {
+        Sent { handler, level, time, at: 0, index: 0, member: 0, isolated: false, history: 0 }
+    }
+
     /// When the entry is old enough for a reminder.
     pub fn reminder_at(&self, interval: i64) -> Time {
         self.at.saturating_add(interval)

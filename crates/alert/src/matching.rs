@@ -43,10 +43,9 @@ impl Matcher {
         tick::parse_lambda(text).map(|expression| lint::warnings(&expression)).unwrap_or_default()
     }
 
-    /// Fails if the event lacks any tag of the expression, even one that `isPresent` tests. Members of cluster version 2
-    /// require this before [`Self::matches`].
-    pub fn require_all_tags(&self, event: &Event) -> Result<(), String> {
-        require(self.lambda.references(), event)
+    /// Whether `tags` has every tag that the expression names, even one that `isPresent` tests.
+    pub fn has_all_tags(&self, tags: &model::TagSet) -> bool {
+        self.lambda.references().iter().all(|name| tags.get(name).is_some())
     }
 
     /// True if the handler gets the event. `previous_level` is the event's level in the topic before.

@@ -1,6 +1,6 @@
 //! All topics, and what concerns several of them.
 
-use crate::{Inhibitors, Silences, Topic, UnsettledAlerts, v2};
+use crate::{Inhibitors, Silences, Topic, UnsettledAlerts};
 use model::{Event, Identity, Level, Name, Time};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -18,7 +18,6 @@ pub struct Topics {
     /// The members that are backfilling points after their isolation, and until when that is assumed without news of them.
     /// The reconciler sets that time after each merge, because the member's own clock may differ.
     pub rejoining: BTreeMap<u64, Option<Time>>,
-    pub v2: v2::State,
 }
 
 impl Topics {

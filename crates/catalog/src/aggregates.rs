@@ -96,14 +96,8 @@ impl Catalog {
                 break;
             }
             if let Some(Role::Aggregate(role)) = &role {
-                made.extend(aggregate(
-                    role,
-                    self.applied,
-                    &batch,
-                    &self.topics,
-                    terms.0,
-                    !self.has_reconciler(),
-                ));
+                let firing = self.topics.get(topic).into_iter().flat_map(alert::Topic::firing);
+                made.extend(aggregate(role, self.applied, &batch, firing, &self.topics, terms.0));
                 if role.wait.is_some() {
                     self.outbox.closed.insert(name.clone(), terms.0);
                     self.dirty.insert(Key::WindowClosed(topic.clone(), handler.clone()));

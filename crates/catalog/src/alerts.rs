@@ -44,9 +44,6 @@ impl Catalog {
     }
 
     fn publish_in(&mut self, order: Order, events: &[Arc<Event>], (now, limits): Terms<'_>) -> Outcome {
-        if !self.has_reconciler() {
-            return self.publish_v2(events, now, limits);
-        }
         let (mut published, mut lanes) = (Published::default(), Queued::default());
         for event in events {
             let decision = decide_in(order, &mut self.topics, event, now);
@@ -131,7 +128,6 @@ impl Catalog {
             self.mark_state(&topic.topic, event, topic.opened, topic.forgotten.as_ref());
         }
         for topic in &decision.corrected {
-            self.forget_suppressed(&topic.topic, &id);
             self.mark_state(&topic.topic, event, topic.opened, topic.forgotten.as_ref());
         }
     }
@@ -148,7 +144,6 @@ impl Catalog {
 
     fn mark_forgotten<'a>(&mut self, topic: &Name, events: impl IntoIterator<Item = &'a Name>) {
         for id in events {
-            self.forget_suppressed(topic, id);
             // A recovery is still owed after the topic has forgotten it.
             let event = self.unsettled().get(topic, id).and_then(|unsettled| unsettled.event.as_ref());
             if event.is_none_or(|event| event.state.level != Level::Ok) {
@@ -214,19 +209,13 @@ impl Catalog {
 
     /// Replaces the script's handlers of a topic and opens it.
     pub(crate) fn open_topic(&mut self, topic: &Name, mut handlers: Vec<Handler>) {
-        if self.has_reconciler() {
-            self.keep_handler_ids(topic, &mut handlers);
-        }
+        self.keep_handler_ids(topic, &mut handlers);
         self.topics.entry(topic).set_handlers(handlers);
         self.topics.unsettled.wake(&Wake::Opened(topic.clone()), Time::MIN);
-        self.forget_former_handlers(topic);
         self.dirty.insert(Key::Topic(topic.clone()));
     }
 
     pub(crate) fn close_topic(&mut self, name: &Name) -> Outcome {
-        if !self.has_reconciler() {
-            self.retire_handlers_v2(name);
-        }
         if let Some(topic) = self.topics.get_mut(name) {
             let forgotten = topic.close();
             self.dirty.insert(Key::Topic(name.clone()));
@@ -258,7 +247,6 @@ impl Catalog {
         self.dirty.insert(Key::Topic(name.clone()));
         let id: Name = state.id.as_str().into();
         self.end_stale_marks(name, &id);
-        self.forget_suppressed(name, &id);
         self.dirty.insert(Key::EventState(name.clone(), id));
         self.mark_forgotten(name, &forgotten);
         Outcome::Done
@@ -266,13 +254,8 @@ impl Catalog {
 
     pub(crate) fn restore_event(&mut self, name: &Name, state: &EventState, now: Time) -> Outcome {
         self.set_event_state(name, state);
-        if state.level == Level::Ok {
-            return Outcome::Done;
-        }
-        if self.has_reconciler() {
+        if state.level != Level::Ok {
             self.topics.note_imported(name, state, now);
-        } else if alert::v2::note_restored(&mut self.topics, name, state, now) {
-            self.dirty.insert(Key::Suppressed(name.clone(), state.id.as_str().into()));
         }
         Outcome::Done
     }
@@ -298,10 +281,6 @@ impl Catalog {
         for id in self.resets_of(name) {
             self.take_reset(name, &id);
         }
-        for id in self.topics.v2.suppressed.of_topic(name) {
-            self.forget_suppressed(name, &id);
-        }
-        self.forget_former_handlers(name);
         let removed = self.topics.remove(name);
         self.outbox.forget_counts(name, &mut self.dirty);
         if let Some(mut topic) = removed {

@@ -10,7 +10,7 @@ use crate::{
     Cluster, Command, ConfigOverrides, Dropped, FluxRuns, FluxTask, LaneState, LoadDir, Member, MemberId,
     OutboxLimits, Recording, Rejection, Removed, Replay, Run, ShardPlace, Task, Template, User,
 };
-use alert::{Decision, Delivery, DeliveryId, HandlerSpec, History, Role, Topic, Topics};
+use alert::{Decision, Delivery, DeliveryId, History, Role, Topic, Topics};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,8 +27,7 @@ pub struct Catalog {
     pub(crate) recordings: BTreeMap<Name, Arc<Recording>>,
     pub(crate) replays: BTreeMap<Name, Arc<Replay>>,
     pub(crate) topics: Topics,
-    /// Cluster version 2 only: by anonymous topic, which is closed.
-    pub(crate) former_handlers: BTreeMap<Name, Vec<Arc<HandlerSpec>>>,
+    pub(crate) retired: crate::retired::Retired,
     pub(crate) history: History,
     pub(crate) outbox: Outbox,
     /// Not stored: see [`Catalog::take_withdrawn`].
@@ -106,14 +105,24 @@ impl Catalog {
 
     /// Applies the command at an index of the log. Indexes start at 1 and grow; one that was
     /// applied before is skipped, so that a log may be replayed over stored state. A rejection
-    /// changes nothing but the index.
+    /// changes nothing but the index. The commands of an [outdated](Self::is_outdated) log go through `frozen::apply`.
     pub fn apply(&mut self, index: u64, command: &Command) -> Result<Outcome, Rejection> {
+        if self.advance(index) { self.execute(command) } else { Ok(Outcome::Repeated) }
+    }
+
+    /// The first half of [`Self::apply`]. Returns false if the index was applied before.
+    pub fn advance(&mut self, index: u64) -> bool {
         if index <= self.applied {
-            return Ok(Outcome::Repeated);
+            return false;
         }
         self.applied = index;
         self.dirty.insert(Key::Meta);
-        let outcome = self.execute(index, command);
+        true
+    }
+
+    /// The second half of [`Self::apply`]: executes a command at the current index.
+    pub fn execute(&mut self, command: &Command) -> Result<Outcome, Rejection> {
+        let outcome = self.dispatch(self.applied, command);
         let unsettled = self.topics.unsettled.take_changed();
         self.dirty.extend(unsettled.into_iter().map(|(topic, id)| Key::Unsettled(topic, id)));
         let routed = self.dispatcher.take_changed();
@@ -122,12 +131,8 @@ impl Catalog {
         outcome
     }
 
-    fn execute(&mut self, index: u64, command: &Command) -> Result<Outcome, Rejection> {
-        let is_v2 = !self.has_reconciler();
+    fn dispatch(&mut self, index: u64, command: &Command) -> Result<Outcome, Rejection> {
         match command {
-            Command::Reconcile { now, limits } if is_v2 => Ok(self.tell_suppressed((*now, limits))),
-            Command::Hear { heard } if is_v2 => Ok(self.hear(heard)),
-            Command::EndRejoin { member, now, limits } if is_v2 => Ok(self.heal(*member, (*now, limits))),
             Command::CreateTask { task, now } => self.create_task(task, *now),
             Command::UpdateTask { id, patch, now } => self.update_task(id, patch, *now),
             Command::DeleteTask { id } => Ok(self.delete_task(id)),

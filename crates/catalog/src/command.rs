@@ -1,13 +1,13 @@
 //! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end.
 
 use crate::rejoin::Merged;
+use crate::retired::Heard;
 use crate::version::SUPPORTED;
 use crate::{
     Dbrp, Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId,
     MemberStatus, OutboxLimits, Recording, Replay, Status, Task, TaskKind, Template, TemplateUpdate, User,
     UserPatch, Var, codec,
 };
-use alert::v2::Heard;
 use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -466,6 +466,19 @@ impl Command {
     pub fn publishes_events(&self) -> bool {
         use Command::*;
         matches!(self, PublishEvents { .. } | PublishEventsOfRuns { .. } | PublishEventsAhead { .. })
+    }
+
+    /// True for the commands about members and replicas, which every cluster version applies alike.
+    pub fn is_about_membership(&self) -> bool {
+        use Command::*;
+        matches!(
+            self,
+            PutMember { .. }
+                | SetMemberStatus { .. }
+                | RemoveMember { .. }
+                | ShardVoters { .. }
+                | RaiseVersion { .. }
+        )
     }
 
     /// True for the frequent commands that alerts and their notifications cause.

@@ -84,9 +84,8 @@ impl Catalog {
         // if no backfilled point confirms it, so it stands until the rejoin ends.
         let sent = self.topics.get(&to.topic).map(|topic| topic.log.of(id)).unwrap_or_default();
         let is_unconfirmed = self.topics.rejoining.is_empty() && sent.iter().any(|sent| sent.isolated);
-        let later = known.filter(|known| {
-            self.has_reconciler() && (known.level != Level::Ok || is_unconfirmed) && known.time > state.time
-        });
+        let later =
+            known.filter(|known| (known.level != Level::Ok || is_unconfirmed) && known.time > state.time);
         let time = later.map_or(state.time, |later| later.time.saturating_add(1));
         Fate::Escalated(Box::new(Event {
             topics: vec![to.topic.clone()],

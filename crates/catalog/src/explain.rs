@@ -76,8 +76,6 @@ impl Catalog {
     /// The silence that has withheld deliveries of an alert, and their number for each handler.
     pub fn silenced(&self, topic: &Name, id: &Name) -> Option<(&Name, &BTreeMap<Name, u64>)> {
         let unsettled = self.unsettled().get(topic, id).and_then(|one| Some((one.silence()?, &one.silenced)));
-        let suppressed =
-            || self.topics.v2.suppressed.get(topic, id).map(|one| (&one.silence, &one.deliveries));
-        unsettled.or_else(suppressed).filter(|(_, counts)| !counts.is_empty())
+        unsettled.filter(|(_, counts)| !counts.is_empty())
     }
 }

@@ -49,7 +49,7 @@ impl Catalog {
     fn put_new(&mut self, topic: &Name, handler: Handler) {
         let needs_firing = matches!(handler.role, Role::Route) || handler.repeat.is_some();
         self.put_defined(topic, vec![handler]);
-        if needs_firing && self.has_reconciler() {
+        if needs_firing {
             self.recheck_firing(topic);
         }
     }

@@ -4,17 +4,7 @@ use crate::Catalog;
 use crate::key::Key;
 use alert::history::MESSAGE_BYTES_MAX;
 use alert::{Cause, Change, Decision, History, Hold, Offer, Reason, Verdict, clip};
-use model::{Event, EventState, Level, Name, TagSet, Time, Value};
-
-/// What the history records about a change beyond its event.
-pub(crate) struct Noted {
-    pub topics: Vec<Name>,
-    pub previous_level: Level,
-    pub silence: Option<Name>,
-    pub inhibited: bool,
-    /// Topic and handler id.
-    pub notified: Vec<(Name, Name)>,
-}
+use model::{Event, EventState, Name, TagSet, Time, Value};
 
 /// The ids of the handlers whose receivers get the event, or got it from an isolated member.
 fn notified(offer: &Offer) -> impl Iterator<Item = Name> {
@@ -67,35 +57,24 @@ impl Catalog {
         });
         let handlers =
             decision.topics.iter().flat_map(|one| notified(&one.offer).map(|id| (one.topic.clone(), id)));
-        let noted = Noted {
-            topics: changed().map(|topic| topic.topic.clone()).collect(),
-            previous_level: first.level_before,
-            silence,
-            inhibited: decision.reason == Reason::Inhibited,
-            notified: handlers.collect(),
-        };
-        self.push_change(event, noted);
-    }
-
-    pub(crate) fn push_change(&mut self, event: &Event, noted: Noted) {
-        let (state, Noted { topics, previous_level, silence, inhibited, notified }) = (&event.state, noted);
+        let state = &event.state;
         let change = Change {
-            topics,
+            topics: changed().map(|topic| topic.topic.clone()).collect(),
             task: event.task.clone(),
             tags: event.tags.clone(),
             level: state.level,
-            previous_level,
+            previous_level: first.level_before,
             time: state.time,
             duration: state.duration,
             message: clip(&state.message, MESSAGE_BYTES_MAX).to_owned(),
-            inhibited,
+            inhibited: decision.reason == Reason::Inhibited,
             silence: silence.unwrap_or_else(|| "".into()),
             id: state.id.as_str().into(),
         };
         let mut touched = self.history.push(change);
         let latest = self.history.iter().next().map(|(number, _)| number);
         if let Some(number) = latest {
-            self.history.put_cause(number, Cause::of(event, notified));
+            self.history.put_cause(number, Cause::of(event, handlers.collect()));
             // A new change has no losses to store.
             touched.retain(|other| *other != number);
             self.dirty.extend([Key::Change(number), Key::Cause(number)]);
@@ -110,12 +89,9 @@ impl Catalog {
 
     /// Notes the handlers that get a level some time after it has changed.
     pub(crate) fn note_notified(&mut self, topic: &Name, id: &str, offer: &Offer) {
-        self.add_notified(topic, id, &notified(offer).collect::<Vec<_>>());
-    }
-
-    pub(crate) fn add_notified(&mut self, topic: &Name, id: &str, handlers: &[Name]) {
+        let handlers: Vec<Name> = notified(offer).collect();
         if !handlers.is_empty() {
-            self.dirty.extend(self.history.add_notified(id, topic, handlers).map(Key::Cause));
+            self.dirty.extend(self.history.add_notified(id, topic, &handlers).map(Key::Cause));
         }
     }
 }

@@ -7,7 +7,6 @@ use crate::{
     Catalog, Change, Cluster, Error, FluxRuns, FluxTask, Member, Recording, Removed, Replay, Run, ShardPlace,
     Task, Template, User, codec,
 };
-use alert::v2::{Heard, Suppressed};
 use alert::{Ack, DropReason, Handler, HandlerSpec, SilenceSpec, Source, Topic};
 use model::{Event, EventState, Identity, Inhibitor, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -73,7 +72,7 @@ impl Catalog {
     }
 
     /// The keys of all that is held; some have no value.
-    fn keys(&self) -> Vec<Key> {
+    pub(crate) fn keys(&self) -> Vec<Key> {
         let mut keys = vec![Key::Meta, Key::Version, Key::Rejoining, Key::Fork, Key::Renamed, Key::Stalled];
         keys.extend(self.unsettled().keys().map(|(topic, id)| Key::Unsettled(topic.clone(), id.clone())));
         keys.extend(self.resets.keys().map(|(topic, id)| Key::Reset(topic.clone(), id.clone())));
@@ -85,7 +84,7 @@ impl Catalog {
         for (name, topic) in self.topics.iter() {
             keys.extend(of_topic(name, topic));
         }
-        keys.extend(self.former_handlers.keys().cloned().map(Key::FormerHandlers));
+        keys.extend(self.retired.former_handlers.keys().cloned().map(Key::FormerHandlers));
         keys.extend(self.topics.taken().map(|identity| Key::Taken(identity.shard)));
         keys.extend(self.topics.ahead.keys().copied().map(Key::Ahead));
         keys.extend(self.outbox.events.keys().map(|number| Key::OutboxEvent(*number)));
@@ -115,10 +114,8 @@ impl Catalog {
         keys.extend(self.ending.keys().cloned().map(Key::Ending));
         keys.extend(self.topics.inhibitors.iter().map(|(source, _)| Key::of_source(source)));
         keys.extend(self.topics.silences.iter().flat_map(|silence| Key::of_silence(silence.spec.id.clone())));
-        let suppressed = self.topics.v2.suppressed.iter();
-        keys.extend(suppressed.map(|(topic, id, _)| Key::Suppressed(topic.clone(), id.clone())));
-        let heard = self.topics.v2.heard.iter();
-        keys.extend(heard.map(|(topic, id, _)| Key::Heard(topic.clone(), id.clone())));
+        keys.extend(self.retired.suppressed.keys().cloned().map(|(topic, id)| Key::Suppressed(topic, id)));
+        keys.extend(self.retired.heard.keys().cloned().map(|(topic, id)| Key::Heard(topic, id)));
         keys.extend(self.history.iter().flat_map(|(number, _)| [Key::Change(number), Key::Cause(number)]));
         keys.extend(self.history.with_losses().map(|(number, ..)| Key::Lost(number)));
         keys.extend(self.deadlines.ids().cloned().map(Key::Deadline));
@@ -151,7 +148,7 @@ impl Catalog {
                 let handlers = own.map(|handler| handler.spec.clone()).collect();
                 codec::encode(&StoredTopic { open: topic.is_open(), handlers })
             }),
-            Key::FormerHandlers(topic) => self.former_handlers.get(topic).map(codec::encode),
+            Key::FormerHandlers(topic) => self.retired.former_handlers.get(topic).map(codec::encode),
             Key::EventState(topic, id) => self.topics.get(topic)?.event(id).map(codec::encode),
             Key::Taken(shard) => self.topics.taken_of(*shard).map(|identity| codec::encode(&identity)),
             Key::Ahead(shard) => self.topics.ahead.get(shard).map(codec::encode),
@@ -213,8 +210,10 @@ impl Catalog {
                 let spec = &self.topics.silences.get(id)?.spec;
                 spec.zone.as_ref().map(|zone| codec::encode(&(spec, zone)))
             }
-            Key::Suppressed(topic, id) => self.topics.v2.suppressed.get(topic, id).map(codec::encode),
-            Key::Heard(topic, id) => self.topics.v2.heard.get(topic, id).map(codec::encode),
+            Key::Suppressed(topic, id) => {
+                self.retired.suppressed.get(&(topic.clone(), id.clone())).map(codec::encode)
+            }
+            Key::Heard(topic, id) => self.retired.heard.get(&(topic.clone(), id.clone())).map(codec::encode),
             Key::EventTags(topic, id) => self.topics.get(topic)?.tags(id).map(codec::encode),
             Key::Ack(topic, id) => self.topics.get(topic)?.ack(id).map(codec::encode),
             Key::Change(number) => self.history.get(*number).map(codec::encode),
@@ -311,7 +310,9 @@ impl Catalog {
             }
             Key::Topic(name) => self.load_topic(&name, codec::decode("a topic", value)?),
             Key::FormerHandlers(topic) => {
-                self.former_handlers.insert(topic, codec::decode("handlers of a closed topic", value)?);
+                self.retired
+                    .former_handlers
+                    .insert(topic, codec::decode("handlers of a closed topic", value)?);
             }
             Key::EventState(name, _) => {
                 let state: EventState = codec::decode("the state of an event", value)?;
@@ -402,12 +403,12 @@ impl Catalog {
                 self.topics.silences.load(codec::decode::<SilenceSpec>("a silence", value)?);
             }
             Key::Suppressed(topic, id) => {
-                let suppressed: Suppressed = codec::decode("suppressed deliveries", value)?;
-                self.topics.v2.suppressed.load(&topic, &id, suppressed);
+                self.retired.suppressed.insert((topic, id), codec::decode("suppressed deliveries", value)?);
             }
             Key::Heard(topic, id) => {
-                let heard: Heard = codec::decode("what receivers heard", value)?;
-                self.topics.v2.heard.put(&topic, &id, heard);
+                self.retired
+                    .heard
+                    .insert((topic, id), codec::decode("a report of an isolated member", value)?);
             }
             Key::EventTags(topic, id) => {
                 let tags: TagSet = codec::decode("the tags of an event", value)?;

@@ -28,13 +28,12 @@ impl Catalog {
         self.topics.due(now, has_room).next().is_some()
             || self.topics.rejoining.values().any(Option::is_none)
             || self.abandoned_rejoin(now).is_some()
-            || self.topics.resumable(now).next().is_some()
     }
 
     /// When [`Self::needs_reconciling`] may become true by the clock alone.
     pub fn next_reconciliation(&self) -> Option<Time> {
         let rejoining = self.topics.rejoining.values().map(|until| until.unwrap_or(Time::MIN));
-        rejoining.chain(self.topics.unsettled.next()).chain(self.topics.v2.suppressed.next()).min()
+        rejoining.chain(self.topics.unsettled.next()).min()
     }
 
     /// A live member ends its own rejoin, however long that takes or the clocks jump. Events from its points must not follow
@@ -117,25 +116,22 @@ impl Catalog {
         for id in ids {
             let Some(delivery) = self.outbox.delivery(id.0) else { continue };
             self.outbox.remove(*id, &mut self.dirty);
-            if self.has_reconciler() {
-                let (handler, state) = (delivery.handler.id.clone(), &delivery.event.state);
-                let last =
-                    self.topics.get(&delivery.topic).and_then(|topic| topic.log.get(&state.id, &handler));
-                let newer = last.filter(|last| self.journal.fork.is_some() && last.time > state.time);
-                let sent = Sent {
-                    handler,
-                    level: state.level,
-                    time: newer.map_or(state.time, |newer| newer.time.saturating_add(1)),
-                    at,
-                    index: self.applied,
-                    member,
-                    isolated: false,
-                    history: Sent::history_after(last, state),
-                };
-                self.record(&delivery.topic, &state.id, sent);
-                self.touch_journal(&delivery.topic, &delivery.event);
-                self.prune_log(&delivery.topic, &state.id.as_str().into());
-            }
+            let (handler, state) = (delivery.handler.id.clone(), &delivery.event.state);
+            let last = self.topics.get(&delivery.topic).and_then(|topic| topic.log.get(&state.id, &handler));
+            let newer = last.filter(|last| self.journal.fork.is_some() && last.time > state.time);
+            let sent = Sent {
+                handler,
+                level: state.level,
+                time: newer.map_or(state.time, |newer| newer.time.saturating_add(1)),
+                at,
+                index: self.applied,
+                member,
+                isolated: false,
+                history: Sent::history_after(last, state),
+            };
+            self.record(&delivery.topic, &state.id, sent);
+            self.touch_journal(&delivery.topic, &delivery.event);
+            self.prune_log(&delivery.topic, &state.id.as_str().into());
         }
         Outcome::Done
     }
@@ -220,7 +216,7 @@ impl Catalog {
     pub(crate) fn note_undelivered(&mut self, dropped: &Dropped) {
         let Dropped { topic: name, handler, reason, event, .. } = dropped;
         let id: Name = event.state.id.as_str().into();
-        let Some(topic) = self.topics.get(name).filter(|_| self.has_reconciler()) else { return };
+        let Some(topic) = self.topics.get(name) else { return };
         let has = match topic.log.get(&id, handler) {
             // Another member may have reached the receiver later.
             Some(sent) if sent.isolated => Known::UNCERTAIN,

@@ -53,7 +53,7 @@ pub struct LaneState {
 
 /// A delivery as it is stored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Stored {
+pub struct Stored {
     /// Number of its event.
     pub event: u64,
     pub topic: Name,
@@ -67,7 +67,7 @@ pub(crate) struct Stored {
 
 /// An event that deliveries need.
 #[derive(Clone, Debug)]
-pub(crate) struct Held {
+pub struct Held {
     pub event: Arc<Event>,
     pub bytes: u64,
     /// Deliveries that still need it.
@@ -75,7 +75,7 @@ pub(crate) struct Held {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Outbox {
+pub struct Outbox {
     pub next_event: u64,
     pub next_delivery: u64,
     /// Bytes of all events, each counted once.
@@ -92,7 +92,7 @@ pub(crate) struct Outbox {
 }
 
 /// A delivery to be made.
-pub(crate) struct New {
+pub struct New {
     pub topic: Name,
     pub handler: Arc<HandlerSpec>,
     pub previous_level: Level,

@@ -22,7 +22,7 @@ const ENDED_MAX: usize = 1000;
 
 /// When received alerts end unless they are renewed, by event id.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Deadlines {
+pub struct Deadlines {
     by_event: BTreeMap<Name, Time>,
     in_order: BTreeSet<(Time, Name)>,
 }
@@ -32,8 +32,13 @@ impl Deadlines {
         self.by_event.get(id).copied()
     }
 
-    pub fn ids(&self) -> impl Iterator<Item = &Name> {
+    pub fn ids(&self) -> impl ExactSizeIterator<Item = &Name> {
         self.by_event.keys()
+    }
+
+    /// The deadlines up to `now`, the earliest first.
+    pub fn due(&self, now: Time) -> impl Iterator<Item = &(Time, Name)> {
+        self.in_order.iter().take_while(move |(deadline, _)| *deadline <= now)
     }
 
     pub fn set(&mut self, id: &Name, deadline: Option<Time>) {
@@ -96,7 +101,7 @@ impl Catalog {
         let mut new: BTreeMap<Name, Event> = BTreeMap::new();
         for (event, until) in alerts {
             let (id, level) = (Name::from(event.state.id.as_str()), event.state.level);
-            if self.has_reconciler() && self.is_out_of_date(&event.state, terms.0) {
+            if self.is_out_of_date(&event.state, terms.0) {
                 continue;
             }
             self.set_deadline(&id, Some(*until).filter(|_| level != Level::Ok));
@@ -129,8 +134,7 @@ impl Catalog {
 
     /// Ends the alerts that were not renewed in time.
     pub(crate) fn end_received(&mut self, terms: Terms<'_>) -> Outcome {
-        let due = self.deadlines.in_order.iter().take_while(|(deadline, _)| *deadline <= terms.0);
-        let due: Vec<(Time, Name)> = due.take(ENDED_MAX).cloned().collect();
+        let due: Vec<(Time, Name)> = self.deadlines.due(terms.0).take(ENDED_MAX).cloned().collect();
         let mut ended = Vec::new();
         for (deadline, id) in due {
             self.set_deadline(&id, None);

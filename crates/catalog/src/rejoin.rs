@@ -3,6 +3,7 @@
 
 use crate::handlers::Terms;
 use crate::key::Key;
+use crate::retired::Heard;
 use crate::{Catalog, MemberId, Outcome, Published, received};
 use alert::{AlertKey, Delivery, Handler, Known, NO_SHARD, Role, Sent, Wake};
 use model::{Event, EventState, Identity, Level, Name, TagSet, Time};
@@ -14,7 +15,7 @@ use std::sync::Arc;
 pub const BUILT_IN: &str = "farad";
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Journal {
+pub struct Journal {
     /// The last command that an isolated member shares with its cluster. `None` in any other catalog.
     pub fork: Option<u64>,
     /// The index of the last change of each alert, and its latest event.
@@ -101,7 +102,7 @@ impl Catalog {
         }
     }
 
-    /// The last command that this isolated member shares with its cluster. `None` in cluster version 2.
+    /// The last command that this isolated member shares with its cluster. `None` in any other catalog.
     pub fn fork(&self) -> Option<u64> {
         self.journal.fork
     }
@@ -145,6 +146,26 @@ impl Catalog {
             }
         }
         Outcome::Done
+    }
+
+    /// Merges a report that has only levels.
+    pub(crate) fn merge_heard(&mut self, heard: &[(Name, Name, Heard)]) -> Outcome {
+        for (topic, id, heard) in heard {
+            self.merge(heard.member, u64::MAX, &[self.report_of_level(topic, id, heard.level, heard.time)]);
+        }
+        Outcome::Done
+    }
+
+    /// A report that all receivers of a topic have one level of an alert.
+    pub fn report_of_level(&self, topic: &Name, id: &Name, level: Level, time: Time) -> Merged {
+        let handlers = self.topic(topic).map(alert::Topic::handlers).unwrap_or_default();
+        let receivers = handlers.iter().filter(|handler| matches!(handler.role, Role::Deliver));
+        let sent = receivers.map(|handler| Sent::assumed(handler.spec.id.clone(), level, time)).collect();
+        let message = format!("{id} is {level}");
+        let state =
+            EventState { id: id.to_string(), message, details: String::new(), time, duration: 0, level };
+        let event = Arc::new(received::event(state, Level::Ok, TagSet::empty(), Vec::new()));
+        Merged { topic: topic.clone(), event, sent, deadline: None }
     }
 
     /// Merges one log entry, and withdraws the pending deliveries that it supersedes.
@@ -245,7 +266,7 @@ impl Catalog {
             !unsettled.event.as_deref().is_some_and(is_built_in)
                 && sent.any(|sent| sent.level != level && unsettled.known.of(&sent.handler, level) != level)
         });
-        merged.map(|(topic, id)| (topic, id)).chain(self.differing_v2(member))
+        merged.map(|(topic, id)| (topic, id))
     }
 }
 

@@ -23,21 +23,12 @@ impl Catalog {
             let Some(state) = state else { continue };
             let tags = topic.tags(id).cloned().unwrap_or_else(model::TagSet::empty);
             let event = ended.entry(id).or_insert_with(|| {
-                let over = over(state, (author, comment), terms.0);
+                let over = resolved_state(state, author, comment, terms.0);
                 Event { topics: Vec::new(), ..received::event(over, state.level, tags, Vec::new()) }
             });
             event.topics.push(name.clone());
         }
-        if self.has_reconciler() {
-            return Ok(self.end_resolved(ended.into_values(), terms));
-        }
-        let events = self.identified(ended.into_values());
-        let mut outcome = self.publish(&events, terms.0, terms.1);
-        if let Outcome::Published(published) = &mut outcome {
-            self.tell_former_handlers(events, terms, published);
-        }
-        self.remove_left_topics();
-        Ok(outcome)
+        Ok(self.end_resolved(ended.into_values(), terms))
     }
 
     /// Publishes the recoveries, and resets the alert nodes so that the next bad point fires again.
@@ -107,7 +98,8 @@ impl Catalog {
     }
 }
 
-fn over(state: &EventState, (author, comment): (&str, &str), now: Time) -> EventState {
+/// The state of an alert after a user has resolved it.
+pub fn resolved_state(state: &EventState, author: &str, comment: &str, now: Time) -> EventState {
     let begun = state.begun();
     let time = now.max(state.time);
     let by = if author.is_empty() { String::new() } else { format!(" by {author}") };

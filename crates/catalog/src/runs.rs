@@ -84,7 +84,6 @@ impl Catalog {
         }
         let continues = continues.unwrap_or_default();
         match self.runs.get(id) {
-            _ if !self.has_reconciler() => {}
             // Two members may propose the same reload.
             Some(run) if *run.definition == *definition => {}
             Some(_) => self.renumber(continues),
@@ -96,9 +95,6 @@ impl Catalog {
             for alert in self.resets_of(topic).into_iter().filter(|_| since == revision) {
                 self.take_reset(topic, &alert);
             }
-        }
-        if !self.has_reconciler() {
-            continues.iter().for_each(|(from, to)| self.copy_events(from, to));
         }
         if let Some(failed) = self.tasks.get(id).filter(|task| !task.error.is_empty()) {
             self.put_task(Task { error: String::new(), ..Task::clone(failed) });

@@ -103,9 +103,7 @@ impl Catalog {
     pub(crate) fn rename_topic(&mut self, name: &Name, new: &Name) {
         // An earlier task may have left a topic with the new name.
         self.remove_topic(new);
-        if self.has_reconciler() {
-            self.note_rename(name, new);
-        }
+        self.note_rename(name, new);
         self.mark_topic(name);
         let Some(mut topic) = self.topics.remove(name) else { return };
         // Handlers that users defined stay with the name of the topic.
@@ -123,8 +121,6 @@ impl Catalog {
         for id in self.resets_of(name) {
             self.take_reset(name, &id).inspect(|reset| self.put_reset(new, &id, *reset));
         }
-        self.move_suppressed(name, new);
-        self.move_former_handlers(name, new);
         self.mark_topic(new);
     }
 
@@ -170,19 +166,11 @@ impl Catalog {
     /// True for the closed topic of a script with alerts that still fire. When somebody resolves them, the script's
     /// receivers are notified, even if its task is deleted.
     pub(crate) fn awaits_resolution(&self, name: &Name) -> bool {
-        match self.has_reconciler() {
-            true => {
-                self.topics.get(name).is_some_and(|topic| topic.is_stopped() && topic.level() != Level::Ok)
-            }
-            false => self.former_handlers.contains_key(name),
-        }
+        self.topics.get(name).is_some_and(|topic| topic.is_stopped() && topic.level() != Level::Ok)
     }
 
     /// Renames the topics that a deleted task has left, for a new task with its id.
     pub(crate) fn free_topics(&mut self, id: &str) {
-        if !self.has_reconciler() {
-            return self.free_topics_v2(id);
-        }
         for topic in self.topics_of(id) {
             if self.awaits_resolution(&topic) {
                 self.set_aside(&topic);
@@ -201,8 +189,7 @@ impl Catalog {
 
     /// Removes the topics that deleted tasks have left, once their alerts fire in no named topic.
     pub(crate) fn remove_left_topics(&mut self) {
-        let stopped = self.topics.iter().filter(|(_, topic)| self.has_reconciler() && topic.is_stopped());
-        let stopped = stopped.map(|(name, _)| name).chain(self.former_handlers.keys());
+        let stopped = self.topics.iter().filter(|(_, topic)| topic.is_stopped()).map(|(name, _)| name);
         let is_left = |topic: &&Name| Task::of_topic(topic).is_none_or(|task| !self.tasks.contains_key(task));
         let left: Vec<Name> = stopped.filter(is_left).cloned().collect();
         if left.is_empty() {

@@ -22,7 +22,7 @@ impl Catalog {
         self.dirty.extend(silences.prune(now, &silence).into_iter().flat_map(Key::of_silence));
         silences.has_room(&silence)?;
         silences.put(silence);
-        self.silence_changed(&spec.id, now);
+        self.silence_changed(&spec.id);
         Ok(Outcome::Done)
     }
 
@@ -33,14 +33,13 @@ impl Catalog {
             Some(SilenceState::Expired) => silences.remove(id),
             Some(_) => silences.end(id, now),
         }
-        self.silence_changed(id, now);
+        self.silence_changed(id);
         Outcome::Done
     }
 
-    fn silence_changed(&mut self, id: &Name, now: Time) {
+    fn silence_changed(&mut self, id: &Name) {
         self.dirty.extend(Key::of_silence(id.clone()));
         self.topics.unsettled.wake(&Wake::Silence(id.clone()), Time::MIN);
-        self.release_suppressed(id, now);
     }
 
     /// Acknowledges alerts that still have the level that the user saw.
@@ -56,7 +55,6 @@ impl Catalog {
         if acks + alerts.len() > ACKS_MAX {
             return Err(Rejection::TooManyAcks);
         }
-        let has_reconciler = self.has_reconciler();
         for (name, id, level) in alerts {
             let Some(topic) = self.topics.get_mut(name) else { continue };
             if *level != Level::Ok && topic.event(id).is_some_and(|state| state.level == *level) {
@@ -64,7 +62,7 @@ impl Catalog {
                 let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
                 topic.acknowledge(id, ack);
                 self.dirty.insert(Key::Ack(name.clone(), id.clone()));
-                for timer in self.end_escalations(name, id).into_iter().filter(|_| has_reconciler) {
+                for timer in self.end_escalations(name, id) {
                     // The timer starts again if the acknowledgement is taken back.
                     self.topics
                         .unsettle(name, &timer.event, |one| one.known.set(&timer.handler.id, [Level::Ok; 2]));

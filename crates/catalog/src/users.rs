@@ -34,13 +34,6 @@ pub enum Permission {
     WriteAlerts,
 }
 
-impl Permission {
-    /// Whether members of cluster version 2 cannot decode it.
-    pub fn needs_version_3(self) -> bool {
-        matches!(self, Permission::OnCall | Permission::WriteAlerts)
-    }
-}
-
 /// Changes of a user. `None` leaves a value as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserPatch {

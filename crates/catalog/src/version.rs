@@ -7,8 +7,11 @@ use crate::{Catalog, Member, Outcome, Rejection};
 /// The version of a catalog that stores none, and the one that a build supports if it advertises none.
 pub const BASE: u32 = 2;
 
+/// The oldest version in which this build runs tasks: that of the previous release.
+pub const OLDEST: u32 = 3;
+
 /// The newest version that this build supports.
-pub const SUPPORTED: u32 = 3;
+pub const SUPPORTED: u32 = 4;
 
 /// Separates the release from the supported cluster version in what a member advertises. Builds of version 2 pass the
 /// whole string on, so it needs no field that they could not decode.
@@ -37,20 +40,16 @@ impl Catalog {
         self.version.unwrap_or(BASE)
     }
 
-    /// The notification log and its reconciler exist from version 3 on.
-    pub fn has_reconciler(&self) -> bool {
-        self.version() >= 3
+    /// Whether the version must rise before this build can do more than follow the log and manage members.
+    pub fn is_outdated(&self) -> bool {
+        self.version() < OLDEST
     }
 
     pub(crate) fn raise_version(&mut self, version: u32) -> Result<Outcome, Rejection> {
         if version > self.version() {
             // A member may have joined or been rolled back since the proposer looked.
             self.members.values().try_for_each(|member| check_support(member, version))?;
-            let had_reconciler = self.has_reconciler();
             self.version = Some(version);
-            if !had_reconciler {
-                self.upgrade_alerts();
-            }
             self.dirty.insert(Key::Version);
         }
         Ok(Outcome::Done)

@@ -4,7 +4,6 @@ mod alerts;
 mod common;
 mod config_overrides;
 mod flux;
-mod heard;
 mod load_dir;
 mod members;
 mod overtaking;

@@ -29,9 +29,6 @@ const REPORTS_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// Maximum time allowed at shutdown for the queued calls of nodes.
 const CALLS_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The cluster version from which members serve [`GetCardinality`].
-const CARDINALITY_VERSION: u32 = 3;
-
 pub struct Engine {
     /// For background tasks, which must not keep the engine alive.
     pub(crate) weak: Weak<Engine>,
@@ -141,10 +138,8 @@ impl Engine {
 
     async fn cardinality_reports(&self) -> Vec<(Vec<status::Problem>, model::Time)> {
         let mut reports = vec![self.host.cardinality_report()];
-        if self.catalog().version() >= CARDINALITY_VERSION {
-            let of_peers = self.membership.call_all(&GetCardinality).await.received;
-            reports.extend(of_peers.into_iter().map(|(_, report)| report));
-        }
+        let of_peers = self.membership.call_all(&GetCardinality).await.received;
+        reports.extend(of_peers.into_iter().map(|(_, report)| report));
         reports
     }
 

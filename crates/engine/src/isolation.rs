@@ -5,7 +5,6 @@
 
 mod recover;
 mod rejoin;
-mod v2;
 
 use crate::engine::Engine;
 use limits::{Failure, transient};
@@ -55,6 +54,10 @@ pub fn hold_writes(engine: &Engine) {
 
 impl Engine {
     async fn step(&self, settings: &Alone) -> Result<(), Failure> {
+        // An old build could not read the data of an isolation, and may still have to take the directory back.
+        if self.catalog().is_outdated() && !*self.force_standalone.borrow() {
+            return Ok(());
+        }
         let isolated = self.alone();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
         match self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after)) {

@@ -34,7 +34,6 @@ pub mod tasks;
 mod topics;
 pub mod unread;
 mod users;
-mod version;
 mod warnings;
 pub mod write;
 
@@ -43,6 +42,7 @@ pub use effects::clusters::{Clusters as InfluxClusters, Subscriptions, UdpSettin
 pub use effects::scale::Scalers;
 pub use engine::Engine;
 pub use error::TaskError;
+pub use group_commit::{Client, Connection};
 pub use member::cardinality::{
     REFUSAL_ADVICE as SERIES_LIMIT_ADVICE, describe_refusal as describe_series_refusal,
 };

@@ -20,7 +20,6 @@ impl Engine {
         while !self.host.is_stopping() {
             let command = Command::BeginLoad { member: self.member_id(), now: shard::clock::wall() };
             if self.propose(command).await.is_ok() {
-                self.await_version().await;
                 return true;
             }
             tokio::time::sleep(LEASE_POLL_INTERVAL).await;

@@ -13,8 +13,6 @@ const BYTES_MAX: usize = 4 << 20;
 impl Engine {
     /// Checks a tree, and replaces the current one unless `is_dry_run`. Returns whether the two differ.
     pub async fn set_routes(&self, mut document: Value, is_dry_run: bool) -> Result<bool, TaskError> {
-        self.await_version().await;
-        self.require_reconciler("a routing tree")?;
         let _guard = self.defining.lock().await;
         let stored = self.catalog().routes().cloned();
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
@@ -41,7 +39,6 @@ impl Engine {
 
     /// Deletes the tree; a missing one is no error.
     pub async fn delete_routes(&self) -> Result<(), TaskError> {
-        self.require_reconciler("a routing tree")?;
         self.propose(Command::SetRoutes { json: None, now: wall() }).await.map(drop)
     }
 }

@@ -19,11 +19,7 @@ impl Engine {
     pub async fn put_silence(&self, silence: SilenceSpec) -> Result<(), TaskError> {
         let command = match silence.zone.clone() {
             None => Command::PutSilence { silence, now: wall() },
-            Some(zone) => {
-                self.await_version().await;
-                self.require_reconciler("a silence with a time zone")?;
-                Command::PutZonedSilence { silence, zone, now: wall() }
-            }
+            Some(zone) => Command::PutZonedSilence { silence, zone, now: wall() },
         };
         self.propose(command).await.map(drop)
     }

@@ -9,8 +9,6 @@ use serde_json::Value;
 impl Engine {
     /// Merges rows into a table, or replaces its content. Null deletes a row or a value.
     pub async fn change_table(&self, name: &str, rows: &Table, replaces: bool) -> Result<(), TaskError> {
-        self.await_version().await;
-        self.require_reconciler("a table")?;
         if alert::check_task_id(name).and_then(|()| alert::check_new_name(name)).is_err() {
             return Err(TaskError::Invalid(format!(
                 "the name of a table must contain only letters, numbers, '-', '.' and '_': {name:?}"
@@ -32,7 +30,6 @@ impl Engine {
 
     /// Nodes that read a deleted table use their defaults.
     pub async fn delete_table(&self, name: &str) -> Result<(), TaskError> {
-        self.require_reconciler("a table")?;
         self.propose(Command::DeleteTable { name: name.into() }).await.map(drop)
     }
 }

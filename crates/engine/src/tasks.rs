@@ -6,6 +6,7 @@ mod change;
 pub(crate) mod end;
 mod functions;
 mod loops;
+mod placement;
 mod reload;
 mod sources;
 mod templates;
@@ -36,9 +37,6 @@ const END_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Interval at which a wait for the catalog checks that the engine still exists.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The cluster version from which all members read [`Definition::locality`].
-const LOCALITY_VERSION: u32 = 3;
 
 impl Engine {
     /// Starts and stops tasks to match their status: the last process may have died between the two changes. Continues in the
@@ -207,21 +205,7 @@ impl Engine {
         mut definition: Definition,
         before: Before<'_>,
     ) -> Result<(Arc<Task>, TaskStart), TaskError> {
-        // State stays in its shards.
-        definition.locality = match (&before, self.host.router.task(&definition.id)) {
-            (Before::Defined(before), _) => before.locality().cloned(),
-            (Before::Same, Some(running)) => running.locality().cloned(),
-            _ => self.locality().await,
-        };
-        let built = self.compile(|| self.host.recovery.tasks.prepare(&definition)).await;
-        let built = built.map_err(not_started)?;
-        let nodes = built.graph.nodes.iter().filter_map(|node| node.definition.addition());
-        let handlers = built.alerts.iter().flat_map(specs).filter_map(|spec| handler::addition(&spec));
-        let addition = nodes.chain(handlers).next();
-        if let Some(feature) = addition {
-            self.await_version().await;
-            self.require_reconciler(feature)?;
-        }
+        let built = self.build_placed(&mut definition, &before).await?;
         self.check_handlers(&built)?;
         self.check_functions(&built).await?;
         // Each shard's leader reads its own copy; this only checks that the sources are readable.
@@ -230,24 +214,9 @@ impl Engine {
         let continues = match before {
             Before::Nothing => None,
             Before::Same => Some(Vec::new()),
-            Before::Defined(before) => {
-                Some(reload::successors(before, &built, self.catalog().has_reconciler()))
-            }
+            Before::Defined(before) => Some(reload::successors(before, &built, true)),
         };
         Ok((built, TaskStart { continues, definition: definition.encode(), topics }))
-    }
-
-    /// The tag that the placement of a new run prefers.
-    async fn locality(&self) -> Option<model::Name> {
-        let options = &self.host.options;
-        let tag = match options.locality_tag.as_str() {
-            // Clusters with fewer shards may have been sized for an even spread.
-            "auto" if self.is_clustered() && options.shards >= member::options::cluster::SHARDS => "host",
-            "auto" | "" => return None,
-            tag => tag,
-        };
-        self.await_version().await;
-        (self.catalog().version() >= LOCALITY_VERSION).then(|| tag.into())
     }
 
     /// Stops a task in every shard. Points written earlier are still processed, and its topics close after the last event:

@@ -101,11 +101,8 @@ impl Engine {
             Err(error) => return Err(TaskError::Invalid(error.to_string())),
         }
         let handler = alert::Handler::new(spec.clone()).map_err(TaskError::invalid)?;
-        handler::addition(spec).map_or(Ok(()), |feature| self.require_reconciler(feature))?;
         match handler.role {
-            Role::Deliver if handler.repeat.is_some() => self.require_reconciler(alert::REPEAT_INTERVAL),
-            Role::Deliver => Ok(()),
-            Role::Route => self.require_reconciler("a route handler"),
+            Role::Deliver | Role::Route => Ok(()),
             Role::Publish(topics) => topics.iter().try_for_each(|topic| self.check_topic(topic)),
             Role::Aggregate(aggregate) => self.check_topic(&aggregate.topic),
             Role::Escalate(escalate) => self.check_topic(&escalate.topic),

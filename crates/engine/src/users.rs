@@ -2,10 +2,9 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use catalog::{Command, Permission, User, UserPatch};
+use catalog::{Command, User, UserPatch};
 use model::Time;
 use ring::hmac;
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// The user name in the URLs of subscriptions, as in Kapacitor. The password is a token.
@@ -31,24 +30,11 @@ impl Engine {
     }
 
     pub async fn create_user(&self, user: User) -> Result<(), TaskError> {
-        self.require_supported(&user.permissions).await?;
         self.propose(Command::CreateUser { user }).await.map(|_| ())
     }
 
     pub async fn update_user(&self, name: &str, patch: UserPatch) -> Result<(), TaskError> {
-        if let Some(permissions) = &patch.permissions {
-            self.require_supported(permissions).await?;
-        }
         self.propose(Command::UpdateUser { name: name.into(), patch }).await.map(|_| ())
-    }
-
-    /// Refuses permissions that some member could not decode.
-    async fn require_supported(&self, permissions: &BTreeSet<Permission>) -> Result<(), TaskError> {
-        if !permissions.iter().any(|permission| permission.needs_version_3()) {
-            return Ok(());
-        }
-        self.await_version().await;
-        self.require_reconciler("the permission on_call or write_alerts")
     }
 
     /// Deletes a user; a missing one is no error.

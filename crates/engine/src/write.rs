@@ -1,11 +1,12 @@
 //! One write: line protocol in chunks, then the decision to accept all of it, its valid lines, or nothing.
 
 use crate::engine::Engine;
-use catalog::Catalog;
+use crate::group_commit::{Client, Request};
 use line::{Builder, Limits, Parser, Precision, Summary};
 use member::error::WriteError;
 use member::router::{Database, Lanes, Points};
 use parking_lot::Mutex;
+use shard::directory::InFlight;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -15,9 +16,6 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Longest time that a write waits until the member's catalog is up to date.
 const READY_TIMEOUT_MAX: Duration = Duration::from_secs(15);
-
-/// The cluster version from which members scope the name of a write by its destination.
-const SCOPED_NAMES_VERSION: u32 = 3;
 
 /// The key by which a write is deduplicated.
 #[derive(Clone, Copy)]
@@ -42,7 +40,9 @@ pub struct Write<'e> {
     database: Arc<Mutex<Database>>,
     parser: Parser,
     builder: Builder,
+    new_series: InFlight,
     key: Option<Key>,
+    request: Request<'e>,
     /// A hash of the database and the retention policy.
     destination: u64,
     /// The size of the body so far.
@@ -63,7 +63,9 @@ impl Engine {
             database: self.host.router.database(db, rp),
             parser: Parser::new(precision, self.host.recovery.clock.wall(), Limits::default()),
             builder: self.builders.take(),
+            new_series: InFlight::default(),
             key: None,
+            request: self.group_commit.request(),
             destination: destination(db, rp),
             bytes: 0,
             lacks_policy,
@@ -87,7 +89,11 @@ impl Write<'_> {
     pub fn feed(&mut self, chunk: &[u8]) {
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
+        let known_keys = index.len();
         self.parser.feed(chunk, index, routes, &mut self.builder);
+        if index.len() != known_keys {
+            self.new_series.claim_new(database.directories());
+        }
         database.bound_index();
         let is_first = self.bytes == 0;
         self.bytes += chunk.len() as u64;
@@ -103,7 +109,14 @@ impl Write<'_> {
     /// Names the write, so that a client may retry it: only the first write with a name counts in each database and
     /// retention policy. The last few thousand names are remembered.
     pub fn name(&mut self, name: &str) {
-        self.key = Some(Key::Name(sender(&self.engine.catalog(), self.destination, name)));
+        // A retry may reach any member, so all must compute the same number.
+        self.key = Some(Key::Name(xxh3_64_with_seed(name.as_bytes(), self.destination)));
+    }
+
+    /// Identifies the sender. Only the write of a client that is known to have paused waits for the commit window.
+    /// The pause ends with this call.
+    pub fn set_client(&mut self, client: Client) {
+        self.request.set_client(client);
     }
 
     /// Counts the time that the client has waited for [`Engine::ready`] against the write timeout.
@@ -160,7 +173,8 @@ impl Write<'_> {
                 Key::Loopback(identity) => identity,
             });
             let points = Points { lanes, directories: self.database.lock().directories().clone() };
-            group_commit.submit(points, identity, self.bytes, |run| self.builder.recycle(run))
+            let recycle = |run| self.builder.recycle(run);
+            group_commit.submit(&mut self.request, points, identity, self.bytes, recycle)
         });
         // The next write can use the builder while this one waits.
         self.engine.builders.give(std::mem::take(&mut self.builder));
@@ -218,63 +232,15 @@ impl Write<'_> {
     fn end(&mut self) -> Result<Summary, line::Error> {
         let mut database = self.database.lock();
         let Database { index, routes, .. } = &mut *database;
-        self.parser.finish(index, routes, &mut self.builder)
+        let known_keys = index.len();
+        let parsed = self.parser.finish(index, routes, &mut self.builder);
+        if index.len() != known_keys {
+            self.new_series.claim_new(database.directories());
+        }
+        parsed
     }
 }
 
 fn destination(db: &str, rp: &str) -> u64 {
     xxh3_64_with_seed(rp.as_bytes(), xxh3_64(db.as_bytes()))
-}
-
-/// The number by which shards recognize a named write. A retry may reach any member, so all must compute the same one.
-fn sender(catalog: &Catalog, destination: u64, name: &str) -> u64 {
-    // The version isolated would change the numbers of a new cluster, which starts at the base version.
-    let has_old_member = catalog.version() < SCOPED_NAMES_VERSION
-        && catalog.members().any(|member| member.supported_version() < SCOPED_NAMES_VERSION);
-    if has_old_member { xxh3_64(name.as_bytes()) } else { xxh3_64_with_seed(name.as_bytes(), destination) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use catalog::version::{SUPPORTED, advertise};
-    use catalog::{Command, Member, MemberStatus};
-
-    fn member(id: u64, version: &str) -> Member {
-        Member {
-            id,
-            uuid: id.to_string(),
-            name: format!("m{id}").into(),
-            gossip: String::new(),
-            rpc: String::new(),
-            api: String::new(),
-            roles: Vec::new(),
-            version: version.to_owned(),
-            joined: 0,
-            status: MemberStatus::Alive,
-            status_since: 0,
-        }
-    }
-
-    #[test]
-    fn names_are_scoped_unless_a_member_of_the_last_release_may_get_the_retry() {
-        let (new, mut catalog) = (advertise("0.2.0"), Catalog::new());
-        let mut senders_after = |command| {
-            catalog.apply(catalog.applied() + 1, &command).expect("accepted");
-            [("ab", "c"), ("a", "bc")].map(|(db, rp)| sender(&catalog, destination(db, rp), "key"))
-        };
-        let put = |version: &str| Command::PutMember { member: member(2, version), now: 0 };
-        let first = member(1, &new);
-        let scoped = senders_after(Command::Found {
-            cluster: "c".into(),
-            shards: 1,
-            replication: 1,
-            member: first,
-            now: 0,
-        });
-        assert_ne!(scoped[0], scoped[1]);
-        assert_eq!(senders_after(put("0.1.0")), [xxh3_64(b"key"); 2]);
-        assert_eq!(senders_after(put(&new)), scoped);
-        assert_eq!(senders_after(Command::RaiseVersion { version: SUPPORTED }), scoped);
-    }
 }

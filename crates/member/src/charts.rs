@@ -13,8 +13,7 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     }
     let call = GetTrace(topic.to_owned(), id.to_owned());
     let mut found = host.trace(&call).await;
-    let peers_have_traces = host.catalog().has_reconciler();
-    if found.is_none() && peers_have_traces {
+    if found.is_none() {
         found = membership.call_any(&call).await;
     }
     let AlertTrace { title, trace } = found?;

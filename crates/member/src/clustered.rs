@@ -5,6 +5,7 @@
 //! shard leader; [`backfill`] sends those accepted while isolated. [`bootstrap`] and [`join`] form the cluster,
 //! [`placement`] assigns replicas, and [`admin`] serves operators. [`serve`] handles peer requests; [`gather`] queries
 //! peers. [`peers`] probes them and finds relays, [`health`] draws conclusions, and [`recovery`] restarts a lost shard.
+//! [`outdated`] deals with a cluster that is too old for a rolling upgrade.
 
 mod admin;
 mod backfill;
@@ -21,6 +22,7 @@ mod join;
 mod leadership;
 mod machine;
 mod membership;
+mod outdated;
 pub(crate) mod peers;
 mod placement;
 mod propose;

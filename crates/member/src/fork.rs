@@ -10,14 +10,13 @@ use cluster::raft::{
     Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
     read_committed,
 };
+use frozen::Levels;
 use limits::{Failure, permanent, transient};
-use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use shard::clock::wall;
 use shard::entry::{group, kind};
 use shard::saved::{POSITION, SavedShard, prefix};
 use status::AloneView;
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind::NotFound;
 use std::path::Path;
@@ -29,18 +28,14 @@ const BEGUN: &str = "begun";
 /// Key of a [`Begin`], in the Raft family, which a standalone member does not otherwise use.
 const BEGIN: &[u8] = b"begin";
 
-/// The last level of each alert, with the time of its event: by topic and event id.
-pub type Levels = BTreeMap<(Name, Name), (Time, Level)>;
-
 /// The committed state at the start of isolation.
 #[derive(Serialize, Deserialize)]
 pub struct Begin {
     /// Index of the first entry after the copy, by shard.
     pub first: Vec<u64>,
-    /// Empty from cluster version 3 on, where the catalog keeps a journal.
-    pub levels: Levels,
-    /// ID of the last committed delivery.
-    pub last_delivery: u64,
+    /// This and the ID of the last committed delivery are read only if the copy is outdated: see [`upgrade`].
+    levels: Levels,
+    last_delivery: u64,
 }
 
 /// Whether `dir` holds data from an isolation.
@@ -87,18 +82,18 @@ fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
         // The local log may lack the last entries whose alerts are in the catalog. New entries reuse their indexes.
         catalog.forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
-    let levels = if catalog.has_reconciler() { Levels::new() } else { levels(&catalog) };
-    let last_delivery = catalog.deliveries().map(|delivery| delivery.id.0).max().unwrap_or_default();
     let (member, now) = (host.replicated.me, wall());
-    let (mut commands, mut delivered) = (Vec::new(), Vec::new());
-    if catalog.has_reconciler() {
-        let name = catalog
-            .member(member)
-            .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
-        commands.push(Command::Isolate { member: name, now, limits: OutboxLimits::default() });
-        delivered.extend(host.replicated.deliverer.unreported().iter().map(|delivery| delivery.id));
-        commands.push(Command::DeliveredAt { ids: delivered.clone(), member, now });
-    }
+    frozen::upgrade_copy(&mut catalog, now);
+    data_dir.format().raise(catalog.version())?;
+    let name = catalog
+        .member(member)
+        .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
+    let delivered: Vec<_> =
+        host.replicated.deliverer.unreported().iter().map(|delivery| delivery.id).collect();
+    let mut commands = vec![
+        Command::Isolate { member: name, now, limits: OutboxLimits::default() },
+        Command::DeliveredAt { ids: delivered.clone(), member, now },
+    ];
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);
     commands.extend(others.map(|id| Command::RemoveMember { id, now }));
     for command in commands {
@@ -111,7 +106,11 @@ fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
     batch.append(changes(&mut catalog));
     state.write(&batch, false)?;
     let mut batch = Batch::new();
-    batch.put(Family::Raft, BEGIN, crate::wire::encode(&Begin { first, levels, last_delivery }));
+    batch.put(
+        Family::Raft,
+        BEGIN,
+        crate::wire::encode(&Begin { first, levels: Levels::new(), last_delivery: 0 }),
+    );
     state.write(&batch, true)?;
     // The merge reports them, in order with later deliveries.
     host.replicated.forget_reported(delivered);
@@ -166,18 +165,12 @@ fn is_checkpoint(kind: u8) -> bool {
     matches!(kind, kind::CHECKPOINT | kind::CHECKPOINT_PART)
 }
 
-/// The alert levels as last seen by handlers.
-pub fn levels(catalog: &Catalog) -> Levels {
-    let mut levels = Levels::new();
-    for (name, topic) in catalog.topics() {
-        for state in topic.events(Level::Ok) {
-            let id: Name = state.id.as_str().into();
-            let suppressed = catalog.suppressed().get(name, &id).filter(|one| one.event.is_some());
-            let level = suppressed.map_or(state.level, |one| one.known_level);
-            levels.insert((name.clone(), id), (state.time, level));
-        }
-    }
-    levels
+/// Converts a copy that an earlier release has left.
+pub(crate) fn upgrade(data_dir: &DataDir, state: &State, catalog: &mut Catalog) -> Result<(), Error> {
+    let begin = Begin::load(state).map_err(Error::cluster)?;
+    frozen::upgrade_isolated(catalog, &begin.levels, begin.last_delivery, wall());
+    data_dir.format().raise(catalog.version())?;
+    Ok(state.write(&changes(catalog), true)?)
 }
 
 impl Begin {

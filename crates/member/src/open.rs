@@ -77,7 +77,10 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let log = open_log(data_dir, &options)?;
     let kills = limits::process::out_of_memory_kills().unwrap_or_default();
     let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
-    let catalog = load_catalog(&state)?;
+    let mut catalog = load_catalog(&state)?;
+    if options.provisional.is_some() && catalog.is_outdated() {
+        fork::upgrade(data_dir, &state, &mut catalog)?;
+    }
     let configuration = Arc::new(Configuration::open(&mut options, catalog.config_overrides()));
     let (deliverer, reports) = deliverer(&mut options);
     let reads_sources = !deliverer.is_disabled("sideload");

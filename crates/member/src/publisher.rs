@@ -39,9 +39,7 @@ pub async fn publish(
         std::iter::from_fn(|| messages.try_recv().ok())
             .take(MESSAGES_MAX)
             .for_each(|message| queue.push(message));
-        if host.catalog().has_reconciler() {
-            publish_events(&host, &*membership, Order::Task, queue.take_ahead(turn)).await;
-        }
+        publish_events(&host, &*membership, Order::Task, queue.take_ahead(turn)).await;
         publish_events(&host, &*membership, Order::Shard, queue.take_oldest(turn)).await;
         while let Some(follower) = queue.take_follower() {
             match follower {
@@ -71,13 +69,9 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     for events in command_parts(events, |(event, _)| event) {
         let limits = host.replicated.outbox_limits();
         let now = host.recovery.clock.wall();
-        let command = if order == Order::Task {
-            Command::PublishEventsAhead { events: events.clone(), now, limits }
-        } else if host.catalog().has_reconciler() {
-            Command::PublishEventsOfRuns { events: events.clone(), now, limits }
-        } else {
-            let events = events.iter().map(|(event, _)| event.clone()).collect();
-            Command::PublishEvents { events, now, limits }
+        let command = match order {
+            Order::Task => Command::PublishEventsAhead { events: events.clone(), now, limits },
+            Order::Shard => Command::PublishEventsOfRuns { events: events.clone(), now, limits },
         };
         let applied = retry_until_applied(membership, command, "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a

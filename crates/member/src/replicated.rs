@@ -131,7 +131,13 @@ impl ReplicatedState {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
         let mut catalog = self.catalog.write();
         let resets = catalog.resets().clone();
-        for (index, command) in commands {
+        // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
+        for (result, (index, _)) in frozen::apply(&mut catalog, commands).into_iter().zip(commands) {
+            responses.push(
+                result.map(|()| Applied { index: *index, ..Applied::default() }).map_err(Failure::permanent),
+            );
+        }
+        for (index, command) in &commands[responses.len()..] {
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
         }
         let is_traffic =
@@ -387,7 +393,6 @@ impl FollowUps {
                 self.retired.push(topic.clone())
             }
             Command::EndTask { topics, .. } => self.retired.extend(topics.iter().cloned()),
-            Command::Delivered { ids } => self.delivered.extend(ids),
             Command::DeliveredAt { ids, member, .. } if *member == me => {
                 self.delivered.extend(ids.iter().filter(|id| catalog.pending_in(**id).is_some()));
             }

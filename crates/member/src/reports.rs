@@ -98,18 +98,14 @@ pub async fn report(
 /// Commits results that were complete at `now`. Deliveries that had already left the outbox are reported as late.
 async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, results: Results, now: Time) {
     let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
-    let (mut made, has_log) =
-        (results.delivered.clone(), replicated.catalog.read_recursive().has_reconciler());
-    let commands = results.commands(|ids| match has_log {
-        true => Command::DeliveredAt { ids, member: replicated.me, now },
-        false => Command::Delivered { ids },
-    });
+    let mut made = results.delivered.clone();
+    let commands = results.commands(|ids| Command::DeliveredAt { ids, member: replicated.me, now });
     let applied = stream::iter(commands).map(commit).buffer_unordered(CONCURRENT_COMMANDS_MAX);
     let applied: Vec<_> = applied.collect().await;
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
     replicated.wait_applied(last).await;
     made.sort_unstable();
-    let late = replicated.deliverer.unreported_of(&made).into_iter().filter(|_| has_log);
+    let late = replicated.deliverer.unreported_of(&made).into_iter();
     let late = late.map(|one| (one.topic, one.handler, alert::proposable(&one.event))).collect();
     for deliveries in command_parts(late, |(.., event)| event) {
         commit(Command::DeliveredLate { deliveries }).await;

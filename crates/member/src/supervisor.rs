@@ -236,7 +236,7 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
         for (id, state) in firing {
             restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
             // An alert that began while flapping has no known start.
-            if catalog.has_reconciler() && (1..i64::MAX).contains(&state.duration) {
+            if (1..i64::MAX).contains(&state.duration) {
                 restored.set_begun(&alert.node, id, state.level, state.begun());
             }
         }

@@ -18,18 +18,18 @@ pub fn current(host: &Host, membership: &dyn Membership) -> ClusterVersion {
     ClusterVersion { current, supported: SUPPORTED, members: membership.member_versions() }
 }
 
-/// Waits until the cluster has the newest version that its members support.
-pub async fn raised(host: &Host, membership: &dyn Membership) {
-    while Some(current(host, membership)).is_some_and(|seen| seen.attainable() > seen.current) {
-        limits::pulse(POLL_INTERVAL).await;
-    }
-}
-
 /// Runs until the cluster has the newest version of this build. Every member proposes, since the command is idempotent.
 pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
-    while let Some(seen) = Some(current(&host, &*membership)).filter(|seen| seen.current < SUPPORTED) {
-        let version = seen.attainable();
-        if version > seen.current && membership.ready(Duration::ZERO).await.is_ok() {
+    let next = || {
+        let seen = current(&host, &*membership);
+        (seen.attainable() > seen.current && membership.no_quorum().is_none()).then(|| seen.attainable())
+    };
+    while host.catalog().version() < SUPPORTED {
+        // The second look is at a catalog that has all members.
+        if next().is_some()
+            && membership.linearizable().await.is_ok()
+            && let Some(version) = next()
+        {
             match membership.change(Command::RaiseVersion { version }).await {
                 Ok(_) => tracing::info!(version, "raised the cluster version"),
                 Err(error) => tracing::debug!(version, %error, "cannot raise the cluster version; retrying"),

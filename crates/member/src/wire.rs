@@ -106,7 +106,7 @@ pub enum Settled {
     InForce,
     /// All earlier entries are processed, and their events are published.
     Published,
-    /// No delivery is in flight or unreported for a topic that it gave to another member. Needs cluster version 3.
+    /// No delivery is in flight or unreported for a topic that it gave to another member.
     Released,
 }
 

@@ -21,6 +21,7 @@ type Rule = fn(&ClusterStatus, &mut Vec<Problem>);
 /// All rules, in the order in which problems of equal severity are shown.
 const RULES: &[Rule] = &[
     members::uninitialized,
+    members::awaited_upgrade,
     isolation::alone,
     groups::control_without_leader,
     groups::lost_shards,

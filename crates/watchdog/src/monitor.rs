@@ -59,7 +59,7 @@ impl View {
     }
 
     fn of_catalog(engine: &Engine, catalog: &Catalog) -> Option<View> {
-        let topic = catalog.topic(BUILT_IN).filter(|_| catalog.has_reconciler())?;
+        let topic = catalog.topic(BUILT_IN)?;
         let replicated = &engine.host.replicated;
         let is_owner = replicated.owns(catalog, Duty::Topic(BUILT_IN));
         let me =

@@ -23,7 +23,7 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
         return Reply::bad_request("must provide the alert's ID in the parameter id");
     }
     // Without the log, every receiver would appear not to have been notified.
-    if !catalog.has_reconciler() {
+    if catalog.is_outdated() {
         let text = "the notification log needs cluster version 3; see kapacitorctl status";
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text);
     }

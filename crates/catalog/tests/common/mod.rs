@@ -89,7 +89,7 @@ pub struct Member {
 }
 
 impl Member {
-    /// Has the newest cluster version. The default has version 2.
+    /// Has the newest cluster version.
     pub fn current() -> Member {
         let mut member = Member::default();
         member

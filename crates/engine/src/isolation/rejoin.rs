@@ -5,7 +5,7 @@ use crate::engine::Engine;
 use catalog::Command;
 use catalog::rejoin::Merged;
 use futures::future::try_join_all;
-use limits::{Failure, transient};
+use limits::{Failure, permanent, transient};
 use member::batches::command_parts;
 use member::fork::Begin;
 use member::host::Host;
@@ -55,10 +55,13 @@ impl Engine {
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.
     async fn backfill_all(&self, isolated: &Engine) -> Result<u64, Failure> {
         let cluster = self.cluster().map_err(Failure::permanent)?;
-        let Begin { first: mut next, mut levels, last_delivery } =
-            Begin::load(&isolated.host.recovery.state)?;
+        let mut next = Begin::load(&isolated.host.recovery.state)?.first;
+        let fork = isolated
+            .catalog()
+            .fork()
+            .ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
         let (mut points, mut is_last) = (0, isolated.options().is_quiet());
-        let (fork, mut merged, mut left_before) = (isolated.catalog().fork(), 0, u64::MAX);
+        let (mut merged, mut left_before) = (0, u64::MAX);
         let pause = || {
             self.membership.set_write_target(WriteTarget::Paused);
             isolated.host.replicas().iter().for_each(|replica| replica.intake.refuse_points());
@@ -76,17 +79,12 @@ impl Engine {
             if tokio::time::timeout(SETTLE_TIMEOUT, isolated.settle()).await.is_err() {
                 return Err(transient!("this member does not process the points that it accepted"));
             }
-            match fork {
-                Some(fork) => {
-                    if is_last || upto == ends {
-                        // The cluster is about to catch up. From here on only it notifies.
-                        isolated.host.replicated.finish_deliveries(IN_FLIGHT_TIMEOUT).await;
-                        let _ = tokio::time::timeout(IN_FLIGHT_TIMEOUT, isolated.reports_passed()).await;
-                    }
-                    self.merge(isolated, fork, &mut merged).await?;
-                }
-                None => self.report_v2_levels(&isolated.host, &mut levels, last_delivery).await?,
+            if is_last || upto == ends {
+                // The cluster is about to catch up. From here on only it notifies.
+                isolated.host.replicated.finish_deliveries(IN_FLIGHT_TIMEOUT).await;
+                let _ = tokio::time::timeout(IN_FLIGHT_TIMEOUT, isolated.reports_passed()).await;
             }
+            self.merge(isolated, fork, &mut merged).await?;
             self.membership.set_isolated(false);
             let shards = (0..)
                 .zip(next.clone().into_iter().zip(upto.clone()))
@@ -187,15 +185,10 @@ impl Engine {
                 "with the points of all members, these alerts differ from what this member reported while isolated: notifying receivers"
             );
         }
-        loop {
-            let limits = self.host.replicated.outbox_limits();
-            let now = self.host.recovery.clock.wall();
-            self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;
-            // Cluster version 2 corrects a limited number with each command.
-            if self.catalog().heard_from(me).next().is_none() {
-                return Ok(differing.len() as u64);
-            }
-        }
+        let limits = self.host.replicated.outbox_limits();
+        let now = self.host.recovery.clock.wall();
+        self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;
+        Ok(differing.len() as u64)
     }
 }
 

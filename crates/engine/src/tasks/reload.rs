@@ -143,7 +143,7 @@ fn anonymous(task: &Task) -> impl Iterator<Item = &str> {
 
 /// The anonymous topics that have another name in the new definition, because nodes were added or removed above their
 /// alerts, with the new names. A changed alert is recognised by its receivers, then by its name, then by its order. Only with
-/// `may_reuse` are topics included whose old name goes to another node: cluster version 2 cannot rename those.
+/// `may_reuse` are topics included whose old name goes to another node.
 pub(super) fn successors(before: &Task, now: &Task, may_reuse: bool) -> Vec<(Name, Name)> {
     let kept = kept_nodes(before, now);
     let node = |task: &Task, alert: &AlertTopics| task.names.iter().position(|name| **name == *alert.node);

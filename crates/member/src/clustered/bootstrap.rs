@@ -96,6 +96,8 @@ impl Member {
             Ok(()) | Err(RaftError::Founded(_)) => {}
             Err(error) => return Err(Failure::transient(error)),
         }
+        // The version rises first, so that a member that fails right after joining cannot keep the cluster outdated.
+        let version = crate::version::current(&self.host, self).attainable().max(catalog::version::OLDEST);
         let command = Command::Found {
             cluster: id.to_owned(),
             shards: self.host.options.shards,
@@ -103,7 +105,9 @@ impl Member {
             member: self.catalog_entry(),
             now: wall(),
         };
-        self.change(&command).await.map_err(|why| why.context("cannot bootstrap the cluster yet"))?;
+        for command in [Command::RaiseVersion { version }, command] {
+            self.change(&command).await.map_err(|why| why.context("cannot bootstrap the cluster yet"))?;
+        }
         tracing::info!(cluster = id, "bootstrapped the cluster");
         self.set_cluster_id(id);
         Ok(())

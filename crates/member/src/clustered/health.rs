@@ -108,11 +108,10 @@ impl Member {
         self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
     }
 
-    /// Whether the member has reported that it could serve the shard at once. Older builds send no reports.
+    /// Whether the member has reported that it could serve the shard at once.
     pub(super) fn is_ready_to_lead(&self, id: MemberId, shard: u32) -> bool {
         let is_ready = |report: &Report| report.is_fit_to_lead() && !report.catching_up.contains(&shard);
-        let reported = self.observations.lock().reports.get(&id).map(is_ready);
-        reported.unwrap_or_else(|| !self.probed_peers().contains(&id))
+        self.observations.lock().reports.get(&id).is_some_and(is_ready)
     }
 
     /// The members that have reported that they cannot write.
@@ -150,20 +149,9 @@ impl Member {
 
     /// The shards for which no leader has accepted points lately.
     pub fn unavailable_shards(&self) -> Vec<u32> {
-        let probed = self.probed_peers();
-        // Older builds send no reports. The local replica knows at least whether such a member leads.
-        let has_old_leader = |shard: u32| {
-            let is_old = |id: MemberId| id != self.me() && !probed.contains(&id) && self.is_seen(id);
-            match self.replica(shard) {
-                Some(replica) => replica.group.status().confirmed_leader().is_some_and(is_old),
-                None => {
-                    self.catalog().place(shard).is_some_and(|place| place.voters.iter().copied().any(is_old))
-                }
-            }
-        };
         let accepted = self.observations.lock().accepted.clone();
         let is_accepted = |shard: &u32| accepted.get(shard).is_some_and(|at| at.elapsed() < AVAILABLE_FOR);
-        (0..self.host.options.shards).filter(|shard| !is_accepted(shard) && !has_old_leader(*shard)).collect()
+        (0..self.host.options.shards).filter(|shard| !is_accepted(shard)).collect()
     }
 
     pub(super) fn details(&self) -> Details {
@@ -171,7 +159,8 @@ impl Member {
             let observations = self.observations.lock();
             (observations.reports.clone(), observations.lost.clone())
         };
-        let mut details = Details { lost_shards, ..Details::default() };
+        let mut details =
+            Details { lost_shards, awaited_upgrade: self.awaited_upgrade(), ..Details::default() };
         for (id, report) in reports {
             details.disk_failures.extend(report.disk_failure.map(|error| (self.uuid_of(id), error)));
             for (to, via) in report.relays {
@@ -194,10 +183,8 @@ impl Member {
     /// Whether this member accepts writes for the cluster now.
     pub fn health(&self) -> Health {
         let mut health = Health { failures: Vec::new(), warnings: self.disk_failures() };
-        if let Some(why) = self.no_quorum() {
-            health.failures.push(why);
-        } else if !*self.current.borrow() {
-            health.failures.push("this member is catching up with the others".to_owned());
+        if self.no_quorum().is_some() || !*self.current.borrow() {
+            health.failures.push(self.why_not_current());
         } else {
             let unavailable = self.unavailable_shards();
             let is_total = unavailable.len() == self.host.options.shards as usize;
@@ -232,9 +219,7 @@ impl Member {
             return Some("this member has not joined a cluster yet".to_owned());
         }
         if !is_isolated && (!*self.current.borrow() || self.status_of(me) == Some(MemberStatus::Down)) {
-            return Some(
-                self.no_quorum().unwrap_or_else(|| "this member is catching up with the others".to_owned()),
-            );
+            return Some(self.why_not_current());
         }
         let control = self.control.status();
         if !is_isolated

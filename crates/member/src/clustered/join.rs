@@ -54,7 +54,9 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
         let pause = match member.cluster_id() {
             Some(id) => {
                 member.set_cluster_id(&id);
-                member.announce().await;
+                if member.stop_beside_old_build(&member.network.seen()).is_ok() {
+                    member.announce().await;
+                }
                 ANNOUNCE_INTERVAL
             }
             None => {
@@ -104,7 +106,12 @@ pub async fn monitor_quorum(member: Arc<Member>) {
         {
             member.current.send_replace(false);
             member.replicated().set_delivering(false);
-        } else if !current && leader && !member.is_stopping() && member.catch_up().await {
+        } else if !current
+            && leader
+            && !member.is_stopping()
+            && member.catch_up().await
+            && !member.catalog().is_outdated()
+        {
             member.backfill_done.send_replace(false);
             member.host.spawn(wait_for_backfill(member.clone()));
             member.current.send_replace(true);
@@ -186,7 +193,7 @@ impl Member {
             let mut pending = catalog.lanes().filter(|(.., lane)| !lane.pending.is_empty());
             let has_pending =
                 pending.any(|(topic, ..)| catalog.owner(catalog::Duty::Topic(topic)) == Some(self.me()));
-            (has_pending && catalog.has_reconciler()).then(|| catalog.applied())
+            has_pending.then(|| catalog.applied())
         };
         if let Some(index) = index {
             self.settle_all(index, Settled::Released).await;
@@ -308,6 +315,7 @@ impl Member {
     /// Joins a discovered cluster, or bootstraps one if this member is chosen to.
     async fn join_or_bootstrap(&self, own: &str) -> Result<(), Failure> {
         let seen = self.network.seen();
+        self.stop_beside_old_build(&seen)?;
         let members: Vec<_> = seen.iter().filter(|seen| seen.alive).collect();
         let in_cluster: Vec<_> = members.iter().filter(|seen| !seen.cluster.is_empty()).collect();
         if let Some(of_cluster) = in_cluster.first()

@@ -106,6 +106,10 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         move_replicas(member, replica, &status, state);
         return member.yield_if_witness(&replica.group).await;
     }
+    if member.catalog().is_outdated() {
+        // A running shard would write entries and checkpoints that the cluster's version lacks.
+        return;
+    }
     let leads = state.led.is_some_and(|(term, _)| term == status.term) && replica.intake.is_open();
     if !leads {
         replica.intake.close();

@@ -86,10 +86,7 @@ impl Membership for Member {
             let deadline = tokio::time::Instant::now() + limit;
             let (mut current, mut backfill_done) = (self.current.subscribe(), self.backfill_done.subscribe());
             if timeout_at(deadline, current.wait_for(|current| *current)).await.is_err() {
-                let why = Member::no_quorum(self);
-                return Err(Failure::transient(
-                    why.as_deref().unwrap_or("this member is catching up with the others"),
-                ));
+                return Err(Failure::Transient(self.why_not_current()));
             }
             let waited = timeout_at(deadline, backfill_done.wait_for(|done| *done)).await.map(drop);
             waited.map_err(|_| {

@@ -3,7 +3,6 @@
 
 use super::Member;
 use crate::calls::{Call, Envelope, decode_response, encode_request};
-use catalog::version;
 use cluster::relay::Path;
 use cluster::{Carrier, MemberId, carrier::kind};
 use futures::future::join_all;
@@ -106,19 +105,13 @@ async fn probe(member: Arc<Member>, id: MemberId) {
 }
 
 impl Member {
-    /// The members and the joining servers whose builds serve probes.
+    /// The members and the joining servers, except this one.
     pub(super) fn probed_peers(&self) -> BTreeSet<MemberId> {
         let catalog = self.catalog();
-        let mut versions: BTreeMap<MemberId, u32> =
-            catalog.members().map(|member| (member.id, member.supported_version())).collect();
-        // Gossip learns first that a member has restarted with another build.
-        for seen in self.network.seen().iter().filter(|seen| seen.alive) {
-            versions.insert(seen.about.id, version::split(&seen.about.version).1);
-        }
-        versions.retain(|id, version| {
-            *id != self.me() && *version >= PEER_QUERIES_VERSION && catalog.removed(*id).is_none()
-        });
-        versions.into_keys().collect()
+        let mut peers: BTreeSet<MemberId> = catalog.members().map(|member| member.id).collect();
+        peers.extend(self.network.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id));
+        peers.retain(|id| *id != self.me() && catalog.removed(*id).is_none());
+        peers
     }
 
     /// Returns false if the peer did not respond at all.

@@ -89,7 +89,7 @@ impl Member {
         let members = self.members_with_disk_failure();
         let is_changed = {
             let catalog = self.catalog();
-            catalog.has_reconciler() && *catalog.stalled() != members
+            !catalog.is_outdated() && *catalog.stalled() != members
         };
         if is_changed {
             self.propose_as_leader(&Command::SetStalled { members }).await?;

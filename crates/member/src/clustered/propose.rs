@@ -71,6 +71,9 @@ impl Member {
     }
 
     async fn propose_once(&self, command: &Command) -> Proposed {
+        if !command.is_about_membership() && self.catalog().is_outdated() {
+            return Proposed::Retry(self.why_not_current());
+        }
         let Some(leader) = self.control_leader() else {
             return Proposed::Retry("the control group has no leader".into());
         };

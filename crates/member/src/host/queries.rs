@@ -59,7 +59,7 @@ pub struct GetRecent(pub String, pub usize);
 #[derive(Serialize, Deserialize)]
 pub struct GetArrivals;
 
-/// The member's warnings about series and groups, and its [`Host::numbered_since`]. Needs cluster version 3.
+/// The member's warnings about series, groups and subscriptions, and its [`Host::numbered_since`].
 #[derive(Serialize, Deserialize)]
 pub struct GetCardinality;
 
@@ -68,7 +68,7 @@ impl Call for GetCardinality {
     const ENVELOPE: Envelope = Envelope::Own(kind::CARDINALITY);
 }
 
-/// The trace of an alert: its topic and id. Needs cluster version 3.
+/// The trace of an alert: its topic and id.
 #[derive(Serialize, Deserialize)]
 pub struct GetTrace(pub String, pub String);
 
@@ -93,7 +93,12 @@ impl Host {
     }
 
     pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
-        (self.cardinality.problems(&self.options.server.hostname), self.numbered_since())
+        let name = &self.options.server.hostname;
+        let mut problems = self.cardinality.problems(name);
+        for problem in self.effects.influx.load().subscription_problems() {
+            problems.push(Problem { what: format!("{name}: {}", problem.what), ..problem });
+        }
+        (problems, self.numbered_since())
     }
 }
 

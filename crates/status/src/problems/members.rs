@@ -26,6 +26,12 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     ));
 }
 
+pub(super) fn awaited_upgrade(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    let advice =
+        "start them with this release, or remove those that will not return: kapacitorctl member remove NAME";
+    found.extend(status.details.awaited_upgrade.clone().map(|what| critical(what, advice.to_owned())));
+}
+
 /// A member that is down is critical; one that shut down gracefully is a warning.
 pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
     // A removal needs quorum.

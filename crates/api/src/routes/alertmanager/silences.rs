@@ -20,9 +20,6 @@ use std::sync::Arc;
 
 const PREFIX: &str = "/api/v2/silence/";
 
-/// The cluster version from which all members understand the matchers of [`labels::from_alertmanager`].
-const LABEL_MATCHERS_VERSION: u32 = 3;
-
 const ANNOTATIONS_IGNORED: &str = "the annotations of a silence are not stored: put them into its comment";
 
 /// GET /api/v2/silences: those that have all matchers of the filters, unless their state is excluded.
@@ -108,10 +105,8 @@ fn stored_matchers(catalog: &Catalog, spec: &SilenceSpec) -> Vec<String> {
         labels::write(&name, value, is_pattern, negated)
     };
     let before: Vec<String> = before.iter().map(write).collect();
-    let stored = |text: &String| match catalog.version() >= LABEL_MATCHERS_VERSION && !before.contains(text) {
-        true => labels::from_alertmanager(text),
-        false => text.clone(),
-    };
+    let stored =
+        |text: &String| if before.contains(text) { text.clone() } else { labels::from_alertmanager(text) };
     spec.matchers.iter().map(stored).collect()
 }
 

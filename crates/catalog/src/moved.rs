@@ -1,5 +1,4 @@
-//! A reload that renumbers an alert node, in version 2: the start copies the alerts to the node's new topic, and
-//! [`Command::MoveTopic`](crate::Command::MoveTopic) copies those that the earlier run has published since.
+//! Moves what is left in the old topic of an alert node that a reload has renumbered.
 
 use crate::key::Key;
 use crate::{Catalog, Outcome};
@@ -13,7 +12,7 @@ impl Catalog {
     }
 
     /// Gives a topic the states of another one's events, unless it has newer ones.
-    pub(crate) fn copy_events(&mut self, from: &Name, to: &Name) {
+    fn copy_events(&mut self, from: &Name, to: &Name) {
         let events = self.topics.get(from).map(|topic| topic.events(Level::Ok).cloned().collect::<Vec<_>>());
         for state in events.unwrap_or_default() {
             let known = self.topics.get(to).and_then(|topic| topic.event(&state.id));
@@ -24,7 +23,7 @@ impl Catalog {
         }
     }
 
-    /// Gives an alert the tags, the acknowledgement and the withheld event that it has in another topic.
+    /// Gives an alert the tags and the acknowledgement that it has in another topic.
     fn copy_marks(&mut self, from: &Name, to: &Name, id: &Name) {
         let Some(source) = self.topics.get(from) else { return };
         let (tags, ack) = (source.tags(id).cloned(), source.ack(id).cloned());
@@ -36,6 +35,5 @@ impl Catalog {
             topic.acknowledge(id, ack);
             self.dirty.insert(Key::Ack(to.clone(), id.clone()));
         }
-        self.copy_suppressed(from, to, id);
     }
 }

@@ -1,0 +1,83 @@
+//! Converts the copy of the catalog that an isolated member has. No other member applies its commands.
+
+use super::{Machine, key};
+use alert::{AlertKey, Sent};
+use catalog::retired::AlertState;
+use catalog::version::{OLDEST, advertise, split};
+use catalog::{Catalog, Command, Member};
+use model::{Level, Time};
+use std::collections::BTreeMap;
+
+/// An alert whose delivery has been queued for longer than this is not sent again.
+const PENDING_AGE_MAX: Time = 3600 * 1_000_000_000;
+
+/// The level that receivers have of each alert, with the time of its event.
+pub type Levels = BTreeMap<AlertKey, (Time, Level)>;
+
+/// Raises the version of an outdated copy, whichever builds its members have registered.
+pub fn upgrade_copy(catalog: &mut Catalog, now: Time) {
+    let registrations = catalog.members().map(|member| {
+        let (release, _) = split(&member.version);
+        Command::PutMember { member: Member { version: advertise(release), ..member.clone() }, now }
+    });
+    let commands = registrations.chain([Command::RaiseVersion { version: OLDEST }]);
+    let commands: Vec<_> = (catalog.applied() + 1..).zip(commands).collect();
+    crate::apply(catalog, &commands);
+}
+
+/// Upgrades the copy of a member that became isolated in version 2, and derives the journal that its rejoin merges.
+/// `committed` and `last_delivery` are from the start of the isolation.
+pub fn upgrade_isolated(catalog: &mut Catalog, committed: &Levels, last_delivery: u64, now: Time) {
+    let mut sent = decided_levels(catalog);
+    // The cluster takes over the pending deliveries. The oldest one of an alert says what its receivers have.
+    for delivery in catalog.deliveries().collect::<Vec<_>>().into_iter().rev() {
+        let state = &delivery.event.state;
+        let alert = key(&delivery.topic, &state.id);
+        let is_committed = delivery.id.0 <= last_delivery;
+        if !is_committed && delivery.created < now - PENDING_AGE_MAX {
+            continue;
+        }
+        let committed_level = committed.get(&alert).map_or(Level::Ok, |(_, level)| *level);
+        if is_committed || delivery.previous_level == committed_level {
+            sent.remove(&alert);
+        } else {
+            sent.insert(alert, (state.time - 1, delivery.previous_level));
+        }
+    }
+    sent.retain(|alert, sent| committed.get(alert) != Some(sent));
+    let fork = catalog.applied();
+    upgrade_copy(catalog, now);
+    write_journal(catalog, fork, sent);
+}
+
+/// The levels that receivers have once the outbox is delivered.
+fn decided_levels(catalog: &mut Catalog) -> Levels {
+    let machine = Machine::open(catalog);
+    let mut levels = Levels::new();
+    for (name, topic) in machine.topics.iter().filter(|(_, topic)| topic.is_open()) {
+        for state in topic.events(Level::Ok) {
+            let alert = key(name, &state.id);
+            let level = machine.suppressed.known_level(&alert).unwrap_or(state.level);
+            levels.insert(alert, (state.time, level));
+        }
+    }
+    machine.close();
+    levels
+}
+
+fn write_journal(catalog: &mut Catalog, fork: u64, sent: Levels) {
+    let index = catalog.applied();
+    let reports =
+        sent.iter().map(|((topic, id), (time, level))| catalog.report_of_level(topic, id, *level, *time));
+    let reports: Vec<_> = reports.collect();
+    let mut state = catalog.replace_alerts(AlertState::default());
+    state.topics.rejoining.clear();
+    state.journal.fork = Some(fork);
+    for ((topic, id), report) in sent.into_keys().zip(reports) {
+        if let Some(topic) = state.topics.get_mut(&topic) {
+            topic.log.set(id.clone(), report.sent.into_iter().map(|sent| Sent { index, ..sent }).collect());
+        }
+        state.journal.alerts.insert((topic, id), (index, report.event));
+    }
+    catalog.replace_alerts(state);
+}
