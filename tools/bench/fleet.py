@@ -3,6 +3,7 @@
 
 A write has the 25 lines that Telegraf's default inputs report for one host. Writes are due on a fixed schedule,
 however slowly the server responds, and are spread over the members. Every tenth changes the level of an alert.
+The hosts share a few connections and are named in X-Forwarded-For, as behind a load balancer.
 
 Prints one JSON object. `us_cpu_per_point` is the user and system time of all server processes. Latencies run from the
 time a write was due to its response (`ack_ms`) and to the arrival of its alert at a webhook (`alert_ms`).
@@ -85,7 +86,7 @@ def percentiles(seconds: list[float]) -> dict[str, float]:
 
 async def main(options: argparse.Namespace) -> None:
     writes = options.writes_per_second * options.seconds
-    queue: asyncio.Queue[tuple[float, bytes] | None] = asyncio.Queue()
+    queue: asyncio.Queue[tuple[float, int, bytes] | None] = asyncio.Queue()
     responses: list[tuple[int, float]] = []
     level_changes: dict[str, list[float]] = defaultdict(list)
 
@@ -98,14 +99,15 @@ async def main(options: argparse.Namespace) -> None:
             host, flaps = f"host{index:05}", index % FLAPPING_ONE_IN == 0
             if flaps:
                 level_changes[host].append(due)
-            queue.put_nowait((due, report(host, number, high_load=flaps and interval % 2 == 0)))
+            queue.put_nowait((due, index, report(host, number, high_load=flaps and interval % 2 == 0)))
         for _ in range(CONNECTIONS):
             queue.put_nowait(None)
 
     async def send(connection: Connection) -> None:
         while write := await queue.get():
-            due, body = write
-            status, _ = await connection.request("POST", WRITE, body)
+            due, index, body = write
+            forwarded = f"X-Forwarded-For: 10.0.{index // 256}.{index % 256}\r\n"
+            status, _ = await connection.request("POST", WRITE, body, forwarded)
             responses.append((status, time.monotonic() - due))
 
     async with listening_webhook() as webhook, deployed(options) as deployment:

@@ -10,7 +10,7 @@ use axum::body::Body;
 use http::request::Parts;
 use limits::budget::Reservation;
 use std::borrow::Cow;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 pub struct Call {
@@ -27,6 +27,17 @@ impl Call {
     /// The address of the client.
     pub fn address(&self) -> IpAddr {
         self.parts.extensions.get::<Client>().map_or(IpAddr::from([0; 4]), Client::address)
+    }
+
+    /// The sender, for group commit. A proxy's connections are shared, so only the address that it forwards counts. That need
+    /// not be trusted: a false one can at most keep writes from being batched.
+    pub fn writer(&self) -> engine::Client {
+        let first = self.header(crate::origin::X_FORWARDED_FOR).split(',').next().unwrap_or_default().trim();
+        let forwarded = first.parse().or_else(|_| first.parse().map(|socket: SocketAddr| socket.ip()));
+        match forwarded {
+            Ok(address) => engine::Client::new(address, None),
+            Err(_) => engine::Client::new(self.address(), self.parts.extensions.get().cloned()),
+        }
     }
 
     /// Not decoded.

@@ -1,23 +1,29 @@
 //! Group commit: small writes are merged and submitted as one. An entry has a fixed cost in the log, in Raft and in each task,
 //! which is far higher than that of the few points of an agent's write.
 //!
-//! A batch waits either for the end of a [`Window`], or for earlier submissions to commit. The second covers overload, when
-//! all clients wait for responses and the window is off.
+//! The writes of agents wait for the end of a [`Window`]. A write of a client that waits for each response is submitted
+//! immediately, and takes the open batch along, which keeps the order of arrival. Under overload, writes without a window are
+//! merged until earlier submissions commit.
 
 mod batch;
+mod clients;
 mod window;
 
+pub use clients::{Client, Connection};
+
 use batch::Batch;
+use clients::{Clients, Pace};
 use futures::FutureExt;
 use futures::future::Shared;
 use member::membership::{Commit, Membership};
 use member::router::Points;
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
-use window::{Arrivals, Window};
+use window::Window;
 
 /// A write with a larger body gains little from waiting.
 const WRITE_BYTES_MAX: u64 = 32 << 10;
@@ -25,16 +31,22 @@ const WRITE_BYTES_MAX: u64 = 32 << 10;
 /// A batch is submitted as soon as its bodies are this large.
 const BATCH_BYTES_MAX: u64 = 256 << 10;
 
-/// Uncommitted submissions of small writes, beyond which the next ones are merged.
-const IN_FLIGHT_MAX: usize = 2;
+/// A client counts as an agent if it has paused for this many of the longest windows.
+const PAUSE_WINDOWS: u32 = 10;
 
-/// Time before and after the end of a window within which the batches of other members are expected at a leader.
-const SPREAD_MAX: Duration = Duration::from_millis(6);
+/// Uncommitted writes without a window, beyond which the member counts as overloaded.
+const CONCURRENT_MAX: usize = 8;
+
+/// Uncommitted submissions of small writes, beyond which an overloaded member merges the next ones.
+const IN_FLIGHT_MAX: usize = 2;
 
 pub struct GroupCommit {
     membership: Arc<dyn Membership>,
     window_max: Duration,
     in_flight: Arc<Semaphore>,
+    /// The number of uncommitted small writes that had no window.
+    concurrent: AtomicUsize,
+    clients: Mutex<Clients>,
     state: Mutex<State>,
 }
 
@@ -48,10 +60,44 @@ struct State {
 struct OpenBatch {
     batch: Batch,
     bytes: u64,
-    /// `None` if the batch waits for earlier submissions.
-    arrivals: Option<Arrivals>,
+    writes: u32,
+    wait: Wait,
     submit: oneshot::Sender<Arc<Submitted>>,
     submitted: Shared<oneshot::Receiver<Arc<Submitted>>>,
+}
+
+/// What a batch waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wait {
+    Window(Duration),
+    EarlierSubmissions,
+}
+
+/// One write, from its first byte until its response.
+pub struct Request<'g> {
+    group_commit: &'g GroupCommit,
+    client: Option<Client>,
+    pace: Pace,
+    /// It counts in [`GroupCommit::concurrent`].
+    is_counted: bool,
+}
+
+impl Request<'_> {
+    pub fn set_client(&mut self, client: Client) {
+        self.pace = self.group_commit.clients.lock().pace(&client, Instant::now());
+        self.client = Some(client);
+    }
+}
+
+impl Drop for Request<'_> {
+    fn drop(&mut self) {
+        if self.is_counted {
+            self.group_commit.concurrent.fetch_sub(1, Relaxed);
+        }
+        if let Some(client) = &self.client {
+            self.group_commit.clients.lock().on_response(client, Instant::now());
+        }
+    }
 }
 
 /// Counts as in flight until it is dropped.
@@ -80,87 +126,112 @@ impl Submission {
 impl GroupCommit {
     /// Writes wait for at most `window_max`.
     pub fn new(membership: Arc<dyn Membership>, window_max: Duration) -> Arc<GroupCommit> {
-        let state = State { window: Window::new(window_max, Instant::now()), open: None, batches: 0 };
-        let in_flight = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
-        Arc::new(GroupCommit { membership, window_max, in_flight, state: Mutex::new(state) })
+        let now = Instant::now();
+        Arc::new(GroupCommit {
+            membership,
+            window_max,
+            in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
+            concurrent: AtomicUsize::new(0),
+            clients: Mutex::new(Clients::new(window_max.saturating_mul(PAUSE_WINDOWS), now)),
+            state: Mutex::new(State { window: Window::new(window_max, now), open: None, batches: 0 }),
+        })
+    }
+
+    /// Begins a write of an unknown client.
+    pub fn request(&self) -> Request<'_> {
+        Request { group_commit: self, client: None, pace: Pace::Waiting, is_counted: false }
     }
 
     /// Submits a write whose body has `bytes` bytes, after those of earlier calls. A write with an identity needs an entry of
     /// its own. `recycle` gets the buffers that a batch does not keep.
     pub fn submit(
         self: &Arc<Self>,
+        request: &mut Request<'_>,
         points: Points,
         identity: Option<(u64, u64)>,
         bytes: u64,
         recycle: impl FnMut(model::SourceRun),
     ) -> Submission {
-        let mut guard = self.state.lock();
-        let (state, now) = (&mut *guard, Instant::now());
-        let may_wait = identity.is_none() && bytes <= WRITE_BYTES_MAX && !self.window_max.is_zero();
-        if state.open.as_ref().is_some_and(|open| !may_wait || !open.batch.accepts(&points)) {
-            self.flush(state, now, None);
+        let mut state = self.state.lock();
+        if identity.is_some() || bytes > WRITE_BYTES_MAX || self.window_max.is_zero() {
+            self.flush(&mut state, None);
+            drop(state);
+            return Submission::Alone(self.write(points, identity, None));
         }
-        let window = may_wait.then(|| state.window.on_write(now)).flatten();
-        if state.open.is_none() && window.is_none() {
-            let permit = may_wait.then(|| self.try_permit()).flatten();
-            if !may_wait || permit.is_some() {
-                drop(guard);
-                return Submission::Alone(self.write(points, identity, permit));
-            }
+        if state.open.as_ref().is_some_and(|open| !open.batch.accepts(&points)) {
+            self.flush(&mut state, None);
         }
-        let open = state.open.get_or_insert_with(|| {
+        let wait = self.choose_wait(&mut state, request);
+        if let Some(wait) = wait.filter(|_| state.open.is_none()) {
             state.batches += 1;
-            self.open(state.batches, &points, now, window)
-        });
+            state.open = Some(self.open(state.batches, &points, wait));
+        }
+        let Some(open) = &mut state.open else {
+            drop(state);
+            tracing::trace!("submitted a small write alone");
+            return Submission::Alone(self.write(points, None, self.try_permit()));
+        };
         open.batch.add(points.lanes, recycle);
-        open.arrivals.iter_mut().for_each(|arrivals| arrivals.add(now));
+        open.writes += 1;
         open.bytes += bytes;
         let submitted = open.submitted.clone();
-        if open.bytes >= BATCH_BYTES_MAX {
-            self.flush(state, now, None);
+        let may_stay_open = match wait {
+            Some(Wait::Window(_)) => true,
+            Some(Wait::EarlierSubmissions) => open.wait == Wait::EarlierSubmissions,
+            None => false,
+        };
+        if !may_stay_open || open.bytes >= BATCH_BYTES_MAX {
+            tracing::trace!("submitted a batch early");
+            self.flush(&mut state, None);
         }
         Submission::Batched(submitted)
     }
 
-    /// Opens a batch, and schedules its submission.
-    fn open(
-        self: &Arc<Self>,
-        number: u64,
-        first: &Points,
-        now: Instant,
-        window: Option<Duration>,
-    ) -> OpenBatch {
-        // Windows end at multiples of their length, so that the entries of all members reach a leader together.
-        let past = |length: Duration| shard::clock::wall().unsigned_abs() % length.as_nanos().max(1) as u64;
-        let end = window.map(|length| now + (length - Duration::from_nanos(past(length))));
-        if let Some(end) = end.filter(|_| window >= Some(self.window_max / 4)) {
-            let spread = (self.window_max / 10).min(SPREAD_MAX);
-            self.membership.expect_burst(end.checked_sub(spread).unwrap_or(end)..end + spread);
+    /// What a small write may wait for. `None` if it must be submitted immediately.
+    fn choose_wait(&self, state: &mut State, request: &mut Request<'_>) -> Option<Wait> {
+        if request.pace == Pace::Scheduled
+            && let Some(length) = state.window.on_write(Instant::now())
+        {
+            return Some(Wait::Window(length));
         }
+        request.is_counted = true;
+        let is_overloaded = self.concurrent.fetch_add(1, Relaxed) >= CONCURRENT_MAX;
+        (is_overloaded && self.in_flight.available_permits() == 0).then_some(Wait::EarlierSubmissions)
+    }
+
+    /// Opens a batch, and schedules its submission.
+    fn open(self: &Arc<Self>, number: u64, first: &Points, wait: Wait) -> OpenBatch {
         // A shard without a leader holds its permits, and must not slow the others much.
         let (in_flight, wait_max) = (self.in_flight.clone(), self.window_max / 2);
         let this = Arc::downgrade(self);
         tokio::spawn(async move {
             let mut permit = None;
-            match end {
-                Some(end) => sleep(end.saturating_duration_since(Instant::now())).await,
-                None => permit = timeout(wait_max, in_flight.acquire_owned()).await.ok().and_then(Result::ok),
+            match wait {
+                Wait::Window(length) => sleep(rest_of_window(length)).await,
+                Wait::EarlierSubmissions => {
+                    permit = timeout(wait_max, in_flight.acquire_owned()).await.ok().and_then(Result::ok);
+                }
             }
             let Some(this) = this.upgrade() else { return };
             let mut state = this.state.lock();
             if state.batches == number {
-                this.flush(&mut state, end.unwrap_or(now), permit);
+                this.flush(&mut state, permit);
             }
         });
         let (submit, submitted) = oneshot::channel();
-        let (batch, arrivals) = (Batch::new(first.directories.clone()), window.map(|_| Arrivals::new(now)));
-        OpenBatch { batch, bytes: 0, arrivals, submit, submitted: submitted.shared() }
+        let batch = Batch::new(first.directories.clone());
+        OpenBatch { batch, bytes: 0, writes: 0, wait, submit, submitted: submitted.shared() }
     }
 
     /// Submits the open batch. The lock keeps later writes behind it.
-    fn flush(&self, state: &mut State, now: Instant, permit: Option<OwnedSemaphorePermit>) {
-        let Some(OpenBatch { batch, arrivals, submit, .. }) = state.open.take() else { return };
-        arrivals.into_iter().for_each(|arrivals| state.window.on_batch(arrivals, now));
+    fn flush(&self, state: &mut State, permit: Option<OwnedSemaphorePermit>) {
+        let Some(OpenBatch { batch, writes, wait, submit, .. }) = state.open.take() else { return };
+        if writes > 1 {
+            match wait {
+                Wait::Window(_) => tracing::trace!(writes, "merged the writes of a window"),
+                Wait::EarlierSubmissions => tracing::trace!(writes, "merged writes under overload"),
+            }
+        }
         // All clients may have gone.
         let _ = submit.send(self.write(batch.into_points(), None, permit.or_else(|| self.try_permit())));
     }
@@ -177,4 +248,10 @@ impl GroupCommit {
     ) -> Arc<Submitted> {
         Arc::new(Submitted { commits: self.membership.write(points, identity), _permit: permit })
     }
+}
+
+/// Windows end at multiples of their length, so that the entries of all members reach a leader together.
+fn rest_of_window(length: Duration) -> Duration {
+    let past = shard::clock::wall().unsigned_abs() % length.as_nanos().max(1) as u64;
+    length - Duration::from_nanos(past)
 }

@@ -26,8 +26,13 @@ async fn write_as_a_fleet(members: Vec<Member>) {
                 let lines: String = (0..HOSTS)
                     .map(|host| format!("m,host=h{host} square={} {time}\n", time * time))
                     .collect();
-                let member = &members[0];
-                let mut write = Box::pin(async move { member.write(&lines).await });
+                let mut write = members[0].engine.write("db", "rp", line::Precision::Second);
+                // The others do not wait for the window, and must not overtake those that do.
+                if time % 50 != 0 {
+                    write.set_client(engine::Client::new(time, None));
+                }
+                write.feed(lines.as_bytes());
+                let mut write = Box::pin(async move { write.finish().await.expect("the write is accepted") });
                 // The first poll submits it.
                 if futures::poll!(tokio::task::unconstrained(&mut write)).is_pending() {
                     pending.push(write);

@@ -282,6 +282,7 @@ impl Job {
         answer: Option<(Format, &str)>,
     ) -> Result<(), String> {
         let mut write = engine.write(&self.table.db, &self.table.rp, Precision::Nano);
+        write.set_client(engine::Client::new(labels, None));
         let parse = || {
             let mut sink = |chunk: &[u8]| write.feed(chunk);
             let mut lines = Lines::new(LINES_BYTES_MAX, &mut sink);

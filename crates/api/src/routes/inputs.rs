@@ -233,6 +233,7 @@ async fn take<T: Send>(
         }
         reply
     })?;
+    write.set_client(call.writer());
     if written.without_time == 0 {
         // Senders repeat a request when they do not hear the answer. Another one with the same points has other times.
         write.name(&format!("{input} {:x}", xxh3_128(&body)));

@@ -165,6 +165,7 @@ async fn take(
         true => Target::Check(Box::new(Check::new(*precision))),
         false => {
             let mut write = engine.write(db, rp, *precision);
+            write.set_client(call.writer());
             write.count_wait(begun.elapsed());
             let name = call.header(IDEMPOTENCY_KEY);
             if !name.is_empty() {

@@ -98,7 +98,9 @@ pub async fn run(
         Err(_) => return tracing::debug!(%peer, "a TLS handshake took too long"),
     };
     let (of_requests, shared) = (pulse.clone(), server.shared.clone());
-    let service = service_fn(move |request| {
+    let writes = engine::Connection::default();
+    let service = service_fn(move |mut request: http::Request<_>| {
+        request.extensions_mut().insert(writes.clone());
         let (server, router) = (server.clone(), router.clone());
         let running = (of_requests.request(), heads.begin());
         let refusal = server.clients.refuse(&client);
