@@ -1,4 +1,4 @@
-"""Records the stored directories of a release with that release's own binaries.
+"""Records the stored directories of a release with that release's own binaries, and the files that it shipped.
 
     record.py --bin DIR --release COMMIT [KIND...]
 
@@ -17,6 +17,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import incidents
+import shipped
 import workload
 from releases import Release, releases
 from servers import Failure, Server, compile_library, wait_until
@@ -26,6 +28,7 @@ from workload import DBRPS, EPOCH
 KINDS = ("single", "cluster", "isolated", "backup")
 ARCHIVE_BYTES_MAX = 500_000
 READER = "reader:stored-reader-password"
+ON_CALL = "responder:stored-responder-password"
 
 # Nothing signals that ticks, calls and deliveries have all finished, so recording waits for a quiet period.
 QUIET_SECONDS = 3.0
@@ -38,6 +41,10 @@ def at(hour: int, minute: int) -> int:
 def kinds_of(release: Release) -> tuple[str, ...]:
     """Format 1 has neither backups nor members that continue without quorum."""
     return KINDS if release.storage_format >= 2 else KINDS[:2]
+
+
+def points(seconds: range, storage_format: int) -> str:
+    return workload.points(seconds) + (f"\n{incidents.points(seconds)}" if storage_format >= 3 else "")
 
 
 def create_task(server: Server, name: str, script: str, status: str = "enabled") -> None:
@@ -68,6 +75,16 @@ def define(server: Server, url: str, storage_format: int) -> None:
     server.call("POST", "/config/smtp/", {"set": {"from": "alerts@example.com"}})
     flux = 'option task = {name: "rollup", every: 1h}\nfrom(bucket: "telegraf") |> range(start: -1h)'
     server.call("POST", "/api/v2/tasks", {"flux": flux, "status": "inactive"})
+    if storage_format < 3:
+        return
+    name, password = ON_CALL.split(":")
+    permissions = ["on_call", "write_alerts"]
+    server.call("POST", "/users", {"name": name, "password": password, "type": "normal", "permissions": permissions})
+    server.call("PUT", "/tables/limits", {"rows": {"cpu": {"crit": 90}, "cpu/h1": {"crit": 95.5}, "cpu/h2": {"crit": 80}}})
+    server.call("PUT", "/tables/owners", {"rows": {"h1": {"team": "Zürich", "code": "007", "paged": True}}})
+    for name, script in workload.format_3_tasks().items():
+        create_task(server, name, script)
+    incidents.define(server, url)
 
 
 def change_tasks(server: Server, storage_format: int) -> None:
@@ -113,7 +130,7 @@ def fill(installation: Installation, binaries: Path, kind: str) -> None:
     for now, seconds in ((at(0, 15), range(7)), (at(1, 10), range(7, 14))):
         installation.clock.set(now)
         time.sleep(QUIET_SECONDS)
-        server.write(workload.points(seconds))
+        server.write(points(seconds, storage_format))
         time.sleep(QUIET_SECONDS)
     time.sleep(QUIET_SECONDS)
     installation.kill()
@@ -125,12 +142,19 @@ def fill(installation: Installation, binaries: Path, kind: str) -> None:
     if reports_checkpoints:
         wait_until("every shard has loaded a checkpoint", lambda: all(checkpoints(server)))
     before = checkpoints(server)
-    server.write(workload.points(range(14, 17)))
+    installation.services.receivers.outage = True
+    server.write(points(range(14, 17), storage_format))
     change_tasks(server, storage_format)
+    if storage_format >= 3:
+        server.call("PATCH", "/tables/limits", {"rows": {"cpu/h2": None, "cpu/h3": {"crit": 70}}})
+        incidents.change(server, installation.services.url)
+        time.sleep(QUIET_SECONDS)
+    # Format 1 must be killed before its next checkpoints.
+    pause = QUIET_SECONDS if storage_format >= 2 else QUIET_SECONDS / 3
     installation.clock.set(at(2, 10))
-    time.sleep(QUIET_SECONDS / 3)
-    server.write(workload.points(range(17, 19 if isolation else 21)))
-    time.sleep(QUIET_SECONDS / 3)
+    time.sleep(pause)
+    server.write(points(range(17, 19 if isolation else 21), storage_format))
+    time.sleep(pause)
     # Whatever the interval, format 1 waits as many seconds as it has shards and then checkpoints one shard a second.
     shards = installation.manifest["shards"]
     if reports_checkpoints:
@@ -143,8 +167,13 @@ def fill(installation: Installation, binaries: Path, kind: str) -> None:
         for member in installation.servers[1:]:
             member.kill()
         wait_until("the member continues without quorum", (server.data / "alone").exists)
-        if "x-farad-alone" not in server.write(workload.points(range(19, 21))).headers:
+        if "x-farad-alone" not in server.write(points(range(19, 21), storage_format)).headers:
             raise Failure("the member was not isolated")
+        time.sleep(QUIET_SECONDS)
+    if storage_format >= 3:
+        installation.manifest["notified"] = installation.incidents()
+        incidents.require_cases(installation.services.receivers)
+        # The servers must also have stored that the last notifications were delivered.
         time.sleep(QUIET_SECONDS)
     if kind == "backup":
         (installation.root / BACKUP).write_bytes(server.call("GET", "/storage/backup").body)
@@ -156,11 +185,14 @@ def probes(installation: Installation) -> list[str]:
     found = ["/tasks?limit=1000&script-format=raw", "/alerts/topics", "notifications"]
     for task in server.call("GET", found[0]).json()["tasks"]:
         found += [f"/tasks/{task['id']}/{name}" for name in re.findall(r"httpOut\('(\w+)'\)", task["script"])]
-    for topic in server.call("GET", "/alerts/topics").json()["topics"]:
+    for topic in installation.observe("/alerts/topics")["topics"]:
         found += [f"/alerts/topics/{topic['id']}/{part}" for part in ("events", "handlers")]
     if installation.manifest["format"] >= 2:
         found += ["/templates?script-format=raw", "/users", f"login {READER}", "/config/smtp/", "/api/v2/tasks"]
         found += ["/alerts?limit=1000", "/alerts/silences", "/alerts/history?limit=10000", "influxdb"]
+    if installation.manifest["format"] >= 3:
+        found += ["incidents", "/alerts/routes", "/alerts/pending", f"login {ON_CALL}"]
+        found += ["/tables", "/tables/limits", "/tables/owners"]
     return found
 
 
@@ -186,6 +218,7 @@ def observe_stages(archive: Path, binaries: Path) -> list[dict[str, Any]]:
         for stage in installation.manifest["stages"]:
             installation.enter(stage)
             observed.append(settled_responses(installation))
+        installation.require_closed_incidents()
         return observed
 
 
@@ -220,13 +253,25 @@ def pack(root: Path, names: list[str], manifest: dict[str, Any], archive: Path) 
         raise Failure(f"{archive.name} has {archive.stat().st_size} bytes; the limit is {ARCHIVE_BYTES_MAX}")
 
 
-def record(binaries: Path, release: Release, kind: str) -> Path:
+def stages_of(storage_format: int) -> list[dict[str, Any]]:
     stages: list[dict[str, Any]] = [
         {"name": "restart", "clock": at(2, 15), "points": ""},
-        {"name": "points", "clock": at(2, 19), "points": workload.points(range(21, 33))},
+        {"name": "points", "clock": at(2, 19), "points": points(range(21, 33), storage_format)},
         {"name": "timers", "clock": at(3, 30), "points": ""},
-        {"name": "end", "clock": at(3, 35), "points": workload.points(range(33, 35))},
+        {"name": "end", "clock": at(3, 35), "points": points(range(33, 35), storage_format)},
     ]
+    if storage_format >= 3:
+        healthy = incidents.points(range(incidents.RECOVERY, 50))
+        resolved = incidents.received_alerts(ends="2090-01-01T03:39:00Z")
+        stages += [
+            {"name": "recovery", "clock": at(3, 40), "points": healthy, "alerts": resolved},
+            {"name": "closed", "clock": at(3, 55), "points": ""},
+        ]
+    return stages
+
+
+def record(binaries: Path, release: Release, kind: str) -> Path:
+    stages = stages_of(release.storage_format)
     manifest = {
         "release": release.commit,
         "format": release.storage_format,
@@ -265,6 +310,8 @@ def main() -> None:
     release = known[options.release]
     if unknown := set(options.kinds) - set(kinds_of(release)):
         parser.error(f"{release.commit} has no kind {', '.join(sorted(unknown))}")
+    if not shipped.archive_of(release).exists():
+        shipped.record(release)
     for kind in options.kinds or kinds_of(release):
         archive = record(options.bin.resolve(), release, kind)
         print(f"{archive.name}: {archive.stat().st_size} bytes")

@@ -191,11 +191,11 @@ class Server:
         finally:
             connection.close()
 
-    def call(self, method: str, path: str, body: object = None, key: str = "") -> Response:
-        """Calls a path below /kapacitor/v1, retrying while the server is unavailable, and requires success."""
+    def call(self, method: str, path: str, body: object = None, key: str = "", prefix: str = API) -> Response:
+        """Calls a path below `prefix`, retrying while the server is unavailable, and requires success."""
 
         def attempt() -> Response | None:
-            response = self.request(method, API + path, body, key)
+            response = self.request(method, prefix + path, body, key)
             return None if response.status in (0, 503) else response
 
         response = wait_until(f"{self.name} serves {method} {path}", attempt)
@@ -205,6 +205,10 @@ class Server:
 
     def write(self, lines: str) -> Response:
         return self.call("POST", "/write?db=telegraf&rp=autogen&precision=s", lines, key=uuid.uuid4().hex)
+
+    def send_alerts(self, alerts: list[dict[str, Any]]) -> None:
+        """Sends alerts as Prometheus does."""
+        self.call("POST", "/alerts", alerts, prefix="/api/v2")
 
     def is_ready(self) -> bool:
         return self.request("GET", "/health").status == 200

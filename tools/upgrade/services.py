@@ -8,10 +8,12 @@ import re
 import threading
 import time
 from collections.abc import Iterator
+from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
+import receivers
 from servers import wait_until
 
 PORT = 19100
@@ -41,6 +43,7 @@ class Services(ThreadingHTTPServer):
         self.alerts: list[tuple[str, dict[str, Any]]] = []
         self.lines: set[str] = set()
         self.threshold = 40.0
+        self.receivers = receivers.Receivers()
 
     def notifications(self) -> dict[str, list[dict[str, Any]]]:
         """The notifications in order of arrival by "RECEIVER ID". Delivery is at least once, so repeats are dropped."""
@@ -57,12 +60,14 @@ class Services(ThreadingHTTPServer):
         with self.lock:
             return sorted(self.lines)
 
-    def respond(self, path: str, query: str, body: str, team: str) -> tuple[int, object]:
+    def respond(self, path: str, query: str, body: str, headers: Message) -> tuple[int, object]:
+        if path.startswith(receivers.PATH):
+            return self.receivers.receive(path, body, headers.get("Idempotency-Key", "")), {}
         if self.outage and path in ("/alerts/pending", "/write"):
             return 503, {"error": "outage"}
         if path.startswith("/alerts/"):
             with self.lock:
-                self.alerts.append((path.removeprefix("/alerts/"), json.loads(body) | {"team": team}))
+                self.alerts.append((path.removeprefix("/alerts/"), json.loads(body) | {"team": headers.get("X-Team", "")}))
             return 200, {}
         if path == "/write":
             with self.lock:
@@ -124,7 +129,7 @@ class Handler(BaseHTTPRequestHandler):
             self.server.closed.wait()
             return
         url = urlsplit(self.path)
-        status, content = self.server.respond(url.path, url.query, body, self.headers.get("X-Team", ""))
+        status, content = self.server.respond(url.path, url.query, body, self.headers)
         payload = (content if isinstance(content, str) else json.dumps(content)).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(payload)))

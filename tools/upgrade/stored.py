@@ -4,6 +4,7 @@
 
 An archive holds data directories or a backup file, and `manifest.json`. The manifest lists stages: each sets the
 clock, writes points, and has the responses that the released build gave then. A build may add fields to a response.
+From format 3 on, `notified` has the incidents that the receivers knew when the servers were killed.
 """
 
 import argparse
@@ -20,6 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from receivers import Incidents, still_open
 from servers import (
     API,
     POLL_SECONDS,
@@ -36,11 +38,12 @@ from services import Services, running_services, url_of
 ARCHIVES = Path(__file__).resolve().parent / "stored"
 BACKUP = "farad.backup"
 ADMIN = "admin:stored-admin-password"
+BUILT_IN_TOPIC = "farad"
 
 # Response fields that describe the running process or the moment of the request, by the start of the path.
 VOLATILE_FIELDS = {"/tasks?": {"stats", "dot", "node-errors"}, "/alerts?": {"duration"}}
 
-# Results that later builds change on purpose: (release or archive, pattern for the start of "STAGE DIFFERENCE", reason).
+# Results that may differ from the release: (release or archive, pattern for the start of "STAGE DIFFERENCE", reason).
 EXCLUSIONS = [
     (
         "dcc9e947",
@@ -81,6 +84,12 @@ EXCLUSIONS = [
         "08c927d9-isolated",
         r"restart /tasks/(union|join_fill)/",
         "On a slow machine the rejoin outlasts the idle timeout of these nodes. The later stages compare them.",
+    ),
+    (
+        "9233c7a7-isolated",
+        r"""\w+ incidents\[\w+/ops .*case="urgent_recovery"}\]: \['firing [^']*', 'resolved [^']*'\], expected \[\]$""",
+        "A known fault, also of the release: a group that is flushed during a slow backfill notifies again of an alert "
+        "that the isolated member has resolved.",
     ),
 ]
 
@@ -142,12 +151,20 @@ class Installation:
             self.clock.set(stage["clock"])
         if stage["points"]:
             self.servers[-1].write(stage["points"])
+        if "alerts" in stage:
+            self.servers[-1].send_alerts(stage["alerts"])
+
+    def incidents(self) -> Incidents:
+        """What the receivers got since the servers were started. A single server has no reason to send a copy."""
+        return self.services.receivers.incidents(merge_copies=len(self.servers) > 1)
 
     def observe(self, probe: str) -> Any:
-        """A probe is an API path, `login USER:PASSWORD`, `notifications` or `influxdb`."""
+        """A probe is an API path, `login USER:PASSWORD`, `notifications`, `incidents` or `influxdb`."""
         server = self.servers[0]
         if probe == "notifications":
             return [{"id": key, "received": value} for key, value in sorted(self.services.notifications().items())]
+        if probe == "incidents":
+            return [{"id": key, "received": value} for key, value in sorted(self.incidents().items())]
         if probe == "influxdb":
             return self.services.written_lines()
         if probe.startswith("login "):
@@ -167,7 +184,8 @@ class Installation:
             report = []
             for probe, expected in stage["expected"].items():
                 # A response that a stage should not change is left to the last stage, which compares all.
-                if previous.get(probe) == expected and stage is not stages[-1]:
+                # That would miss a notification that comes too early.
+                if previous.get(probe) == expected and stage is not stages[-1] and probe != "incidents":
                     continue
                 while (found := self.compare(stage, probe)) and time.monotonic() < deadline:
                     time.sleep(POLL_SECONDS)
@@ -176,11 +194,22 @@ class Installation:
                 logs = [f"{server.name}:\n{server.log_tail()}" for server in self.servers]
                 raise Failure("\n".join([f"stage {stage['name']} differs:", *report, *logs]))
             previous = stage["expected"]
+        self.require_closed_incidents()
+
+    def require_closed_incidents(self) -> None:
+        """Every incident must end under the key that opened it, also if the release opened it."""
+        unresolved = still_open(self.manifest.get("notified", {}) | self.incidents())
+        if (self.root / BACKUP).exists():
+            # A restore drops the queued notifications, and nothing sends a dropped recovery again.
+            unresolved = [key for key in unresolved if "queued_recovery" not in key]
+        if unresolved:
+            raise Failure(f"these incidents got no recovery: {unresolved}")
 
     def compare(self, stage: dict[str, Any], probe: str) -> list[str]:
         names = (self.manifest["release"], self.manifest.get("archive"))
         excluded = [pattern for name, pattern, _ in EXCLUSIONS if name in names]
-        found = differences(stage["expected"][probe], self.observe(probe), probe)
+        differ = incident_differences if probe == "incidents" else differences
+        found = differ(stage["expected"][probe], self.observe(probe), probe)
         return [line for line in found if not any(re.match(pattern, f"{stage['name']} {line}") for pattern in excluded)]
 
 
@@ -191,11 +220,16 @@ def label(item: Any) -> str:
     return " ".join(str(item[key]) for key in ("topic", "id", "name", "tags", "time", "task", "topics") if key in item)
 
 
+def is_built_in(item: Any) -> bool:
+    """Whether this is the topic of the alerts about Farad itself, or one of them. They depend on the machine's speed."""
+    return isinstance(item, dict) and BUILT_IN_TOPIC in (item.get("id"), item.get("topic"), *item.get("topics", ()))
+
+
 def normalized(value: Any, volatile: set[str]) -> Any:
     if isinstance(value, dict):
         return {key: normalized(item, volatile) for key, item in sorted(value.items()) if key not in volatile}
     if isinstance(value, list):
-        return sorted((normalized(item, volatile) for item in value), key=label)
+        return sorted((normalized(item, volatile) for item in value if not is_built_in(item)), key=label)
     return value
 
 
@@ -217,6 +251,14 @@ def differences(expected: Any, actual: Any, where: str) -> Iterator[str]:
             yield from differences(item, other, f"{where}[{label(item) or index}]")
     elif expected != actual:
         yield f"{where}: {actual!r:.200}, expected {expected!r:.200}"
+
+
+def incident_differences(expected: Any, actual: Any, where: str) -> Iterator[str]:
+    """One line for each incident, so that an exclusion for one hides no other."""
+    wanted, got = ({incident["id"]: incident["received"] for incident in side} for side in (expected, actual))
+    for key in sorted(wanted.keys() | got.keys()):
+        if wanted.get(key) != got.get(key):
+            yield f"{where}[{key}]: {got.get(key, [])}, expected {wanted.get(key, [])}"
 
 
 @contextlib.contextmanager

@@ -39,6 +39,21 @@ class StoredDirectories(unittest.TestCase):
             with self.assertRaisesRegex(Failure, "/tasks/transforms/cumulativeSum"):
                 installation.verify(timeout=0)
 
+    def test_the_check_notices_lost_and_repeated_notifications(self):
+        with stored.unpacked(archive("9233c7a7-single")) as installation:
+            installation.services.receivers.outage = True
+            installation.start(BINARIES)
+            server = installation.servers[0]
+            tree = server.call("GET", "/alerts/routes").json()["config"]
+            tree["route"]["repeat_interval"] = "1s"
+            server.call("PUT", "/alerts/routes", {"config": tree})
+            wait_until("a notification is repeated", installation.incidents)
+            report = "\n".join(installation.compare(installation.manifest["stages"][0], "incidents"))
+            self.assertRegex(report, r"queued_failure.*: \[\], expected \['firing")
+            self.assertRegex(report, r"urgent_failure.*: \['firing.*expected \[\]")
+            with self.assertRaisesRegex(Failure, 'no recovery.*case="open"'):
+                installation.require_closed_incidents()
+
 
 class InterruptedMigration(unittest.TestCase):
     ARCHIVE = archive("dcc9e947-single")

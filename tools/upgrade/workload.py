@@ -1,4 +1,4 @@
-"""The tasks, handlers and points that go into a stored directory. Only record.py uses them."""
+"""The tasks, handlers and points that go into a stored directory. Only recording uses them."""
 
 from typing import Any
 
@@ -196,6 +196,15 @@ def format_2_tasks(url: str) -> dict[str, str]:
         "no_idle_timeout": PARENTS
         + show("cpu|union(mem).idleTimeout(0s)|cumulativeSum('v')", "union")
         + show("cpu|join(mem).as('cpu', 'mem').fill('null').idleTimeout(0s)", "join"),
+    }
+
+
+def format_3_tasks() -> dict[str, str]:
+    """Scripts for the nodes that format 2 does not have. Those with pending periods are in incidents.py."""
+    return {
+        "regression": show(f"{FEW_CPU}|linearRegression('v').period(20s).every(4s).forecast(8s)", "stream")
+        + show(f"{FEW_CPU}|window().period(25s).every(5s)|linearRegression('v')", "batch"),
+        "table": show(f"{CPU}|sideload().source('table://limits').order('cpu/{{{{.host}}}}', 'cpu').field('crit', 1.0)"),
     }
 
 
