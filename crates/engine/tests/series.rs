@@ -3,6 +3,7 @@
 use crate::support::{self, Member, until};
 use engine::Options;
 use engine::unread::Reason;
+use member::freeing::Collector;
 use std::ops::Range;
 
 const COUNT: &str = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
@@ -65,6 +66,42 @@ async fn new_series_are_refused_with_a_warning_while_groups_need_the_others() {
     until("the series to be freed", || series(&member).0 == 0).await;
     member.define("t", COUNT).await;
     assert_eq!(refused(&member, "m,host=v99 v=1 4\n").await, 0);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_poll_between_parsing_and_logging_does_not_raise_the_limit() {
+    // Below the limit, and beyond it.
+    for parsed in [2, 50] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let member = Member::open_with(dir.path(), little_memory).await;
+        member.define("t", COUNT).await;
+        let mut write = member.engine.write("db", "rp", line::Precision::Second);
+        write.feed(lines("host", 0..parsed).as_bytes());
+        assert_eq!(series(&member), (parsed.min(8), 0));
+        Collector::default().poll(&member.engine.host).await;
+        write.feed(lines("host", parsed..100).as_bytes());
+        assert_eq!(write.finish().await.expect("written").refused, 92, "a poll after {parsed} lines");
+        assert_eq!(series(&member).0, 8);
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_series_of_an_abandoned_write_are_freed_while_another_is_in_progress() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open_with(dir.path(), little_memory).await;
+    member.define("t", COUNT).await;
+    let begin = || member.engine.write("db", "rp", line::Precision::Second);
+    let mut slow = begin();
+    slow.feed(lines("host", 0..1).as_bytes());
+    let mut abandoned = begin();
+    abandoned.feed(lines("host", 1..100).as_bytes());
+    assert_eq!(series(&member).0, 8);
+    drop(abandoned);
+    Collector::default().poll(&member.engine.host).await;
+    assert_eq!(series(&member).0, 0);
+    assert_eq!(slow.finish().await.expect("written").refused, 0);
     member.stop().await;
 }
 

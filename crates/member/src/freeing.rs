@@ -91,14 +91,26 @@ impl Evidence {
 }
 
 /// Runs for the lifetime of the member. Not for an isolated engine, whose log must stay readable for the backfill.
-pub async fn free_unused_series(host: Arc<Host>) {
-    let mut periods: BTreeMap<u32, Period> = BTreeMap::new();
-    let memory = &host.router.memory;
+pub(crate) async fn free_unused_series(host: Arc<Host>) {
+    let mut collector = Collector::default();
     loop {
         limits::pulse(POLL_INTERVAL).await;
+        collector.poll(&host).await;
+    }
+}
+
+#[derive(Default)]
+pub struct Collector {
+    periods: BTreeMap<u32, Period>,
+}
+
+impl Collector {
+    /// Frees the series that are due, and decides whether the router may exceed its limit until the next poll.
+    pub async fn poll(&mut self, host: &Host) {
+        let (periods, memory) = (&mut self.periods, &host.router.memory);
         if host.catalog().version() < FREEING_VERSION || host.is_isolated() {
             memory.series.set_reclaimable(false);
-            continue;
+            return;
         }
         let led = host.led();
         periods.retain(|shard, _| led.contains(shard));
@@ -113,8 +125,8 @@ pub async fn free_unused_series(host: Arc<Host>) {
             }
         }
         let can_free = |shard| due.contains_key(&shard) || is_reclaimable(host.statuses.series_use(shard));
-        memory.series.set_reclaimable(is_router_unused(&host, &led, can_free));
-        let is_unused = is_router_unused(&host, &led, |shard| due.contains_key(&shard));
+        memory.series.set_reclaimable(is_router_unused(host, &led, can_free));
+        let is_unused = is_router_unused(host, &led, |shard| due.contains_key(&shard));
         // Refusals depend on the router, so at its limit it makes whatever room it can.
         let frees_router =
             if due.is_empty() { is_at_limit && is_unused } else { is_unused || memory.series.is_at_limit() };
@@ -130,12 +142,15 @@ pub async fn free_unused_series(host: Arc<Host>) {
 }
 
 /// Whether most of the router's series are unused if the shards for which `is_freed` holds free theirs. The shards that this
-/// member leads are a sample of all.
+/// member leads are a sample of all. Series in flight are left out, because their shards may not have them yet.
 fn is_router_unused(host: &Host, led: &[u32], is_freed: impl Fn(u32) -> bool) -> bool {
+    // Read first: a write that ends in between must not count in the router alone.
+    let settled: u64 =
+        host.router.directories().iter().map(|directory| u64::from(directory.lock().settled())).sum();
     let kept = led.iter().filter(|shard| !is_freed(**shard)).filter_map(|shard| host.replica(*shard));
     let kept: u64 = kept.map(|replica| u64::from(replica.intake.series())).sum();
     let needed = kept * u64::from(host.options.shards) / led.len().max(1) as u64;
-    host.router.series().into_iter().map(u64::from).sum::<u64>() > 2 * needed
+    settled > 2 * needed
 }
 
 impl Host {

@@ -14,7 +14,7 @@ mod commits;
 pub mod configuration;
 pub mod error;
 pub mod fork;
-mod freeing;
+pub mod freeing;
 #[cfg(test)]
 mod golden;
 pub mod host;

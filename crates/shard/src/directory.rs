@@ -4,6 +4,7 @@ use crate::series_memory::{Kept, Room};
 use hashbrown::HashTable;
 use model::{Origin, Series, SeriesTable, TagSet};
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
@@ -20,12 +21,45 @@ pub struct Directory {
     names: Kept,
     /// Number of series that the log defines.
     logged: u32,
+    /// In a router's directory, the number of series that were restored or attributed to a write.
+    claimed: u32,
+    /// Those of them that are not [`InFlight`].
+    settled: u32,
+}
+
+/// The series that a write has added to a router's directories. Until the write ends and drops this, their shards may not
+/// know them, although they are in use.
+#[derive(Default)]
+pub struct InFlight(BTreeMap<usize, (SharedDirectory, u32)>);
+
+impl InFlight {
+    /// Claims the series that no write has claimed yet. Every call must pass the same directories.
+    pub fn claim_new(&mut self, directories: &[SharedDirectory]) {
+        for (shard, shared) in directories.iter().enumerate() {
+            let mut directory = shared.lock();
+            let new = directory.len() - directory.claimed;
+            if new > 0 {
+                directory.claimed += new;
+                let (_, count) = self.0.entry(shard).or_insert_with(|| (shared.clone(), 0));
+                *count += new;
+            }
+        }
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        for (directory, count) in self.0.values() {
+            directory.lock().settled += count;
+        }
+    }
 }
 
 impl Directory {
     /// All these series are logged.
     pub fn of(series: &SeriesTable) -> Directory {
-        let mut directory = Directory { logged: series.len(), ..Directory::default() };
+        let all = series.len();
+        let mut directory = Directory { logged: all, claimed: all, settled: all, ..Directory::default() };
         for one in series.since(0) {
             directory.add(&one.origin, &one.tags);
         }
@@ -94,6 +128,11 @@ impl Directory {
     /// The log defines the first `series` series now.
     pub fn set_logged(&mut self, series: u32) {
         self.logged = series;
+    }
+
+    /// Number of a router's series that are not [`InFlight`].
+    pub fn settled(&self) -> u32 {
+        self.settled
     }
 
     pub fn len(&self) -> u32 {
