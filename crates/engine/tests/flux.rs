@@ -70,8 +70,12 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
     let (task, _) = member.jobs.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
     until("three runs", || influxdb.times().len() >= 3).await;
     let inactive = FluxChange { active: Some(false), ..FluxChange::default() };
-    let (changed, _) = member.jobs.update_flux_task(task.id, inactive).await.expect("a change");
+    let (changed, runs) = member.jobs.update_flux_task(task.id, inactive).await.expect("a change");
     assert!(!changed.active);
+    // A run that the crash interrupts would be repeated.
+    for run in runs.open() {
+        ended(&member, task.id, run.id).await;
+    }
     let times = influxdb.times();
     assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "{times:?}");
     let first = influxdb.state().queries[0].clone();

@@ -177,7 +177,8 @@ async fn changes_overtake_events() {
     const EVENTS: usize = 100;
     let dir = tempfile::tempdir().expect("a folder");
     let (file, data) = (dir.path().join("events"), dir.path().join("data"));
-    let member = Member::open(&data).await;
+    // A change cannot overtake the events of the command that is already submitted.
+    let member = Member::open_with(&data, |options| options.events_per_turn = 1).await;
     member.define("t", SCRIPT).await;
     let held = hold(&member);
     for at in 0..EVENTS {
