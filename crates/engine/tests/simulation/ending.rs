@@ -1,7 +1,8 @@
 //! The end of a story: all faults are over, and everything must come out right.
 
-use super::member::{Client, name};
-use super::oracle::{Reference, Rows, sorted};
+use super::coverage::Excuse;
+use super::member::{Client, Member, name};
+use super::oracle::{Reference, Rows, Verdict, levels, sorted};
 use super::points::ENDPOINTS;
 use super::story::Story;
 use super::writers::write;
@@ -38,6 +39,7 @@ impl Story {
                 }
                 return wrong;
             }
+            Excuse::CheckRepeated.count();
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
@@ -45,10 +47,14 @@ impl Story {
     async fn repair(&mut self) -> Result<(), String> {
         self.log.note("no more faults".to_owned());
         self.renew_hardware();
+        if self.members.iter().any(Member::has_timers) {
+            Excuse::TimersSkipped.count();
+        }
         self.synchronise_clocks();
         self.answer(200);
         self.restart_all().await?;
         self.check_liveness().await?;
+        self.unkeyed.stop().await;
         self.finish_writing().await?;
         self.log.note("all points are written".to_owned());
         self.remove();
@@ -141,10 +147,16 @@ impl Story {
             Ok(rows) => rows,
             Err(why) => return vec![why],
         };
-        let mut wrong = match self.is_scattered || self.is_reordered {
-            true => reference.compare_counts(&rows),
+        let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
+        let mut verdict = match self.is_scattered || self.is_reordered {
+            true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed)),
             false => reference.compare(&rows, &self.sink.accepted(), self.is_late),
         };
+        verdict
+            .excuses
+            .extend((0..self.receivers.inexact_groups(&agreed)).map(|_| Excuse::RoutedAlertsDiffer));
+        self.unkeyed.check(client, &mut verdict).await;
+        let Verdict { mut wrong, excuses } = verdict.shortened();
         if wrong.is_empty() {
             wrong.extend(self.check_receivers().await.err());
         }
@@ -156,6 +168,9 @@ impl Story {
                     name(clients[0].id)
                 ));
             }
+        }
+        if wrong.is_empty() {
+            excuses.into_iter().for_each(Excuse::count);
         }
         wrong
     }
@@ -170,8 +185,10 @@ impl Story {
         let catalog = catalog::Catalog::load(entries).map_err(|error| error.to_string())?;
         // A former owner of a topic that sends an old notification and then crashes cannot have it corrected.
         let unreported = self.cluster.unreported.lock().clone();
-        self.receivers
+        let erased = self
+            .receivers
             .ignore_overtaken(|one| !one.provisional && unreported.contains(&(one.id.clone(), one.time)));
+        (0..erased).for_each(|_| Excuse::LateDuplicateErased.count());
         let violations = self.receivers.violations(&catalog);
         if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
     }
@@ -195,6 +212,7 @@ impl Story {
 
     /// Closes all members.
     pub async fn close(mut self) {
+        self.unkeyed.stop().await;
         self.writers.shutdown().await;
         for member in &mut self.members {
             member.kill(false).await;

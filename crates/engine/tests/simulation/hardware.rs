@@ -1,5 +1,6 @@
 //! Degraded hardware: slow and full disks, bad sectors, slow links, members that stall, and disks that are replaced.
 
+use super::coverage::Fault;
 use super::health::can_stop;
 use super::member::name;
 use super::story::{ORDER_TIMEOUT, Story};
@@ -9,7 +10,7 @@ use std::time::Duration;
 const DELAY_MAX: u64 = 40;
 
 /// Longest time for which a member does not run, in milliseconds.
-const STALL_MAX: u64 = 2_000;
+pub const STALL_MAX: u64 = 2_000;
 
 impl Story {
     pub fn wear_out(&mut self) {
@@ -24,6 +25,7 @@ impl Story {
         self.is_late = true;
         match chance.below(12) {
             0 | 6 => {
+                Fault::SlowDisk.count();
                 self.log.note(format!("{} takes {delay:?} for each flush", name(id)));
                 client.with_disk(|log, state| {
                     log.slow_down(delay);
@@ -31,19 +33,23 @@ impl Story {
                 });
             }
             1 | 7 => {
+                Fault::BadSector.count();
                 self.log.note(format!("{} has a bad sector", name(id)));
                 client.with_disk(|log, _| log.fail_reads(1));
             }
             2 | 8 if id != other.id => {
+                Fault::SlowLink.count();
                 self.log.note(format!("{} reaches {} after up to {delay:?}", name(id), name(other.id)));
                 self.cluster.net.slow_down(id, other.id, delay);
             }
             3 => {
                 let stall = Duration::from_millis(chance.below(STALL_MAX));
+                Fault::Stall.count();
                 self.log.note(format!("{} stalls for {stall:?}", name(id)));
                 simulator::pause_group(id, stall);
             }
             4 => {
+                Fault::FullDisk.count();
                 self.log.note(format!("the disk of {} is full", name(id)));
                 client.set_disk_full(true);
             }

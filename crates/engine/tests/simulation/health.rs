@@ -1,5 +1,6 @@
 //! Health, readiness and `can-stop` tell the truth, and the cluster works around a broken link or a lost shard.
 
+use super::coverage::Fault;
 use super::ending::rows;
 use super::member::{Client, Member, REPLACED, SHARDS, name};
 use super::points::{self, DATA_CENTERS, VISITORS, WRITERS};
@@ -90,6 +91,7 @@ impl Story {
     /// Kills a member, and starts one of the same name with an empty disk.
     pub async fn wipe(&mut self, at: usize) -> Result<(), String> {
         let member = &mut self.members[at];
+        Fault::ReplacedDisk.count();
         self.log.note(format!("{} starts with an empty disk", name(member.id)));
         member.kill(false).await;
         self.cluster.cards.forget(member.id);

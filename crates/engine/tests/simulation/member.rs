@@ -242,6 +242,11 @@ impl Member {
         groups.any(|group| group.fatal.is_some())
     }
 
+    /// A group or an escalation waits for its timer.
+    pub fn has_timers(&self) -> bool {
+        self.life.as_ref().is_some_and(|life| life.engine.catalog().windows().next().is_some())
+    }
+
     pub fn client(&self) -> Option<Client> {
         let life = self.life.as_ref()?;
         let (engine, runtime) = (Arc::downgrade(&life.engine), life.runtime.handle().clone());

@@ -15,12 +15,16 @@
 //!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
 //! * Operators change tasks, handlers and silences.
 //! * Every fourth seed is a single server. In every fourth, members without quorum continue in isolation. In every eighth,
-//!   writers also send to isolated members at random; points then lose their order, so only counts and last levels are checked.
+//!   writers also send to isolated members at random; points then lose their order, so windows and the times of events are
+//!   not compared.
 //!
 //! # Checks
 //!
 //! * **Safety:** counts, windows and events equal those of a single server without faults, all catalogs are equal, and every
 //!   kind of receiver has each alert's level. Excepted is a late duplicate from a member that crashed before it could report it.
+//! * **Writes without keys**, which pass through group commit: acknowledged ≤ counted ≤ attempted ([`unkeyed`]).
+//! * **Coverage:** a run prints how often it reached each fault and path, and used each excuse of the checks ([`coverage`]). With
+//!   16 seeds or more it fails if a fault or path was never reached.
 //! * **Health:** in every fourth run the last faults stay for a while, and a member that has had no warning for 5 seconds
 //!   accepts a write. A disk is replaced as soon as `can-stop` allows it.
 //! * **Liveness:** within 30 seconds after the last fault, every member accepts writes and none is isolated.
@@ -42,6 +46,8 @@
 //! [`scenes`] has faults in a fixed order, which seeds rarely meet. [`isolation`] has those that concern notifications,
 //! and [`health`] those that concern availability.
 
+mod batching;
+mod coverage;
 mod ending;
 mod hardware;
 mod health;
@@ -57,8 +63,10 @@ mod scenes;
 mod setup;
 mod story;
 mod traffic;
+mod unkeyed;
 mod writers;
 
+use coverage::Coverage;
 use oracle::Reference;
 use simulator::{Outcome, Test};
 use std::io::Write;
@@ -67,6 +75,15 @@ use std::time::Duration;
 use story::Story;
 use test_support::chance::Chance;
 use tracing_subscriber::{filter::Targets, fmt, prelude::*};
+
+/// Eight consecutive seeds cover every kind of cluster.
+const KINDS: u64 = 8;
+
+/// A run of at least this many seeds must reach every fault and path.
+const SEEDS_DEFAULT: u64 = 2 * KINDS;
+
+/// Such a run continues up to this many seeds for that, because every change of the code changes what a seed does.
+const SEEDS_FULL: u64 = 100;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -87,12 +104,13 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 
 /// Runs the body of a simulation, with the members' log if `FARAD_LOG` asks for it.
 fn simulate(body: impl Future<Output = ()>) {
-    if let Ok(filter) = std::env::var("FARAD_LOG") {
+    let log = std::env::var("FARAD_LOG").ok().map(|filter| {
         // `EnvFilter` creates hash tables, which would change the random numbers of the run.
         let filter: Targets = filter.parse().expect("FARAD_LOG lists targets and levels");
         let format = fmt::layer().with_timer(fmt::time::uptime()).with_ansi(false).with_thread_names(true);
-        tracing_subscriber::registry().with(filter).with(format.with_writer(std::io::stderr)).init();
-    }
+        format.with_writer(std::io::stderr).with_filter(filter)
+    });
+    tracing_subscriber::registry().with(coverage::layer()).with(log).init();
     block_on(body);
 }
 
@@ -114,6 +132,7 @@ fn play(seed: u64, reference: &str) {
             story.note_groups().await;
         }
         print(&story.log.text());
+        print(&coverage::line());
         assert!(wrong.is_empty(), "{}", wrong.join("\n    "));
         story.close().await;
     });
@@ -138,20 +157,29 @@ fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
 #[test]
 fn a_cluster_with_faults_ends_like_a_single_server_without() {
     let test = Test::new(|seed, reference| play(seed, &reference));
-    // Eight consecutive seeds cover every kind of cluster.
-    let default = if test_support::is_full_run() { 100 } else { 16 };
-    let count = variable("FARAD_SEEDS").unwrap_or(if variable("FARAD_SEED").is_some() { 1 } else { default });
+    let default = if test_support::is_full_run() { SEEDS_FULL } else { SEEDS_DEFAULT };
+    let mut count =
+        variable("FARAD_SEEDS").unwrap_or(if variable("FARAD_SEED").is_some() { 1 } else { default });
     let first = variable("FARAD_SEED").unwrap_or(0);
-    let outcomes = run_all(&test, &Vec::from_iter(first..first + count));
+    let mut outcomes = run_all(&test, &Vec::from_iter(first..first + count));
+    let coverage = |outcomes: &[(u64, Outcome)]| Coverage::of(outcomes.iter().map(|(_, one)| &*one.output));
+    while (SEEDS_DEFAULT..SEEDS_FULL).contains(&count) && !coverage(&outcomes).unreached().is_empty() {
+        outcomes.extend(run_all(&test, &Vec::from_iter(first + count..first + count + KINDS)));
+        count += KINDS;
+    }
     for (seed, outcome) in outcomes.iter().filter(|(_, outcome)| !outcome.has_passed || count == 1) {
         print(&format!("FARAD_SEED={seed}:\n{}", outcome.output));
     }
+    let coverage = coverage(&outcomes);
+    print(&coverage.table());
     let total = |time: fn(&Outcome) -> Duration| outcomes.iter().map(|(_, one)| time(one)).sum::<Duration>();
     let (virtual_time, real_time) = (total(|one| one.virtual_time), total(|one| one.real_time));
     print(&format!("{count} seeds took {virtual_time:.0?} of virtual time and {real_time:.1?} of real time"));
     let failed: Vec<u64> =
         outcomes.iter().filter(|(_, one)| !one.has_passed).map(|(seed, _)| *seed).collect();
     assert!(failed.is_empty(), "these seeds failed; FARAD_SEED repeats one: {failed:?}");
+    let unreached = coverage.unreached();
+    assert!(count < SEEDS_DEFAULT || unreached.is_empty(), "no seed has reached {unreached:?}");
 }
 
 #[test]

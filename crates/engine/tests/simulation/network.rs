@@ -1,6 +1,8 @@
 //! The network of a simulated member: requests travel through [`Net`], and discovery follows its cuts.
 
+use super::coverage::Path;
 use bytes::Bytes;
+use cluster::carrier::kind;
 use cluster::gossip::{self, About, Seen};
 use cluster::rpc::{self, Address, Names, ServerStats};
 use cluster::{Carrier, CarryError, Frames, MemberId, Network, Receiver, Topic};
@@ -199,8 +201,18 @@ impl Server {
     }
 }
 
+fn count_request(topic: Topic) {
+    match topic.kind {
+        kind::INGEST => Path::ForwardedToLeader.count(),
+        kind::RELAY => Path::Relayed.count(),
+        kind::SNAPSHOT => Path::SnapshotSent.count(),
+        _ => {}
+    }
+}
+
 impl Receiver for Server {
     fn call(&self, from: MemberId, topic: Topic, body: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
+        count_request(topic);
         self.run(self.receiver.call(from, topic, body))
     }
 
@@ -210,6 +222,7 @@ impl Receiver for Server {
         topic: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
+        count_request(topic);
         let accepted = self.receiver.stream(from, topic, received);
         self.run(
             async move {
@@ -227,6 +240,7 @@ impl Receiver for Server {
         topic: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<Bytes, String>> {
+        count_request(topic);
         self.run(self.receiver.upload(from, topic, received))
     }
 }

@@ -1,12 +1,13 @@
 //! Changes that operators make during faults. None of them may alter the expected rows and events, and any may fail.
 
+use super::coverage::Fault;
 use super::member::name;
 use super::story::{ORDER_TIMEOUT, Story};
 use crate::support::receivers::{TOPIC, alert_script, silence};
 use alert::{HandlerSpec, SilenceSpec};
 use engine::{Engine, TaskChange, TaskError};
 use futures::future::join_all;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The id of the task, the handler and the silence that come and go.
 pub const SPARE: &str = "spare";
@@ -40,15 +41,6 @@ impl Story {
         });
     }
 
-    /// Has a member's shards hold their proposals for a while, as at the end of a commit window.
-    pub fn expect_burst(&mut self) {
-        let Some(client) = self.client() else { return };
-        let (now, length) = (Instant::now(), Duration::from_millis(self.chance.below(200)));
-        self.orders.spawn(async move {
-            client.ask(move |engine| async move { engine.membership.expect_burst(now..now + length) }).await;
-        });
-    }
-
     pub fn operate(&mut self) {
         let Some(client) = self.client() else { return };
         let (operation, what) = match self.chance.below(4) {
@@ -60,6 +52,12 @@ impl Story {
             2 => (Operation::ToggleHandler(self.receivers.post(SPARE)), "creates or deletes a handler"),
             _ => (Operation::ToggleSilence, "begins or ends a silence"),
         };
+        match operation {
+            Operation::ToggleTask => Fault::TaskToggle.count(),
+            Operation::EditTask(_) => Fault::TaskEdit.count(),
+            Operation::ToggleHandler(_) => Fault::HandlerToggle.count(),
+            Operation::ToggleSilence => Fault::SilenceToggle.count(),
+        }
         self.log.note(format!("{} {what}", name(client.id)));
         self.orders.spawn(async move {
             let done = client.ask(|engine| async move { perform(&engine, operation).await });

@@ -1,7 +1,9 @@
 //! The expected rows and events: those of a member alone that gets the same points without faults.
 
+use super::coverage::Excuse;
 use super::points::{self, BODIES, ENDPOINTS, WRITERS};
-use crate::support::{Member, receivers::Receivers, row_text, sink::Sink};
+use crate::support::receivers::{OK, Receivers, TOPIC};
+use crate::support::{Member, row_text, sink::Sink};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +18,55 @@ pub struct Reference {
     rows: Rows,
     /// As JSON.
     events: BTreeMap<EventKey, String>,
+    levels: Levels,
+}
+
+/// The differences from the reference: those that fail the run, and those that are accepted.
+#[derive(Default)]
+pub struct Verdict {
+    pub wrong: Vec<String>,
+    pub excuses: Vec<Excuse>,
+}
+
+impl Verdict {
+    pub fn shortened(mut self) -> Verdict {
+        let more = self.wrong.len().saturating_sub(SHOWN_MAX);
+        self.wrong.truncate(SHOWN_MAX);
+        if more > 0 {
+            self.wrong.push(format!("and {more} more"));
+        }
+        self
+    }
+
+    /// Accepts whatever the event has in these fields.
+    fn accept(&mut self, excuse: Excuse, fields: &[&str], event: &Value, expected: &mut Value) {
+        if fields.iter().any(|field| expected[field] != event[field]) {
+            self.excuses.push(excuse);
+            fields.iter().for_each(|field| expected[field] = event[field].clone());
+        }
+    }
+}
+
+/// The levels of the firing alerts of [`TOPIC`], by id.
+pub type Levels = BTreeMap<String, String>;
+
+pub fn levels(catalog: &catalog::Catalog) -> Levels {
+    let firing = catalog.topic(TOPIC).into_iter().flat_map(|topic| topic.events(model::Level::Info));
+    firing.map(|state| (state.id.clone(), state.level.to_string())).collect()
+}
+
+/// The count in each row, by host.
+pub fn counts(rows: &[String]) -> BTreeMap<String, usize> {
+    let count = |row: &String| {
+        let row: Value = serde_json::from_str(row).ok()?;
+        Some((row["tags"]["host"].as_str()?.to_owned(), row["values"][0][1].as_u64()? as usize))
+    };
+    rows.iter().map(|row| count(row).expect("a host and a count")).collect()
+}
+
+/// After a rejoin the cluster sends the current level, a nanosecond later, where a receiver may have another.
+fn is_correction(time: &str) -> bool {
+    time.contains(".00000000")
 }
 
 /// The rows of each endpoint, in order.
@@ -54,59 +105,83 @@ impl Reference {
         }
         let events =
             sink.accepted().iter().map(read).map(|(key, _, event)| (key, event.to_string())).collect();
+        let levels = levels(&member.engine.catalog());
         member.stop().await;
-        Reference { rows, events }
+        Reference { rows, events, levels }
     }
 
     pub fn encode(&self) -> String {
-        serde_json::to_string(&(&self.rows, Vec::from_iter(&self.events))).expect("JSON")
+        serde_json::to_string(&(&self.rows, Vec::from_iter(&self.events), &self.levels)).expect("JSON")
     }
 
     pub fn decode(json: &str) -> Reference {
-        let (rows, events): (Rows, Vec<_>) = serde_json::from_str(json).expect("a reference");
-        Reference { rows, events: events.into_iter().collect() }
+        let (rows, events, levels): (Rows, Vec<_>, Levels) = serde_json::from_str(json).expect("a reference");
+        Reference { rows, events: events.into_iter().collect(), levels }
     }
 
     /// Returns the differences. None means that all points were counted once and all events have come. A member that went on
     /// alone without some points (`is_late`) may have told otherwise of an alert; then receivers must know its last level.
-    pub fn compare(&self, rows: &Rows, deliveries: &[(String, String)], is_late: bool) -> Vec<String> {
-        let mut wrong = Vec::new();
+    pub fn compare(&self, rows: &Rows, deliveries: &[(String, String)], is_late: bool) -> Verdict {
+        let mut verdict = Verdict::default();
+        verdict.excuses.extend(is_late.then_some(Excuse::OnlyLastLevelAllowed));
         for (endpoint, expected) in &self.rows {
             let found = rows.get(endpoint).map_or(&[][..], Vec::as_slice);
             if found != expected {
                 let (found, expected): (BTreeSet<_>, BTreeSet<_>) =
                     (found.iter().collect(), expected.iter().collect());
                 let (more, less) = (found.difference(&expected), expected.difference(&found));
-                wrong.push(format!(
+                verdict.wrong.push(format!(
                     "{endpoint} shows {:?} instead of {:?}",
                     more.take(SHOWN_MAX).collect::<Vec<_>>(),
                     less.take(SHOWN_MAX).collect::<Vec<_>>()
                 ));
             }
         }
-        self.compare_events(deliveries, is_late, &mut wrong);
-        let more = wrong.len().saturating_sub(SHOWN_MAX);
-        wrong.truncate(SHOWN_MAX);
-        if more > 0 {
-            wrong.push(format!("and {more} more"));
+        self.compare_events(deliveries, is_late, &mut verdict);
+        verdict
+    }
+
+    /// Compares what does not depend on the order of the points: their number, the levels that were notified, and the last levels.
+    pub fn compare_unordered(
+        &self,
+        rows: &Rows,
+        deliveries: &[(String, String)],
+        levels: &Levels,
+    ) -> Verdict {
+        let mut verdict = Verdict { wrong: Vec::new(), excuses: vec![Excuse::UnorderedRun] };
+        for endpoint in ["count", "visits"] {
+            let [found, expected] = [rows, &self.rows].map(|rows| counts(&rows[endpoint]));
+            verdict.wrong.extend(differences("the count", &found, &expected));
         }
-        wrong
+        verdict.wrong.extend(differences("the last level", levels, &self.levels));
+        self.compare_notified_levels(deliveries, &mut verdict);
+        verdict
     }
 
-    /// Returns the differences in the number of points of each host, whatever their order was.
-    pub fn compare_counts(&self, rows: &Rows) -> Vec<String> {
-        let counts = |rows: &Rows| -> BTreeSet<String> {
-            let rows = ["count", "visits"].into_iter().filter_map(|endpoint| rows.get(endpoint)).flatten();
-            let rows = rows.map(|row| serde_json::from_str::<Value>(row).expect("rows are JSON"));
-            rows.map(|row| format!("{} points of {}", row["values"][0][1], row["tags"]["host"])).collect()
-        };
-        let (found, expected) = (counts(rows), counts(&self.rows));
-        let more = found.difference(&expected).take(SHOWN_MAX).map(|count| format!("counted {count}"));
-        let less = expected.difference(&found).take(SHOWN_MAX).map(|count| format!("expected {count}"));
-        more.chain(less).collect()
+    /// Each event must have the level of the point at its time, and each level at which an alert has fired must be notified.
+    fn compare_notified_levels(&self, deliveries: &[(String, String)], verdict: &mut Verdict) {
+        let arrived: Vec<EventKey> = deliveries.iter().map(|delivery| read(delivery).0).collect();
+        for (id, time, level) in arrived.iter().filter(|(_, time, _)| !is_correction(time)) {
+            let expected = self.level_at(id, time);
+            if level != expected {
+                verdict.wrong.push(format!("{id} was notified as {level} at {time}, when it was {expected}"));
+            }
+        }
+        let fired = self.events.keys().filter(|(.., level)| level != OK);
+        for (id, level) in fired.map(|(id, _, level)| (id, level)).collect::<BTreeSet<_>>() {
+            let of_alert: Vec<_> = arrived.iter().filter(|(of, ..)| of == id).collect();
+            if !of_alert.iter().any(|(.., notified)| notified == level) {
+                verdict.wrong.push(format!("{id} was never notified as {level}: {of_alert:?}"));
+            }
+        }
     }
 
-    fn compare_events(&self, deliveries: &[(String, String)], is_late: bool, wrong: &mut Vec<String>) {
+    fn level_at(&self, id: &str, time: &str) -> &str {
+        let last = self.events.keys().rfind(|(of, since, _)| of == id && since.as_str() <= time);
+        last.map_or(OK, |(.., level)| level)
+    }
+
+    fn compare_events(&self, deliveries: &[(String, String)], is_late: bool, verdict: &mut Verdict) {
         let mut found: BTreeMap<EventKey, &str> = BTreeMap::new();
         // The last levels that receivers heard of alerts that a member alone did not see whole.
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
@@ -118,7 +193,7 @@ impl Reference {
             let is_provisional = event["provisional"] == true;
             if is_provisional && let Some(expected) = &mut expected {
                 // After a power failure a member alone may not know what was told last.
-                expected["previousLevel"] = event["previousLevel"].clone();
+                verdict.accept(Excuse::PreviousLevelOfProvisional, &["previousLevel"], &event, expected);
                 expected["provisional"] = true.into();
             }
             // During a rejoin the previous level is one that the receiver may have from an isolated member. If that is
@@ -131,51 +206,89 @@ impl Reference {
             let has_both_sides = provisional.iter().any(is_possible)
                 || !provisional.is_empty() && repeated.iter().any(is_possible);
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
-                expected["previousLevel"] = previous.clone();
+                verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
             }
             if let Some(expected) = expected.as_mut().filter(|_| found.contains_key(&key)) {
                 // After a late delivery of a former owner the current level is repeated. Its data may be gone by then.
-                expected["previousLevel"] = event["previousLevel"].clone();
+                verdict.accept(Excuse::PreviousLevelOfRepeat, &["previousLevel"], &event, expected);
                 if event["data"]["series"].is_null() {
-                    (expected["data"], expected["details"]) =
-                        (event["data"].clone(), event["details"].clone());
+                    verdict.accept(Excuse::RepeatWithoutData, &["data", "details"], &event, expected);
                 }
             }
             let (id, time, level) = &key;
-            // After a rejoin the cluster sends the current level, a nanosecond later, where a receiver may have another.
-            let is_correction = time.contains(".00000000");
+            if found.contains_key(&key) {
+                verdict.excuses.push(Excuse::Duplicate);
+            } else if !is_correction(time) && found.keys().any(|(of, later, _)| of == id && later > time) {
+                verdict.excuses.push(Excuse::OutOfOrder);
+            }
             let is_wrong = expected.as_ref() != Some(&event);
-            if is_wrong && is_late && (is_provisional || is_correction) || misjudged.contains_key(id) {
+            if is_wrong && is_late && (is_provisional || is_correction(time)) || misjudged.contains_key(id) {
+                verdict.excuses.extend(is_wrong.then_some(Excuse::OnlyLastLevel));
                 if !found.contains_key(&key) {
                     misjudged.insert(id.clone(), level.clone());
                 }
             } else if is_wrong {
-                wrong.push(format!("the event {event} came instead of {expected:?}"));
+                verdict.wrong.push(format!("the event {event} came instead of {expected:?}"));
             }
             let before = found.insert(key.clone(), idempotency_key);
             repeated.extend(before.map(|_| key));
             if before.is_some_and(|before| before != idempotency_key) || idempotency_key.is_empty() {
-                wrong.push(format!("{event} came under the keys {before:?} and {idempotency_key}"));
+                verdict.wrong.push(format!("{event} came under the keys {before:?} and {idempotency_key}"));
             }
         }
-        let missing = self.events.keys().filter(|key| !found.contains_key(*key));
-        let missing = missing.filter(|(id, ..)| !misjudged.contains_key(id));
-        // A pending notification is dropped once an isolated member has sent a later one.
-        let missing = missing
-            .filter(|(id, time, _)| !provisional.iter().any(|(of, later, _)| of == id && later > time));
         let arrived = |id: &str| -> Vec<_> {
             let arrived = deliveries.iter().map(read).filter(|((of, ..), ..)| of == id);
             arrived.map(|((_, time, level), _, event)| (time, level, event["provisional"] == true)).collect()
         };
-        wrong.extend(missing.map(|key| format!("the event {key:?} has not come: {:?}", arrived(&key.0))));
+        for key @ (id, time, _) in self.events.keys().filter(|key| !found.contains_key(*key)) {
+            if provisional.iter().any(|(of, later, _)| of == id && later > time) {
+                // A pending notification is dropped once an isolated member has sent a later one.
+                verdict.excuses.push(Excuse::MissingBeforeProvisional);
+            } else if misjudged.contains_key(id) {
+                verdict.excuses.push(Excuse::OnlyLastLevel);
+            } else {
+                verdict.wrong.push(format!("the event {key:?} has not come: {:?}", arrived(id)));
+            }
+        }
         for (id, level) in misjudged {
             let last = self.events.keys().rfind(|(of, ..)| *of == id).map(|(.., level)| level);
             if last != Some(&level) {
                 let arrived = arrived(&id);
-                wrong.push(format!(
+                verdict.wrong.push(format!(
                     "receivers know {id} as {level} in the end instead of {last:?}: {arrived:?}"
                 ));
             }
         }
     }
+}
+
+fn differences<T: PartialEq + std::fmt::Debug>(
+    what: &str,
+    found: &BTreeMap<String, T>,
+    expected: &BTreeMap<String, T>,
+) -> Vec<String> {
+    let keys: BTreeSet<_> = found.keys().chain(expected.keys()).collect();
+    let differing = keys.into_iter().filter(|key| found.get(*key) != expected.get(*key));
+    differing
+        .map(|key| format!("{what} of {key} is {:?} instead of {:?}", found.get(key), expected.get(key)))
+        .collect()
+}
+
+#[test]
+fn lost_and_false_alerts_are_found_when_points_have_no_order() {
+    let reference = super::block_on(Reference::new());
+    let wrong = |alter: fn(&str) -> Option<String>, levels: &Levels| {
+        let events = reference.events.values().filter_map(|event| alter(event));
+        let deliveries: Vec<_> = events.map(|event| ("key".to_owned(), event)).collect();
+        reference.compare_unordered(&reference.rows, &deliveries, levels).wrong.join("\n")
+    };
+    let levels = &reference.levels;
+    assert_eq!(wrong(|event| Some(event.into()), levels), "");
+    assert!(wrong(|event| Some(event.into()), &Levels::new()).contains("the last level"));
+    assert!(wrong(|_| None, levels).contains("never notified"));
+    assert!(
+        wrong(|event| (!event.contains("levels/h4")).then(|| event.into()), levels)
+            .contains("levels/h4 was never")
+    );
+    assert!(wrong(|event| Some(event.replace(OK, "WARNING")), levels).contains("when it was OK"));
 }

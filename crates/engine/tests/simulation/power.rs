@@ -2,6 +2,8 @@
 //! them, so nothing is lost if they stay until the member has caught up. If there are no others, or all fail at the same
 //! moment, the writers write everything again. What is still there must not count twice.
 
+use super::coverage::Fault;
+use super::hardware::STALL_MAX;
 use super::health::can_stop;
 use super::member::{SHARDS, name};
 use super::story::Story;
@@ -34,6 +36,7 @@ impl Story {
     }
 
     async fn kill_alone(&mut self) -> Result<(), String> {
+        Fault::Kill.count();
         self.log.note("m1 is killed, and starts again".to_owned());
         self.members[0].kill(false).await;
         self.restart_all().await
@@ -46,8 +49,13 @@ impl Story {
             self.is_reordered |= client.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
         }
         loop {
+            Fault::Blackout.count();
             self.log.note("all members lose their power, and start again".to_owned());
             let engines: Vec<_> = self.members.iter_mut().map(|member| member.switch_off(true)).collect();
+            if let store::Sync::Interval(interval) = self.cluster.sync {
+                // A member does not flush while it stalls.
+                self.unkeyed.note_blackout(interval + Duration::from_millis(STALL_MAX));
+            }
             for (member, engine) in self.members.iter().zip(engines) {
                 if let Some(engine) = engine {
                     member.close(engine).await;
@@ -78,6 +86,7 @@ impl Story {
         if !can_stop(&self.members[at].client().ok_or("it does not run")?, id).await {
             return Ok(());
         }
+        Fault::PowerFailureWithUnflushedWrites.count();
         self.log.note(format!("{} loses its power, and what was not flushed", name(id)));
         self.members[at].kill(true).await;
         self.list_clients();

@@ -37,7 +37,7 @@ impl Story {
                 async move {
                     engine.ready().await.map_err(|error| error.to_string())?;
                     engine.linearizable().await.map_err(|error| error.to_string())?;
-                    if !engine.catalog().has_reconciler() {
+                    if engine.catalog().version() != catalog::version::SUPPORTED {
                         return Err("the cluster version is not raised".to_owned());
                     }
                     changed.await.map_err(|error| error.to_string())
@@ -102,7 +102,9 @@ impl Story {
                     engine.linearizable().await.map_err(|error| error.to_string())?;
                     let tasks: Vec<String> = engine.catalog().tasks().map(|it| it.id.to_string()).collect();
                     let is_running = tasks.iter().all(|id| engine.running_task(id).is_some());
-                    let is_current = is_running && engine.catalog().has_reconciler() && !engine.is_isolated();
+                    let is_current = is_running
+                        && engine.catalog().version() == catalog::version::SUPPORTED
+                        && !engine.is_isolated();
                     is_current.then_some(()).ok_or_else(|| "it is isolated or behind".to_owned())
                 });
                 asked.await.ok_or("it has ended")?

@@ -1,9 +1,11 @@
 //! A cluster, its writers, and what happens to them.
 
+use super::coverage::Fault;
 use super::log::Log;
 use super::member::{Client, Cluster, Member, name};
 use super::network::Cards;
 use super::points::WRITERS;
+use super::unkeyed::{self, Unkeyed};
 use super::writers::{Clients, write_all};
 use crate::support::{receivers::Receivers, sink::Sink};
 use cluster::MemberId;
@@ -29,6 +31,7 @@ pub struct Story {
     pub members: Vec<Member>,
     pub clients: Clients,
     pub writers: JoinSet<()>,
+    pub unkeyed: Unkeyed,
     pub cluster: Cluster,
     pub chance: Chance,
     /// Decides on the hardware.
@@ -86,6 +89,7 @@ impl Story {
             members: (1..=cluster.founders).map(|id| Member::new(id, &cluster)).collect(),
             clients: Clients::default(),
             writers: JoinSet::new(),
+            unkeyed: Unkeyed::default(),
             cluster,
             chance,
             hardware,
@@ -115,6 +119,7 @@ impl Story {
     /// Defines the tasks, and lets faults happen while the writers write.
     pub async fn unfold(&mut self) -> Result<(), String> {
         self.define_tasks().await?;
+        self.define_task(unkeyed::TASK, unkeyed::SCRIPT).await?;
         let checks_health = !self.cluster.is_alone() && self.hardware.one_in(4);
         if checks_health {
             self.define_probes().await?;
@@ -126,6 +131,7 @@ impl Story {
             self.isolate(self.hardware.below(self.cluster.founders) + 1).await;
         }
         self.write_all();
+        self.unkeyed.start(&self.clients, &self.chance);
         let begun = Instant::now();
         while !self.writers.is_empty() && begun.elapsed() < FAULTS_MAX {
             if self.cluster.is_alone() {
@@ -175,12 +181,12 @@ impl Story {
     /// What may happen to a member alone as well.
     pub fn happen_anywhere(&mut self) {
         self.free_series();
-        self.expect_burst();
         match self.chance.below(8) {
             0 => self.checkpoint(),
             5..=7 => self.operate(),
             1 => self.jump_clock(),
             2 => {
+                Fault::ReceiverError.count();
                 self.log.note("the receiver of alerts answers 500".to_owned());
                 self.answer(500);
             }
@@ -247,7 +253,9 @@ impl Story {
         if !self.places(false).is_empty() && !self.chance.one_in(6) {
             return;
         }
-        let how = if power_off { "loses its power" } else { "is killed" };
+        let (fault, how) =
+            if power_off { (Fault::PowerFailure, "loses its power") } else { (Fault::Kill, "is killed") };
+        fault.count();
         self.log.note(format!("{} {how}", name(self.members[at].id)));
         self.members[at].kill(power_off).await;
         self.list_clients();
@@ -286,15 +294,18 @@ impl Story {
         let cut = |from, to| self.cluster.net.cut(from, to, breaking);
         match self.chance.below(3) {
             0 => {
+                Fault::OneWayCut.count();
                 self.log.note(format!("{} does not reach {}{how}", name(one), name(other)));
                 cut(one, other);
             }
             1 => {
+                Fault::LinkCut.count();
                 self.log.note(format!("{} and {} do not reach each other{how}", name(one), name(other)));
                 cut(one, other);
                 cut(other, one);
             }
             _ => {
+                Fault::Partition.count();
                 self.log.note(format!("{} is alone{how}", name(one)));
                 for other in ids.into_iter().filter(|other| *other != one) {
                     cut(one, other);
@@ -318,6 +329,7 @@ impl Story {
     fn hand_over(&mut self) {
         let Some(client) = self.client() else { return };
         let shard = [None, Some(0), Some(1)][self.chance.below(3) as usize];
+        Fault::LeadershipTransfer.count();
         self.log.note(format!("{} is to hand over the leadership of {shard:?}", name(client.id)));
         self.orders.spawn(async move {
             let ordered = client.ask(move |engine| async move { engine.hand_over(shard, None).await });
@@ -337,6 +349,7 @@ impl Story {
     fn jump_clock(&mut self) {
         let at = self.chance.below(self.members.len() as u64) as usize;
         let seconds = self.chance.below(2 * SKEW_MAX.cast_unsigned()).cast_signed() - SKEW_MAX;
+        Fault::ClockJump.count();
         self.log.note(format!("the clock of {} is {seconds} s ahead", name(self.members[at].id)));
         self.members[at].set_clock(seconds * 1_000_000_000);
     }
@@ -352,6 +365,7 @@ impl Story {
             return Ok(());
         }
         let mut member = Member::new(self.members.len() as MemberId + 1, &self.cluster);
+        Fault::Join.count();
         self.log.note(format!("{} joins", name(member.id)));
         member.start().await?;
         self.members.push(member);
@@ -368,6 +382,7 @@ impl Story {
         let (Some(client), removed) = (self.client(), self.members[at].id) else { return };
         self.removed = Some(removed);
         let (log, removed) = (self.log.clone(), name(removed));
+        Fault::Removal.count();
         log.note(format!("{} is to remove {removed}", name(client.id)));
         self.orders.spawn(async move {
             let name = removed.clone();

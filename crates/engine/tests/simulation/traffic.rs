@@ -1,6 +1,7 @@
 //! Measures the messages between members while a fleet of agents writes to all of them in turn.
 
 use super::story::Story;
+use super::writers::write_unkeyed;
 use super::{print, scenes, simulate};
 use engine::Options;
 use simulator::{Outcome, Test};
@@ -9,7 +10,7 @@ use test_support::chance::Chance;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-const HOSTS: u64 = 500;
+const HOSTS: u64 = 1000;
 const LINES: u64 = 25;
 const WRITES_PER_SECOND: u64 = 1000;
 const SECONDS: u64 = 3;
@@ -37,12 +38,9 @@ async fn write_for_a_while(story: &Story) {
             |cpu| format!("cpu,cpu=cpu{cpu},host=h{host} user={}.25,system=1.5,idle=80.75\n", number % 90);
         let lines: String = (0..LINES).map(line).collect();
         writes.spawn(async move {
-            let written = client.ask(move |engine| async move {
-                let mut write = engine.write("db", "rp", line::Precision::Second);
-                write.feed(lines.as_bytes());
-                write.finish().await.map(drop)
-            });
-            written.await.expect("the member runs").expect("the write is accepted");
+            write_unkeyed(&client, engine::Client::new(host, None), lines)
+                .await
+                .expect("the write is accepted");
         });
     }
     writes.join_all().await;

@@ -72,10 +72,23 @@ pub async fn write(client: &Client, writer: u64, number: u64) -> Result<(), Stri
 
 /// Writes lines with times in seconds under an idempotency key.
 pub async fn write_lines(client: &Client, key: String, lines: String) -> Result<(), String> {
+    send(client, lines, move |write| write.name(&key)).await
+}
+
+/// Writes lines with times in seconds without an idempotency key.
+pub async fn write_unkeyed(client: &Client, sender: engine::Client, lines: String) -> Result<(), String> {
+    send(client, lines, move |write| write.set_client(sender)).await
+}
+
+async fn send(
+    client: &Client,
+    lines: String,
+    prepare: impl FnOnce(&mut engine::Write<'_>) + Send + 'static,
+) -> Result<(), String> {
     let written = client.ask(move |engine| async move {
         engine.ready().await?;
         let mut write = engine.write("db", "rp", line::Precision::Second);
-        write.name(&key);
+        prepare(&mut write);
         write.feed(lines.as_bytes());
         write.finish().await.map(drop)
     });

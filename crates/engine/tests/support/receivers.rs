@@ -26,6 +26,8 @@ pub struct Notification {
     pub duration: i64,
     /// An isolated member sent it.
     pub provisional: bool,
+    /// The level of each firing host, if a routed group sent it.
+    pub hosts: BTreeMap<String, String>,
 }
 
 /// One server. The path of a request names the receiver.
@@ -66,6 +68,7 @@ impl Receivers {
                 time: time.as_nanosecond() as Time,
                 duration: event["duration"].as_i64().expect("nanoseconds"),
                 provisional: event["provisional"] == true,
+                hosts: serde_json::from_value(event["hosts"].clone()).unwrap_or_default(),
             });
             let delay = state.delay;
             drop(state);
@@ -79,15 +82,18 @@ impl Receivers {
         format!("{}/{receiver}", self.server.url())
     }
 
-    /// Forgets the matching notifications that arrived after they and a newer one of their alert had been accepted.
-    pub fn ignore_overtaken(&self, matches: impl Fn(&Notification) -> bool) {
+    /// Forgets the matching notifications that arrived after they and a newer one of their alert had been accepted. Returns their
+    /// number.
+    pub fn ignore_overtaken(&self, matches: impl Fn(&Notification) -> bool) -> usize {
         let accepted = &mut self.state.lock().accepted;
+        let before = accepted.len();
         let mut seen: BTreeMap<(String, String), BTreeSet<Time>> = BTreeMap::new();
         accepted.retain(|one| {
             let times = seen.entry((one.receiver.clone(), one.id.clone())).or_default();
             let is_overtaken = !times.insert(one.time) && times.last() > Some(&one.time);
             !(is_overtaken && matches(one))
         });
+        before - accepted.len()
     }
 
     pub fn set_down(&self, is_down: bool) {
@@ -195,18 +201,40 @@ impl Receivers {
         }
         violations
     }
+
+    /// The number of routed groups whose last notification lists other hosts or levels than are firing in [`TOPIC`].
+    pub fn inexact_groups(&self, catalog: &Catalog) -> usize {
+        let Some(topic) = catalog.topic(TOPIC) else { return 0 };
+        let mut groups: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
+        for state in topic.events(Level::Info) {
+            let tag = |name| topic.tags(&state.id).and_then(|tags| tags.get(name)).unwrap_or_default();
+            groups
+                .entry(group_id(tag("dc")))
+                .or_default()
+                .insert(tag("host").to_owned(), state.level.name().to_owned());
+        }
+        let last: BTreeMap<_, _> =
+            self.accepted("routed").into_iter().map(|one| (one.id, one.hosts)).collect();
+        groups.iter().filter(|(id, hosts)| last.get(*id) != Some(hosts)).count()
+    }
 }
 
 /// A notification in Alertmanager's format as the event of its group. Its time is only in the idempotency key.
 fn routed_event(body: &Value, request: &Request) -> Value {
     let firing = body["alerts"].as_array().expect("a list").iter().filter(|one| one["status"] == "firing");
-    let levels = firing.filter_map(|one| Level::parse(one["labels"]["severity"].as_str()?));
+    let level = |one: &Value| Level::parse(one["labels"]["severity"].as_str()?);
+    let hosts: BTreeMap<_, _> = firing
+        .clone()
+        .filter_map(|one| Some((one["labels"]["host"].as_str()?, level(one)?.name())))
+        .collect();
+    let levels = firing.filter_map(level);
     let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').next()?.parse().ok());
     json!({
         "id": group_id(body["groupLabels"]["dc"].as_str().unwrap_or_default()),
         "level": levels.max().unwrap_or(Level::Ok).name(),
         "time": jiff::Timestamp::from_nanosecond(nanos.expect("a time")).expect("a time").to_string(),
         "duration": 0,
+        "hosts": hosts,
     })
 }
 

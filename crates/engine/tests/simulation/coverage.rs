@@ -1,0 +1,187 @@
+//! Counts the faults that a simulation injects, the paths that its members take, and the excuses that its checks use. A simulation
+//! has a process of its own, so the counts are global. It prints them for its parent.
+
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::fmt::{Debug, Write};
+use tracing::field::Field;
+use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::{Context, Layer};
+use tracing_subscriber::registry::LookupSpan;
+
+/// Starts the line of a simulation's output that has its counts.
+const PREFIX: &str = "coverage: ";
+
+type Counts = BTreeMap<String, usize>;
+
+static COUNTS: Mutex<Counts> = Mutex::new(Counts::new());
+
+/// Defines an enum whose variants are counted, and lists them so that none can be left out of the report.
+macro_rules! counted {
+    ($(#[$doc:meta])* $kind:ident { $($(#[$variant_doc:meta])* $variant:ident,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq)]
+        pub enum $kind { $($(#[$variant_doc])* $variant,)* }
+
+        impl $kind {
+            const NAMES: &[&str] = &[$(concat!(stringify!($kind), "::", stringify!($variant)),)*];
+
+            pub fn count(self) {
+                *COUNTS.lock().entry(Self::NAMES[self as usize].to_owned()).or_default() += 1;
+            }
+        }
+    };
+}
+
+counted! {
+    /// A fault or an operator's request.
+    Fault {
+        Kill,
+        PowerFailure,
+        PowerFailureWithUnflushedWrites,
+        Blackout,
+        OneWayCut,
+        LinkCut,
+        Partition,
+        SlowLink,
+        Stall,
+        ClockJump,
+        SlowDisk,
+        BadSector,
+        FullDisk,
+        ReplacedDisk,
+        ReceiverError,
+        LeadershipTransfer,
+        Join,
+        Removal,
+        TaskToggle,
+        TaskEdit,
+        HandlerToggle,
+        SilenceToggle,
+    }
+}
+
+counted! {
+    /// A fast path or a recovery that a member was seen to take.
+    Path {
+        UnkeyedWriteAcknowledged,
+        UnkeyedWriteFailed,
+        SmallWriteAlone,
+        MergedInWindow,
+        MergedUnderOverload,
+        BatchSubmittedEarly,
+        ForwardedToLeader,
+        Relayed,
+        SnapshotSent,
+        LogReplayed,
+        SeriesFreed,
+        WaitedForDiskSpace,
+        Isolated,
+        Backfilled,
+    }
+}
+
+counted! {
+    /// A difference from a run without faults that the checks accept.
+    Excuse {
+        /// A provisional event has another `previousLevel`.
+        PreviousLevelOfProvisional,
+        /// An event has the `previousLevel` of the other side of a partition.
+        PreviousLevelAfterRejoin,
+        /// A repeated event has another `previousLevel`.
+        PreviousLevelOfRepeat,
+        RepeatWithoutData,
+        /// An event is wrong or missing in an alert that had a wrong provisional event or a correction.
+        OnlyLastLevel,
+        /// A run in which `OnlyLastLevel` is allowed.
+        OnlyLastLevelAllowed,
+        /// An event is missing, and an isolated member has sent a later one.
+        MissingBeforeProvisional,
+        Duplicate,
+        /// An event first arrived after a later one of its alert.
+        OutOfOrder,
+        /// A run whose points lost their order, so that windows and the times of events are not compared.
+        UnorderedRun,
+        /// A late duplicate from a member that crashed before it could report it.
+        LateDuplicateErased,
+        /// A run whose clocks were set forward while a group or an escalation waited for its timer.
+        TimersSkipped,
+        /// A final check that failed and was repeated.
+        CheckRepeated,
+        /// The last notification of a routed group has the right level, but not the right alerts.
+        RoutedAlertsDiffer,
+        /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
+        UnflushedPointLost,
+    }
+}
+
+/// Parts of the log messages that show a path.
+const MESSAGES: [(&str, Path); 9] = [
+    ("submitted a small write alone", Path::SmallWriteAlone),
+    ("merged the writes of a window", Path::MergedInWindow),
+    ("merged writes under overload", Path::MergedUnderOverload),
+    ("submitted a batch early", Path::BatchSubmittedEarly),
+    ("replayed the log after the checkpoint", Path::LogReplayed),
+    ("freed the series", Path::SeriesFreed),
+    ("the group waits until there is space", Path::WaitedForDiskSpace),
+    ("this member continues without quorum", Path::Isolated),
+    ("quorum is restored: backfilling", Path::Backfilled),
+];
+
+struct MessageCounter;
+
+impl<S: Subscriber> Layer<S> for MessageCounter {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        event.record(&mut |field: &Field, value: &dyn Debug| {
+            if field.name() == "message" {
+                let message = format!("{value:?}");
+                MESSAGES.iter().filter(|(part, _)| message.contains(part)).for_each(|(_, path)| path.count());
+            }
+        });
+    }
+}
+
+/// Counts the paths that show in the members' log.
+pub fn layer<S: Subscriber + for<'a> LookupSpan<'a>>() -> impl Layer<S> {
+    let targets = ["engine", "member", "shard", "cluster"].map(|target| (target, Level::TRACE));
+    MessageCounter.with_filter(Targets::new().with_targets(targets))
+}
+
+/// The counts of this simulation, as a line for [`Coverage::of`].
+pub fn line() -> String {
+    format!("{PREFIX}{}", serde_json::to_string(&*COUNTS.lock()).expect("JSON"))
+}
+
+/// The counts of several simulations.
+pub struct Coverage(Vec<Counts>);
+
+impl Coverage {
+    pub fn of<'a>(outputs: impl Iterator<Item = &'a str>) -> Coverage {
+        let lines = outputs.flat_map(str::lines).filter_map(|line| line.strip_prefix(PREFIX));
+        Coverage(lines.map(|line| serde_json::from_str(line).expect("counts")).collect())
+    }
+
+    /// The faults and paths that no simulation has reached.
+    pub fn unreached(&self) -> Vec<&'static str> {
+        let required = Fault::NAMES.iter().chain(Path::NAMES).copied();
+        required.filter(|name| !self.0.iter().any(|counts| counts.contains_key(*name))).collect()
+    }
+
+    pub fn table(&self) -> String {
+        let mut table = format!("{:<40}{:>8}{:>8}", "", "times", "seeds");
+        for name in [Fault::NAMES, Path::NAMES, Excuse::NAMES].concat() {
+            let counts = || self.0.iter().filter_map(|counts| counts.get(name));
+            write!(table, "\n{name:<40}{:>8}{:>8}", counts().sum::<usize>(), counts().count()).unwrap();
+        }
+        table
+    }
+}
+
+#[test]
+fn what_no_seed_has_counted_is_unreached() {
+    let output = format!("a timeline\n{PREFIX}{{\"Fault::Kill\":2}}");
+    let unreached = Coverage::of([&*output].into_iter()).unreached();
+    assert!(unreached.contains(&"Fault::Stall") && unreached.contains(&"Path::MergedInWindow"));
+    assert!(!unreached.contains(&"Fault::Kill"));
+}

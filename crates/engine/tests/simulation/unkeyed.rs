@@ -1,0 +1,175 @@
+//! Writers without idempotency keys, like Telegraf. Only their writes pass through group commit. A write that fails may have
+//! been accepted, so the check is acknowledged ≤ counted ≤ attempted, for each series.
+
+use super::coverage::{Excuse, Path};
+use super::member::Client;
+use super::oracle::{self, Verdict};
+use super::writers::{Clients, write_unkeyed};
+use futures::future::join_all;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use test_support::chance::Chance;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+pub const TASK: &str = "unkeyed";
+pub const SCRIPT: &str =
+    "stream|from().measurement('unkeyed').groupBy('host')|eval(lambda: count()).as('n')|httpOut('n')";
+
+/// Enough to open a commit window.
+const AGENTS: u64 = 48;
+const AGENT_PAUSE_MILLIS: u64 = 650;
+
+/// Clients that wait for each response, enough to overload a member. They write in rounds.
+const IMPORTERS: u64 = 12;
+const WRITES_PER_ROUND: usize = 3;
+
+/// All writers use one member, so that few are needed. They move on after this many seconds.
+const SECONDS_PER_MEMBER: u64 = 2;
+
+#[derive(Default)]
+struct Series {
+    attempted: usize,
+    acknowledged: Vec<Instant>,
+    /// Writes that were acknowledged after this time may have been lost in a blackout.
+    flushed_until: Option<Instant>,
+}
+
+#[derive(Default)]
+struct Ledger {
+    /// By host.
+    series: BTreeMap<String, Series>,
+    /// The hosts of each writer, often in different shards. It gets new ones after a failure or a blackout, so that doubtful writes
+    /// cannot hide a later loss or duplicate.
+    hosts: BTreeMap<u64, [String; 2]>,
+}
+
+impl Ledger {
+    fn attempt(&mut self, writer: u64) -> [String; 2] {
+        let next = self.series.len();
+        let hosts = self.hosts.entry(writer).or_insert_with(|| [next, next + 1].map(|n| format!("u{n}")));
+        hosts.iter().for_each(|host| self.series.entry(host.clone()).or_default().attempted += 1);
+        hosts.clone()
+    }
+
+    fn acknowledge(&mut self, hosts: [String; 2]) {
+        for host in hosts {
+            self.series.entry(host).or_default().acknowledged.push(Instant::now());
+        }
+    }
+
+    fn compare(&self, counts: &BTreeMap<String, usize>, verdict: &mut Verdict) {
+        for (host, Series { attempted, acknowledged, flushed_until }) in &self.series {
+            let durable =
+                acknowledged.iter().filter(|at| flushed_until.is_none_or(|until| **at < until)).count();
+            let counted = counts.get(host).copied().unwrap_or(0);
+            if !(durable..=*attempted).contains(&counted) {
+                verdict.wrong.push(format!(
+                    "{host}: {durable} acknowledged, {counted} counted, {attempted} attempted"
+                ));
+            }
+            verdict.excuses.extend((counted..acknowledged.len()).map(|_| Excuse::UnflushedPointLost));
+        }
+    }
+}
+
+#[derive(Clone)]
+struct Writers {
+    ledger: Arc<Mutex<Ledger>>,
+    members: Clients,
+    begun: Instant,
+}
+
+impl Writers {
+    async fn write(&self, writer: u64) {
+        let turn = (self.begun.elapsed().as_secs() / SECONDS_PER_MEMBER) as usize;
+        let Some(member) = self.members.lock().iter().cycle().nth(turn).cloned() else { return };
+        let hosts = self.ledger.lock().attempt(writer);
+        let lines = hosts.each_ref().map(|host| format!("unkeyed,host={host} value=1 1\n")).concat();
+        if write_unkeyed(&member, engine::Client::new(writer, None), lines).await.is_ok() {
+            Path::UnkeyedWriteAcknowledged.count();
+            self.ledger.lock().acknowledge(hosts);
+        } else {
+            Path::UnkeyedWriteFailed.count();
+            self.ledger.lock().hosts.remove(&writer);
+        }
+    }
+
+    async fn run_agent(self, writer: u64, chance: Chance) {
+        sleep(Duration::from_millis(chance.below(AGENT_PAUSE_MILLIS))).await;
+        loop {
+            self.write(writer).await;
+            sleep(Duration::from_millis(AGENT_PAUSE_MILLIS + chance.below(100))).await;
+        }
+    }
+
+    async fn run_importers(self, chance: Chance) {
+        let writers = &self;
+        loop {
+            sleep(Duration::from_millis(100 + chance.below(2000))).await;
+            let import = |writer| async move {
+                for _ in 0..WRITES_PER_ROUND {
+                    writers.write(writer).await;
+                }
+            };
+            join_all((AGENTS..AGENTS + IMPORTERS).map(import)).await;
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct Unkeyed {
+    ledger: Arc<Mutex<Ledger>>,
+    running: JoinSet<()>,
+}
+
+impl Unkeyed {
+    pub fn start(&mut self, members: &Clients, chance: &Chance) {
+        let writers =
+            Writers { ledger: self.ledger.clone(), members: members.clone(), begun: Instant::now() };
+        for agent in 0..AGENTS {
+            self.running.spawn(writers.clone().run_agent(agent, Chance::new(chance.next_u64())));
+        }
+        self.running.spawn(writers.run_importers(Chance::new(chance.next_u64())));
+    }
+
+    /// Writes in progress remain attempts.
+    pub async fn stop(&mut self) {
+        self.running.abort_all();
+        while let Some(ended) = self.running.join_next().await {
+            assert!(ended.is_err_and(|error| error.is_cancelled()), "a write has panicked");
+        }
+    }
+
+    /// Allows the loss of the writes that were acknowledged within the last `unflushed`.
+    pub fn note_blackout(&self, unflushed: Duration) {
+        let mut ledger = self.ledger.lock();
+        ledger.hosts.clear();
+        for series in ledger.series.values_mut() {
+            series.flushed_until.get_or_insert(Instant::now() - unflushed);
+        }
+    }
+
+    pub async fn check(&self, member: &Client, verdict: &mut Verdict) {
+        let shown = member.ask(|engine| async move { engine.endpoint(TASK, "n").await }).await.flatten();
+        let rows = shown.iter().flat_map(|(rows, _)| rows.iter().flatten());
+        let counts = oracle::counts(&oracle::sorted(rows.map(|row| &**row)));
+        self.ledger.lock().compare(&counts, verdict);
+    }
+}
+
+#[test]
+fn a_lost_and_a_doubled_write_are_found() {
+    let mut ledger = Ledger::default();
+    let hosts = ledger.attempt(0);
+    ledger.acknowledge(hosts.clone());
+    ledger.attempt(0);
+    let passes = [0, 1, 2, 3].map(|counted| {
+        let mut verdict = Verdict::default();
+        ledger.compare(&hosts.clone().map(|host| (host, counted)).into(), &mut verdict);
+        verdict.wrong.is_empty()
+    });
+    assert_eq!(passes, [false, true, true, false]);
+}
