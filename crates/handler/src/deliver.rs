@@ -134,7 +134,7 @@ impl Deliverer {
     /// from the author's markup.
     pub fn set_message_templates(
         &self,
-        lookup: impl Fn(&str, &str) -> Option<String> + Send + Sync + 'static,
+        lookup: impl Fn(&str, &str) -> Option<crate::AlertTemplates> + Send + Sync + 'static,
     ) {
         self.shared.handlers.load().services().messages.set(Box::new(lookup));
     }

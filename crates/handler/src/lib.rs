@@ -24,6 +24,7 @@ mod secrets;
 pub mod service_test;
 mod settings;
 mod template_data;
+mod trusted;
 mod unusable;
 mod view;
 mod web;
@@ -37,6 +38,7 @@ pub use handlers::{
 };
 pub use http::{Endpoint, Endpoints};
 pub use manual::manual;
+pub use message::AlertTemplates;
 pub use options::{OptionDef, OptionKind};
 pub use secrets::{restore_secrets, shown_options};
 pub use service_test::ServiceTest;

@@ -26,7 +26,7 @@ impl Markup {
     /// Shortens the message to `chars_max` characters, not counting escapes, and escapes its values.
     pub fn escape(self, message: &Marked, chars_max: usize) -> String {
         let (mut out, mut closer) = (String::new(), "");
-        for (origin, text) in shortened(message, chars_max).parts() {
+        for (origin, text) in shortened(&self.resolve_trusted(message), chars_max).parts() {
             if origin == Origin::Author {
                 closer = self.scan(closer, text);
                 out.push_str(text);
@@ -41,6 +41,39 @@ impl Markup {
     /// [`Self::escape`] for a text that is one value.
     pub fn escape_value(self, text: &str, chars_max: usize) -> String {
         self.escape(&Marked::new(Origin::Value, text), chars_max)
+    }
+
+    /// Turns trusted text that contains markup into the author's. Other trusted text, such as `db_ops`, is escaped like any
+    /// value, because services garble or reject stray delimiters. Slack tolerates them.
+    fn resolve_trusted(self, message: &Marked) -> Marked {
+        let mut resolved = Marked::default();
+        // Markup may enclose a value, as in the ID `*{{ .Name }}*`, so adjacent inserted parts are judged together.
+        for run in
+            message.parts().chunk_by(|(one, _), (next, _)| *one != Origin::Author && *next != Origin::Author)
+        {
+            let outline: String = run
+                .iter()
+                .map(|&(origin, text)| if origin == Origin::Trusted { text } else { "0" })
+                .collect();
+            let is_markup = self == Markup::Slack || self.occurs_in(&outline);
+            for &(origin, text) in run {
+                resolved
+                    .push(if origin == Origin::Trusted && is_markup { Origin::Author } else { origin }, text);
+            }
+        }
+        resolved
+    }
+
+    /// Whether a text has a link, a mention, a tag or an emphasis of this markup.
+    fn occurs_in(self, text: &str) -> bool {
+        match self {
+            Markup::Plain | Markup::Jira => false,
+            Markup::Html => has_tag(text),
+            Markup::TelegramMarkdown | Markup::TelegramMarkdownV2 => has_markdown(text),
+            Markup::Slack | Markup::Discord | Markup::AdaptiveCard | Markup::MessageCard => {
+                has_tag(text) || has_markdown(text)
+            }
+        }
     }
 
     /// The delimiters of the spans in which values need other escapes than outside.
@@ -97,6 +130,27 @@ impl Markup {
             (Markup::MessageCard, _) => markdown(&entities(text), before, "\\*_~`[]"),
         }
     }
+}
+
+/// Finds `<b>` and `<@123>`, but not `a < 5`.
+fn has_tag(text: &str) -> bool {
+    let starts_name = |c: char| c.is_ascii_alphabetic() || "@#!:".contains(c);
+    text.split('<').skip(1).any(|rest| rest.starts_with(starts_name) && rest.contains('>'))
+}
+
+/// Finds `[a](b)` and `*a*`, but not `a_b_c` or `2 * 3 * 4`.
+fn has_markdown(text: &str) -> bool {
+    let has_span = |delimiter: &str| {
+        text.match_indices(delimiter).any(|(at, _)| {
+            let Some((inside, after)) = text[at + delimiter.len()..].split_once(delimiter) else {
+                return false;
+            };
+            let is_in_word =
+                text[..at].ends_with(char::is_alphanumeric) || after.starts_with(char::is_alphanumeric);
+            !is_in_word && !inside.is_empty() && !inside.starts_with(' ')
+        })
+    };
+    text.contains("](") || ["*", "_", "`", "~", "||"].into_iter().any(has_span)
 }
 
 pub(crate) fn text_to_html(text: &str) -> String {
@@ -229,6 +283,30 @@ mod tests {
             (MessageCard, "1 < 2 §", "*&amp;", r"1 < 2 \*&amp;"),
         ] {
             assert_eq!(markup.escape(&message(template, value), 100), expected, "{markup:?} {template}");
+        }
+    }
+
+    #[test]
+    fn trusted_text_is_escaped_unless_it_has_markup() {
+        use Markup::{AdaptiveCard, Discord, Html, TelegramMarkdown, TelegramMarkdownV2};
+        for (markup, template, value, expected) in [
+            (TelegramMarkdown, "*disk* §", "db_1", r"*disk* db\_1"),
+            (TelegramMarkdown, "*§*", "db", "*db*"),
+            (TelegramMarkdown, "cpu_load_high/§", "*a*", r"cpu\_load\_high/\*a\*"),
+            (TelegramMarkdown, "_internal_§", "a", r"\_internal\_a"),
+            (TelegramMarkdownV2, "cpu-high.§", "a", r"cpu\-high\.a"),
+            (Html, "<b>§</b>", "<i>", "<b>&lt;i&gt;</b>"),
+            (Html, "idle <5 or >§", "9", "idle &lt;5 or &gt;9"),
+            (Discord, "<@1> §", "<@2>", r"<@1> \<@2>"),
+            (Discord, "2 * 3 * §", "4", r"2 \* 3 \* 4"),
+            (AdaptiveCard, "**§**", "_a_", r"**\_a\_**"),
+            (AdaptiveCard, "[a](http://b/§)", "c)", "[a](http://b/c%29)"),
+        ] {
+            assert_eq!(
+                markup.escape(&message(template, value).to_inserted(), 100),
+                expected,
+                "{markup:?} {template}"
+            );
         }
     }
 

@@ -1,17 +1,67 @@
 //! Finds the values that a template inserted into an event's message.
 //!
 //! The alert node renders a message once for all handlers, and events store it as a plain string. A handler that needs
-//! to escape the values renders the node's template again over the event, and transfers the marks to the message.
+//! to escape the values renders the node's templates again over the event, and transfers the marks to the message.
 
 use crate::Retry;
 use crate::template_data::TemplateData;
+use crate::trusted::Trusted;
 use model::{Event, Value};
+use pipeline::Task;
+use pipeline::nodes::alert::Alert;
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use template::{Marked, Origin, Template};
 
-/// From a task ID and a node name to the source of the message template.
-type Lookup = dyn Fn(&str, &str) -> Option<String> + Send + Sync;
+/// The templates of an alert node, and the trusted text among their inputs.
+#[derive(Clone, Debug)]
+pub struct AlertTemplates {
+    id: Template,
+    message: Template,
+    trusted: Trusted,
+}
+
+impl AlertTemplates {
+    /// `None` if the task has no alert node of this name.
+    pub fn of(task: &Task, node: &str) -> Option<AlertTemplates> {
+        let index = task.names.iter().position(|name| &**name == node)?;
+        let definition: &dyn Any = &*task.graph.nodes[index].definition;
+        let alert = definition.downcast_ref::<Alert>()?;
+        Some(AlertTemplates {
+            id: Template::text(alert.id_template(), "id").ok()?,
+            message: Template::text(alert.message_template(), "message").ok()?,
+            trusted: Trusted::input_of(task, index),
+        })
+    }
+
+    /// The event's trusted values, its ID and its message, as far as the templates explain them.
+    fn origins<'e>(&self, event: &'e Event) -> Origins<'e> {
+        let data = TemplateData::for_message(event);
+        let trusted = self.trusted.values(event).into_iter();
+        let mut given: Vec<_> = trusted.map(|text| (text, Marked::new(Origin::Trusted, text))).collect();
+        let mut mark = |template: &Template, text: &'e str| {
+            let marked = template.render_marked_with(&data, &given).ok()?.transfer(text)?;
+            given.push((text, marked.to_inserted()));
+            Some(marked)
+        };
+        let id = mark(&self.id, &event.state.id);
+        let message = mark(&self.message, &event.state.message);
+        Origins { id, message, given }
+    }
+}
+
+/// Where the strings of an event came from.
+#[derive(Default)]
+pub(crate) struct Origins<'e> {
+    id: Option<Marked>,
+    message: Option<Marked>,
+    /// For [`Template::render_marked_with`].
+    pub given: Vec<(&'e str, Marked)>,
+}
+
+/// From a task ID and a node name to the node's templates.
+type Lookup = dyn Fn(&str, &str) -> Option<AlertTemplates> + Send + Sync;
 
 /// The message templates of the running tasks. Cheap to clone.
 #[derive(Clone, Default)]
@@ -33,7 +83,7 @@ impl MessageTemplates {
 
     /// The event's message with its values marked.
     pub(crate) fn marked(&self, event: &Event) -> Marked {
-        self.known.clone().or_else(|| self.rendered(event)).unwrap_or_else(|| searched(event))
+        self.known.clone().or_else(|| self.origins(event).message).unwrap_or_else(|| searched(event))
     }
 
     /// The message for one attempt. In the fallback it has no markup, so all of it counts as a value.
@@ -51,10 +101,16 @@ impl MessageTemplates {
         message
     }
 
-    fn rendered(&self, event: &Event) -> Option<Marked> {
-        let source = self.lookup.get()?(&event.task, &event.node)?;
-        let template = Template::text(&source, "message").ok()?;
-        template.render_marked(&TemplateData::for_message(event)).ok()?.transfer(&event.state.message)
+    /// The event's ID as a value to insert.
+    pub(crate) fn id(&self, event: &Event) -> Marked {
+        self.origins(event)
+            .id
+            .map_or_else(|| Marked::new(Origin::Value, &event.state.id), |id| id.to_inserted())
+    }
+
+    pub(crate) fn origins<'e>(&self, event: &'e Event) -> Origins<'e> {
+        let templates = self.lookup.get().and_then(|lookup| lookup(&event.task, &event.node));
+        templates.map(|templates| templates.origins(event)).unwrap_or_default()
     }
 }
 

@@ -122,11 +122,19 @@ impl Text {
         self.marked(data).map(|marked| marked.text().to_owned())
     }
 
-    /// The fallback leaves out optional templates, so it may succeed after an error here.
     pub fn marked(&self, data: &TemplateData<'_>) -> Result<Marked, DeliveryError> {
+        self.marked_with(data, &[])
+    }
+
+    /// The fallback leaves out optional templates, so it may succeed after an error here.
+    pub fn marked_with(
+        &self,
+        data: &TemplateData<'_>,
+        given: &[(&str, Marked)],
+    ) -> Result<Marked, DeliveryError> {
         let failed =
             |error| DeliveryError::lasting("failed to evaluate template", error).caused_by(Cause::Content);
-        self.0.render_marked(data).map_err(failed)
+        self.0.render_marked_with(data, given).map_err(failed)
     }
 }
 

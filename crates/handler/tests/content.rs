@@ -3,7 +3,7 @@
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec, telegram};
 use crate::services::{config, services};
 use alert::{Delivery, DropReason};
-use handler::Report;
+use handler::{AlertTemplates, Report};
 use model::{Event, Level, TagSet, Value as Field};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -34,6 +34,13 @@ async fn request(delivery: Delivery) -> Request {
     requests.remove(0)
 }
 
+fn with_message(template: &str) -> Option<AlertTemplates> {
+    AlertTemplates::of(
+        &crate::scripts::task(&format!("stream|from()|alert().message('{template}')")),
+        "alert2",
+    )
+}
+
 fn tagged(message: &str, host: &str) -> impl FnOnce(&mut Event) + use<> {
     let (message, tags) = (message.to_owned(), TagSet::new([("host", host)]));
     move |event| (event.state.message, event.tags) = (message, tags)
@@ -46,7 +53,7 @@ async fn telegram_shows_values_as_text_in_every_parse_mode() {
         let receiver = Receiver::with(telegram::respond);
         let rig = rig(&receiver);
         let template = format!("{open}{{{{ .Tags.host }}}}{close} {{{{ .Tags.host }}}} {{{{ .Fields.v }}}}");
-        rig.deliverer.set_message_templates(move |_, _| Some(template.clone()));
+        rig.deliverer.set_message_templates(move |_, _| with_message(&template));
         let delivery = alert("telegram", json!({ "parse-mode": mode, "chat-id": -100_123 }), |event| {
             tagged(&format!("{open}{host}{close} {host} -1.5"), host)(event);
             event.fields = vec![("v".into(), Field::Float(-1.5))];
@@ -99,7 +106,7 @@ async fn slack_escapes_values_and_keeps_the_authors_markup() {
     ] {
         let receiver = Receiver::start(&[]);
         let rig = rig(&receiver);
-        rig.deliverer.set_message_templates(move |_, _| template.map(str::to_owned));
+        rig.deliverer.set_message_templates(move |_, _| template.and_then(with_message));
         let (requests, _) =
             deliver(rig, &receiver, alert("slack", json!({}), tagged(message, "<!channel>"))).await;
         let attachment = &requests[0].json()["attachments"][0];
@@ -207,6 +214,30 @@ async fn pushover_is_not_asked_again_with_an_invalid_key() {
     rig.deliverer.submit(alert("pushover", json!({}), |_| {}));
     assert!(matches!(rig.report().await, Report::Dropped { reason: DropReason::Refused, .. }));
     assert_eq!(receiver.requests(1).await.len(), 1);
+}
+
+#[tokio::test]
+async fn titles_keep_the_markup_of_an_id() {
+    let task = crate::scripts::task("stream|from()|alert().id('**disk** {{ .Tags.host }}')");
+    for (kind, options, title, expected) in [
+        ("discord", json!({ "embed-title": "{{ .ID }}" }), "/embeds/0/title", r"**disk** \*a\*"),
+        (
+            "teams",
+            json!({ "card": "adaptive" }),
+            "/attachments/0/content/body/0/text",
+            r"CRITICAL: [**disk** \*a\*]",
+        ),
+    ] {
+        let receiver = Receiver::start(&[]);
+        let (rig, templates) = (rig(&receiver), AlertTemplates::of(&task, "alert2"));
+        rig.deliverer.set_message_templates(move |_, _| templates.clone());
+        let delivery = alert(kind, options, |event| {
+            tagged("down", "*a*")(event);
+            event.state.id = "**disk** *a*".into();
+        });
+        let (requests, _) = deliver(rig, &receiver, delivery).await;
+        assert_eq!(requests[0].json().pointer(title), Some(&json!(expected)));
+    }
 }
 
 #[tokio::test]

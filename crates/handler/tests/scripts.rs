@@ -8,7 +8,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use tick::{Mode, TaskType};
 
-fn task(script: &str) -> Task {
+pub fn task(script: &str) -> Task {
     task_on(script, GlobalHandlers::default())
 }
 
@@ -22,6 +22,12 @@ fn task_on(script: &str, global_handlers: GlobalHandlers) -> Task {
         pipeline::Server { task_master: "main".into(), global_handlers, ..pipeline::Server::default() };
     let dbrps = vec![("db".into(), "rp".into())];
     Task::build("T".into(), dbrps, compiled.expect("a good script").graph, &server, 1).expect("it builds")
+}
+
+#[test]
+fn the_address_of_tcp_is_also_a_property() {
+    let task = task("stream|from()|alert().tcp('a:1').address('b:2')");
+    assert_eq!(task.alerts[0].handlers[0].options["address"], "b:2");
 }
 
 #[test]

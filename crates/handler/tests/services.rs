@@ -595,6 +595,21 @@ async fn sensu_gets_a_check_result() {
     assert_eq!(result, expected);
 }
 
+#[tokio::test]
+async fn sensu_gets_a_result_once_if_it_closes_without_a_response() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let addr = listener.local_addr().expect("bound").to_string();
+    let sensu = t::Sensu { enabled: true, addr, ..t::Sensu::default() };
+    let mut rig = Rig::with(fast(), services(Config { sensu, ..Config::default() }));
+    rig.submit(1, "e", Level::Warning, &spec("s", "sensu", json!({})));
+    let (stream, _) = timeout(LIMIT, listener.accept()).await.expect("in time").expect("a connection");
+    BufReader::new(stream).read_line(&mut String::new()).await.expect("a line");
+    tokio::select! {
+        _ = listener.accept() => panic!("the result was sent again"),
+        report = rig.report() => assert!(matches!(report, Report::Dropped { reason: DropReason::Refused, .. })),
+    }
+}
+
 /// Traps to a real receiver: Debian's `snmptrapd`.
 #[tokio::test]
 async fn traps_are_understood() {

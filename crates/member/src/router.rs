@@ -5,16 +5,15 @@ mod destinations;
 use crate::samples::Sampling;
 use crate::tap::Taps;
 use destinations::Destinations;
+use handler::AlertTemplates;
 use hashbrown::HashMap;
 use line::{LANE_NONE, MORE_NONE, SeriesIndex, Slot};
 use model::{Name, Origin, SourceRun, TagSet};
 use parking_lot::{Mutex, RwLock};
-use pipeline::nodes::alert::Alert;
 use pipeline::task::Task;
 use shard::directory::{Directory, SharedDirectory};
 use shard::series_memory::{Kept, Room, SeriesMemory};
 use smallvec::SmallVec;
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -158,12 +157,9 @@ impl Router {
         self.tasks.read().by_id.get(id).cloned()
     }
 
-    /// The message template of an alert node.
-    pub fn message_template(&self, task: &str, node: &str) -> Option<String> {
-        let task = self.task(task)?;
-        let index = task.names.iter().position(|name| &**name == node)?;
-        let definition: &dyn Any = &*task.graph.nodes[index].definition;
-        Some(definition.downcast_ref::<Alert>()?.message_template().to_owned())
+    /// The templates of an alert node.
+    pub fn message_template(&self, task: &str, node: &str) -> Option<AlertTemplates> {
+        AlertTemplates::of(&*self.task(task)?, node)
     }
 
     /// The tasks that run, in order of their ids.

@@ -61,6 +61,22 @@ pub fn inline(places: &Value, spelling: &Value, node: &Sideload) -> Result<Conte
     Content::of_places(places.to_string().as_bytes(), &node.keys)
 }
 
+/// Warns about the unquoted values that stay as written here, while Kapacitor turns them into another string.
+fn ambiguous_values(file: &Document, node: &Sideload) -> Vec<String> {
+    let warning = |key: &String| {
+        let converted = match file.values.get(key)? {
+            Value::Bool(truth) => truth.to_string(),
+            Value::Number(number) => number.as_f64()?.to_string(),
+            _ => return None,
+        };
+        let written = file.spelling[key].as_str().filter(|written| *written != converted)?;
+        Some(format!(
+            "{key} is read as '{written}', but as '{converted}' by Kapacitor: write the one you mean in quotes"
+        ))
+    };
+    node.string_keys.iter().filter_map(warning).collect()
+}
+
 fn named(path: &Path, error: &std::io::Error) -> String {
     let text = error.to_string();
     // As Go words it: without the number.
@@ -107,9 +123,10 @@ impl Walk<'_> {
 
     fn file(&mut self, path: &Path) -> Result<(), String> {
         let mut file = self.read(path)?;
+        file.warnings.extend(ambiguous_values(&file, self.node));
         file.respell(|key| self.node.string_keys.iter().any(|string_key| string_key == key));
         for warning in &file.warnings {
-            tracing::warn!(file = %path.display(), warning, "part of a sideload file has no effect");
+            tracing::warn!(file = %path.display(), warning, "part of a sideload file may be misread");
         }
         let place = path.strip_prefix(self.root).unwrap_or(path).to_string_lossy();
         self.content.add(&place, of_object(&file.values), &self.node.keys);
@@ -251,6 +268,17 @@ mod tests {
                 assert_eq!(content.lookup(&["a.yml".to_owned()], "v"), Some(&expected), "{written}");
             }
         }
+    }
+
+    #[test]
+    fn strings_that_kapacitor_reads_differently_get_a_warning() {
+        let file = yaml::parse("a: yes\nb: 90.0\nc: true\nd: 90\ne: '90.0'\ntyped: yes\n").expect("YAML");
+        let keys = ["a", "b", "c", "d", "e", "missing", "typed"];
+        let expected = [
+            "a is read as 'yes', but as 'true' by Kapacitor: write the one you mean in quotes",
+            "b is read as '90.0', but as '90' by Kapacitor: write the one you mean in quotes",
+        ];
+        assert_eq!(ambiguous_values(&file, &node(&keys, &keys[..6])), expected);
     }
 
     #[test]

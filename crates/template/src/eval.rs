@@ -278,7 +278,7 @@ impl<'r> State<'r, '_> {
             Ok(value) => {
                 self.charge_text(value.text().map_or(0, str::len))?;
                 if let (Some(marker), Some(text)) = (&mut self.marker, value.text()) {
-                    marker.called(function, given.args.first(), text);
+                    marker.called(function, given.args.first(), &values, text);
                 }
                 Ok(value)
             }

@@ -198,7 +198,7 @@ impl<'r> State<'r, '_> {
         let start = self.out.len();
         self.print(&value)?;
         if let Some(marker) = &mut self.marker {
-            marker.printed(start, &self.out[start..]);
+            marker.printed(start, &value, &self.out[start..]);
         }
         Ok(())
     }

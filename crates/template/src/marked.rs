@@ -4,12 +4,15 @@ use std::ops::Range;
 
 use crate::ast::Arg;
 use crate::function::Function;
+use crate::value::Value;
 
 /// Where a part of a rendered text came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
     /// Literal text of the template, a string constant, or the result of `raw`.
     Author,
+    /// An inserted value that the author or an operator wrote. It may be meant as markup or as text.
+    Trusted,
     /// A value from the data.
     Value,
     /// A value that went through `urlquery`.
@@ -20,7 +23,7 @@ pub enum Origin {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Marked {
     text: String,
-    /// The parts that the author did not write, in order and without overlaps.
+    /// The inserted parts, in order and without overlaps.
     values: Vec<(Range<usize>, Origin)>,
 }
 
@@ -57,6 +60,16 @@ impl Marked {
         parts
     }
 
+    /// The text as a value for another template, in which the author's parts are [`Origin::Trusted`].
+    #[must_use]
+    pub fn to_inserted(&self) -> Marked {
+        let mut inserted = Marked::default();
+        for (origin, text) in self.parts() {
+            inserted.push(if origin == Origin::Author { Origin::Trusted } else { origin }, text);
+        }
+        inserted
+    }
+
     /// Marks another rendering of the same template, in which values may differ. Returns `None` if `text` lacks a
     /// part that the author wrote.
     pub fn transfer(&self, text: &str) -> Option<Marked> {
@@ -66,7 +79,7 @@ impl Marked {
         let parts = self.parts();
         let (mut marked, mut rest, mut after_value) = (Marked::default(), text, false);
         for (index, (origin, part)) in parts.iter().enumerate() {
-            if *origin != Origin::Author {
+            if matches!(origin, Origin::Value | Origin::UrlEncoded) {
                 after_value = true;
                 continue;
             }
@@ -76,7 +89,7 @@ impl Marked {
                 true => rest.find(part)?,
             };
             marked.push(Origin::Value, &rest[..start]);
-            marked.push(Origin::Author, part);
+            marked.push(*origin, part);
             (rest, after_value) = (&rest[start + part.len()..], false);
         }
         marked.push(Origin::Value, rest);
@@ -92,12 +105,25 @@ impl Marked {
 pub(crate) struct Marker {
     values: Vec<(Range<usize>, Origin)>,
     known: Vec<Marked>,
+    /// Strings of the data whose origins the caller knows, by their address in memory.
+    given: Vec<(*const str, Marked)>,
 }
 
 /// Results that are remembered. A loop may produce any number, and the latest ones are those that get printed.
 const KNOWN_MAX: usize = 64;
 
 impl Marker {
+    pub fn new(given: &[(&str, Marked)]) -> Marker {
+        let given = given.iter().filter(|(text, marked)| *text == marked.text);
+        let given = given.map(|(text, marked)| (std::ptr::from_ref(*text), marked.clone()));
+        Marker { given: given.collect(), ..Marker::default() }
+    }
+
+    fn find_given(&self, value: &Value<'_>) -> Option<&Marked> {
+        let text = value.text()?;
+        self.given.iter().find(|(address, _)| std::ptr::eq(*address, text)).map(|(_, marked)| marked)
+    }
+
     /// Notes the origin of a result that may be printed later.
     pub fn produced(&mut self, result: Marked) {
         self.known.retain(|known| known.text != result.text);
@@ -108,19 +134,19 @@ impl Marker {
     }
 
     /// Notes the result of a function. `first` is its first argument as written.
-    pub fn called(&mut self, function: Function, first: Option<&Arg>, result: &str) {
+    pub fn called(&mut self, function: Function, first: Option<&Arg>, arguments: &[Value<'_>], result: &str) {
         match (function, first) {
             (Function::Raw | Function::Extended("safeHtml" | "safeUrl"), _) => {
                 self.produced(Marked::new(Origin::Author, result))
             }
             (Function::UrlQuery, _) => self.produced(Marked::new(Origin::UrlEncoded, result)),
-            (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, result),
+            (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, arguments, result),
             _ => {}
         }
     }
 
     /// Notes the result of `printf` with a constant format, whose literal text the author wrote.
-    fn formatted(&mut self, format: &str, result: &str) {
+    fn formatted(&mut self, format: &str, arguments: &[Value<'_>], result: &str) {
         let (mut pattern, mut rest) = (Marked::default(), format);
         while let Some((literal, verb)) = rest.split_once('%') {
             pattern.push(Origin::Author, literal);
@@ -133,7 +159,9 @@ impl Marker {
         let Some(parts) = pattern.transfer(result) else { return };
         let mut marked = Marked::default();
         for (origin, text) in parts.parts() {
-            match self.find(text).filter(|_| origin != Origin::Author) {
+            let argument = arguments.iter().find(|argument| argument.text() == Some(text));
+            let given = argument.and_then(|argument| self.find_given(argument));
+            match self.find(text).or(given).filter(|_| origin != Origin::Author) {
                 Some(known) => known.parts().into_iter().for_each(|(origin, text)| marked.push(origin, text)),
                 None => marked.push(origin, text),
             }
@@ -145,9 +173,9 @@ impl Marker {
         self.known.iter().find(|known| known.text == text)
     }
 
-    /// Notes that an action printed `text` at the offset `start`.
-    pub fn printed(&mut self, start: usize, text: &str) {
-        let values = match self.find(text) {
+    /// Notes that an action printed `value` as `text` at the offset `start`.
+    pub fn printed(&mut self, start: usize, value: &Value<'_>, text: &str) {
+        let values = match self.find(text).or_else(|| self.find_given(value)) {
             Some(known) => known.values.clone(),
             None if text.is_empty() => return,
             None => vec![(0..text.len(), Origin::Value)],

@@ -168,7 +168,16 @@ impl Template {
     /// # Errors
     /// [`Error::Execute`] or [`Error::Limit`].
     pub fn render_marked(&self, data: &dyn Object) -> Result<Marked, Error> {
-        let (mut text, mut marker) = (String::new(), Marker::default());
+        self.render_marked_with(data, &[])
+    }
+
+    /// [`Self::render_marked`] for data with strings of known origin. Each must be the very slice that `data` returns:
+    /// another string with the same text remains a value.
+    ///
+    /// # Errors
+    /// [`Error::Execute`] or [`Error::Limit`].
+    pub fn render_marked_with(&self, data: &dyn Object, given: &[(&str, Marked)]) -> Result<Marked, Error> {
+        let (mut text, mut marker) = (String::new(), Marker::new(given));
         self.run(Value::Object(data), &mut text, Some(&mut marker))?;
         Ok(marker.finish(text))
     }

@@ -95,9 +95,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 let body = json!({ "embeds": [{ "color": color, "description": description }] });
                 return Ok(Some(Request::json(&table.url, &body)));
             }
+            let origins = messages.origins(&delivery.event);
+            let title = title.marked_with(&TemplateData::new(&delivery.event), &origins.given)?;
             let embed = json!({
                 "color": color,
-                "title": escaped(&title.marked(&TemplateData::new(&delivery.event))?, TITLE_CHARS_MAX),
+                "title": escaped(&title, TITLE_CHARS_MAX),
                 "description": description,
                 "timestamp": if table.timestamp { time(state.time) } else { Value::Null },
             });

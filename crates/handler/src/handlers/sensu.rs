@@ -89,6 +89,8 @@ impl Handler for Sensu {
             })?;
             match answer.trim() {
                 "ok" => Ok(()),
+                // The result may have been accepted, so neither a retry nor the fallback follows.
+                "" => Err(DeliveryError::lasting(FAILED, "sensu socket error: closed without a response")),
                 answer => Err(DeliveryError::lasting(FAILED, format!("sensu socket error: {answer}"))
                     .caused_by(Cause::Content)),
             }

@@ -20,7 +20,7 @@ pub(super) static KIND: Kind = Kind {
         open: |a| Ok(vec![("address", a.one::<String>()?.into())]),
         ..Method::PLAIN
     }),
-    options: &[text("address", &[], "Host and port.")],
+    options: &[text("address", &["address"], "Host and port.")],
     table: "",
     test: &[],
     build,

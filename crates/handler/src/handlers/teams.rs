@@ -59,16 +59,17 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, retry| {
             let message = messages.with_runbook(&delivery.event, retry);
             let page = links.page(delivery).filter(|_| !retry.is_plain());
-            Ok(Some(Request::json(&url, &card(&delivery.event.state, &message, page))))
+            let title = title(delivery.event.state.level, &messages.id(&delivery.event));
+            Ok(Some(Request::json(&url, &card(&delivery.event.state, &title, &message, page))))
         }),
         refusal: by_status,
     }
     .build(services)
 }
 
-fn title(state: &EventState) -> Marked {
-    let mut title = Marked::new(Origin::Author, &format!("{}: [", state.level.name()));
-    title.push(Origin::Value, &state.id);
+fn title(level: Level, id: &Marked) -> Marked {
+    let mut title = Marked::new(Origin::Author, &format!("{}: [", level.name()));
+    id.parts().into_iter().for_each(|(origin, text)| title.push(origin, text));
     title.push(Origin::Author, "]");
     title
 }
@@ -78,8 +79,8 @@ fn escaped(markup: Markup, text: &Marked) -> String {
     clip(&markup.escape(text, TEXT_CHARS_MAX), TEXT_CHARS_MAX)
 }
 
-fn adaptive_card(state: &EventState, message: &Marked, page: Option<String>) -> Value {
-    let [title, message] = [&title(state), message].map(|text| escaped(Markup::AdaptiveCard, text));
+fn adaptive_card(state: &EventState, title: &Marked, message: &Marked, page: Option<String>) -> Value {
+    let [title, message] = [title, message].map(|text| escaped(Markup::AdaptiveCard, text));
     let color = match state.level {
         Level::Critical => "Attention",
         Level::Warning => "Warning",
@@ -108,8 +109,7 @@ fn adaptive_card(state: &EventState, message: &Marked, page: Option<String>) -> 
 }
 
 /// Teams formats only the `text` of such a card.
-fn message_card(state: &EventState, message: &Marked, page: Option<String>) -> Value {
-    let title = title(state);
+fn message_card(state: &EventState, title: &Marked, message: &Marked, page: Option<String>) -> Value {
     let summary = format!("{} - {}", title.text(), state.message);
     let color = match state.level {
         Level::Critical => "CC4A31",

@@ -46,8 +46,8 @@ const TAGS_DEFAULTED: usize = 1;
 /// If a name is given twice, the last value counts.
 #[derive(Debug, Default)]
 pub struct Defaults {
-    fields: BTreeMap<String, tick::Value>,
-    tags: BTreeMap<String, String>,
+    pub fields: BTreeMap<String, tick::Value>,
+    pub tags: BTreeMap<String, String>,
 }
 
 /// Converts a value of the script to a field value. Returns `None` if no field can have its type.

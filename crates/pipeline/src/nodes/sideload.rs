@@ -21,12 +21,14 @@ use crate::node::{Answer, AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
 use crate::reshard::Targets;
 use crate::state::{AnyStates, CHUNK, States};
-use model::{Column, Name, Rows, TagColumn, Value};
+use crate::tag_map::TagMap;
+use model::{Column, Name, Rows, TagColumn, TagSet, Value};
 use resolve::{Memory, Resolved, Wanted};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use template::Template;
 
 pub static KIND: Kind = Kind {
     name: "sideload",
@@ -64,8 +66,33 @@ const MEMORY: u32 = CHUNK as u32;
 pub struct Definer {
     pub source: String,
     order: Vec<String>,
-    fields: BTreeMap<String, tick::Value>,
-    tags: BTreeMap<String, String>,
+    pub fields: BTreeMap<String, tick::Value>,
+    pub tags: BTreeMap<String, String>,
+}
+
+impl Definer {
+    /// Whether every point gets the node's values. A point for which an `order` template fails, because a tag is missing
+    /// or too short to slice, keeps its own.
+    pub fn always_overwrites(&self) -> bool {
+        let no_tags = TagSet::empty();
+        let accepts_any_tags = |order: &Template| {
+            let slices = order.source().split(['{', '(', '|', ' ', '\t', '\n']).any(|word| word == "slice");
+            !slices && order.render_value(template::Value::Map(&TagMap(&no_tags)), &mut String::new()).is_ok()
+        };
+        resolve::templates(&self.order).is_ok_and(|order| order.iter().all(accepts_any_tags))
+    }
+
+    /// The keys whose values are read by their YAML type instead of as written. A default of `'true'` or `'false'` shows
+    /// that the script expects `True` and `yes` as `'true'`.
+    fn typed_keys(&self) -> Vec<String> {
+        let is_boolean = |default: &str| matches!(default, "true" | "false");
+        let fields = self.fields.iter().filter(|(_, default)| match default {
+            tick::Value::String(text) => is_boolean(text),
+            _ => true,
+        });
+        let tags = self.tags.iter().filter(|(_, default)| is_boolean(default));
+        fields.map(|(key, _)| content::clean(key)).chain(tags.map(|(key, _)| content::clean(key))).collect()
+    }
 }
 
 /// Converts a default value of the script to a field value. Unlike `|default()`, this takes durations too.
@@ -99,8 +126,7 @@ impl Definition for Definer {
             self.fields.keys().chain(self.tags.keys()).map(|key| content::clean(key)).collect();
         keys.sort();
         keys.dedup();
-        let typed = self.fields.iter().filter(|(_, default)| !matches!(default, tick::Value::String(_)));
-        let typed: Vec<String> = typed.map(|(key, _)| content::clean(key)).collect();
+        let typed = self.typed_keys();
         let string_keys = keys.iter().filter(|key| !typed.contains(key)).cloned().collect();
         Ok(Some(Need::Sideload(Sideload { node: cx.name.into(), source, keys, string_keys })))
     }
@@ -240,8 +266,11 @@ fn column(cx: &Cx<'_>, resolved: &[Arc<Resolved>], at: usize, own: Option<&Arc<C
 fn complain(cx: &mut Cx<'_>, resolved: &[Arc<Resolved>]) {
     // Neighbouring points mostly share their result.
     for same in resolved.chunk_by(Arc::ptr_eq) {
-        for (why, pairs) in &same[0].problems {
-            cx.error_with(same.len() as u64, || why.clone(), || pairs.clone());
+        let Some(((why, pairs), others)) = same[0].problems.split_first() else { continue };
+        cx.error_with(same.len() as u64, || why.clone(), || pairs.clone());
+        // A point counts only once towards the node's health.
+        for (why, pairs) in others {
+            cx.error_of((cx.stats, cx.name), same.len() as u64, why.clone(), || pairs.clone());
         }
     }
 }
