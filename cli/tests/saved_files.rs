@@ -211,3 +211,49 @@ fn a_handler_is_defined_as_it_was_written() {
     assert_eq!((code, err.as_str()), (0, warning));
     assert!(requests.concat().contains(r#""chat-id":"-1001234567890""#), "{requests:?}");
 }
+
+#[test]
+fn added_kinds_of_warnings_fail_vet_only_if_it_is_pedantic() {
+    let unrendered = format!("{SCRIPT}.exec('page', '{{{{ .ID }}}}')");
+    for (name, text, strict_code) in [
+        ("h.yaml", "topic: ops\nid: h\nkind: slack\ndescription: for the team\n", 0),
+        ("t.yaml", "template-id: t\ndescription: for the team\n", 0),
+        ("kafka.yaml", "topic: orders\nkind: compacted\n", 0),
+        ("cpu.tick", &unrendered, 0),
+        ("cpu.tick", &format!("{SCRIPT}var unused = 1"), 1),
+    ] {
+        let directory = Directory::new();
+        directory.write(name, text);
+        for (command, expected) in [("vet @", 0), ("vet -strict @", strict_code), ("vet -pedantic @", 1)] {
+            let (code, out, ..) = directory.run(command);
+            assert!(code == expected && out.contains("warning"), "{command}: {text}: {code}\n{out}");
+        }
+    }
+}
+
+#[test]
+fn a_rule_test_warns_about_points_that_lack_a_field() {
+    let directory = Directory::new();
+    directory.write("cpu.tick", format!("{SCRIPT}.warn(lambda: \"usage\" > 70.0)"));
+    let one_of_two = "'cpu usage=1 1s', 'cpu other=1 1s'";
+    for (command, input, errors, expected_code, warns) in [
+        ("test @", one_of_two, "", 0, true),
+        ("test @", "'cpu usage=1 1s', 'cpu other=1 1h', 'cpu other=1 2h'", "", 0, true),
+        ("test @", "'cpu other=1 1s', 'cpu other=1 2s'", "", 1, false),
+        ("test @", one_of_two, "errors: []", 1, false),
+        ("test @", one_of_two, "errors: [another]", 1, false),
+        ("test -strict @", one_of_two, "", 1, false),
+        ("test -strict @", one_of_two, "errors: [missing]", 0, false),
+    ] {
+        let test = format!(
+            "script: cpu.tick\ntests:\n- name: t\n  input: [{input}]\n  expect:\n    events: []\n    {errors}\n"
+        );
+        directory.write("cpu_test.yaml", &test);
+        let (code, out, err, _) = directory.run(command);
+        assert_eq!(
+            (code, out.contains("warning: alert2")),
+            (expected_code, warns),
+            "{command}\n{test}{out}{err}"
+        );
+    }
+}

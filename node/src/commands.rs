@@ -31,7 +31,15 @@ const COMMANDS: &[Command] = &[
     Command {
         name: "config",
         summary: "display the configuration from the file and the environment",
-        flags: &[CONFIG, HOSTNAME],
+        flags: &[
+            CONFIG,
+            HOSTNAME,
+            Flag {
+                name: "strict",
+                kind: Kind::Switch,
+                doc: "Also exit with 1 if a certificate or another file that the server needs is missing or unreadable.",
+            },
+        ],
         argument: None,
         main: config,
     },
@@ -169,7 +177,6 @@ fn config(flags: &Parsed) -> Result<(), String> {
     for warning in &loaded.warnings {
         eprintln(&format!("warning: {warning}"));
     }
-    run::check(&loaded.config).map_err(|error| format!("config: the server would not start: {error}"))?;
     // The printed configuration is complete, but the file itself may not be.
     if loaded.source.as_ref().is_some_and(|path| path.is_file())
         && let Err(error) = load(flags, false)
@@ -179,7 +186,18 @@ fn config(flags: &Parsed) -> Result<(), String> {
         ));
     }
     println(&to_toml(&loaded.config));
+    let Err(error) = run::check(&loaded.config) else { return Ok(()) };
+    if flags.on("strict") || !is_about_unavailable_file(&error) {
+        return Err(format!("config: the server would not start: {error}"));
+    }
+    eprintln(&format!("warning: the server would not start: {error}"));
     Ok(())
+}
+
+/// Such a file may be mounted later, as after an image build, or be readable only by the server's user.
+fn is_about_unavailable_file(error: &str) -> bool {
+    let error = error.to_lowercase();
+    ["no such file or directory", "permission denied"].iter().any(|cause| error.contains(cause))
 }
 
 fn restore(flags: &Parsed) -> Result<(), String> {

@@ -3,6 +3,7 @@
 use crate::support::{Server, Site, until};
 use serde_json::{Value, json};
 use std::fs;
+use test_support::http;
 use test_support::kapacitor_db::{self, Item, template, value};
 
 fn post(server: &Server, path: &str, body: Value) -> (u16, String) {
@@ -48,7 +49,7 @@ fn disabled_sections_are_not_acted_on() {
 }
 
 #[test]
-fn the_config_command_fails_for_a_file_that_would_not_start() {
+fn the_config_command_reports_a_file_that_would_not_start() {
     let site = Site::new();
     let sections = UNUSABLE.map(|(section, error)| (format!("{section}\nenabled = true"), error));
     let others = [
@@ -59,8 +60,16 @@ fn the_config_command_fails_for_a_file_that_would_not_start() {
     ];
     for (more, error) in sections.into_iter().chain(others.map(|(more, error)| (more.to_owned(), error))) {
         site.configure(&more);
-        let refused = site.fails(&["config"], &[]);
+        let refused = site.fails(&["config", "-strict"], &[]);
         assert!(!refused.success && refused.stderr.contains(error), "{more}: {refused:?}");
+        // The InfluxDB section also lacks its key.
+        let only_lacks_a_file = more.contains("/nowhere/") && !more.contains("[[influxdb]]");
+        let printed = site.fails(&["config"], &[]);
+        assert!(
+            printed.success == only_lacks_a_file && printed.stderr.contains(error),
+            "{more}: {printed:?}"
+        );
+        assert!(!printed.success || printed.stdout.contains("/nowhere/"), "{more}: {printed:?}");
     }
 }
 
@@ -246,5 +255,75 @@ fn group_by_counts_the_groups_that_it_makes_of_one_batch() {
     until("three groups", || {
         get(&server, "tasks/t")["stats"]["node-stats"]["groupby3"]["working_cardinality"] == 3
     });
+    server.terminate();
+}
+
+/// The nodes above an alert, its message, and the text that Slack gets. `LOAD` is a sideload node whose file has
+/// `owner: <@U1>`. The points have the tags `owner=<@U2>` and `same=<@U1>`, and the field `note="<@U3>"`.
+const MENTIONS: [(&str, &str, &str); 20] = [
+    ("", "{{.ID}}", "<http://wiki|disk> &lt;@U2&gt;"),
+    ("LOAD.tag('owner', '')", "{{.ID}}", "<http://wiki|disk> <@U1>"),
+    ("LOAD.tag('owner', '')", "{{index .Tags `owner`}} {{.Tags.same}}", "<@U1> &lt;@U1&gt;"),
+    ("LOAD.tag('owner', '')", "{{printf `%s: %s` .Tags.owner .Fields.note}}", "<@U1>: &lt;@U3&gt;"),
+    (
+        "LOAD.field('owner', '')",
+        "{{with $o := .Fields.owner}}{{$o}}{{end}} {{.Tags.owner}}",
+        "<@U1> &lt;@U2&gt;",
+    ),
+    ("LOAD.field('note', '<!here>')", "{{.Fields.note}}", "<!here>"),
+    ("LOAD.tag('owner', '')|groupBy('owner')WINDOW|mean('v')", "{{.Tags.owner}}", "<@U1>"),
+    ("|groupBy('owner')LOAD.tag('owner', '')WINDOW", "{{.Tags.owner}}", "<@U1>"),
+    ("WINDOW LOAD.tag('owner', '')|last('v')", "{{.Tags.owner}}", "<@U1>"),
+    ("|groupBy('owner')WINDOW LOAD.tag('owner', '')", "{{.Tags.owner}}", "&lt;@U2&gt;"),
+    ("LOAD.order('{{slice .same 0 9}}').tag('owner', '')", "{{.Tags.owner}}", "&lt;@U2&gt;"),
+    ("LOAD.order('{{.host}}.yml', 'all.yml').tag('owner', '')", "{{.Tags.owner}}", "<@U1>"),
+    ("LOAD.field('owner', '')|eval(lambda: \"note\").as('owner')", "{{.Fields.owner}}", "&lt;@U3&gt;"),
+    ("LOAD.field('owner', '')WINDOW|last('note').as('owner')", "{{.Fields.owner}}", "&lt;@U3&gt;"),
+    ("LOAD.tag('owner', '')|where(lambda: \"v\" > 2)|union(stream|from())", "{{.Tags.owner}}", "&lt;@U2&gt;"),
+    (
+        "LOAD.field('owner', '')|alert().crit(lambda: TRUE).id('{{.Tags.owner}}').idField('owner')",
+        "{{.Fields.owner}}",
+        "&lt;@U2&gt;",
+    ),
+    (
+        "|default().tag('owner', '<!here>').tag('cc', '<!here>')",
+        "{{.Tags.owner}} {{.Tags.cc}}",
+        "&lt;@U2&gt; <!here>",
+    ),
+    ("|eval(lambda: if(\"v\" > 0, '<!here>', \"note\")).as('cc')", "{{.Fields.cc}}", "<!here>"),
+    ("|eval(lambda: if(\"v\" < 0, '<!here>', \"note\")).as('cc')", "{{.Fields.cc}}", "&lt;@U3&gt;"),
+    (
+        "LOAD.tag('muted', 'false').field('muted', 'true').tag('country', '')",
+        "{{.Tags.muted}} {{.Fields.muted}} {{.Tags.country}}",
+        "true true NO",
+    ),
+];
+
+#[test]
+fn scripts_and_sideload_files_can_mention_people_but_points_cannot() {
+    let (site, slack) = (Site::new(), http::Server::start(|_| http::Response::status(200)));
+    site.configure(&format!("[[slack]]\nenabled = true\ndefault = true\nurl = '{}'\n", slack.url()));
+    fs::create_dir(site.path("owners")).unwrap();
+    fs::write(site.path("owners/all.yml"), "owner: <@U1>\nmuted: yes\ncountry: NO\n").unwrap();
+    let load = format!("|sideload().source('file://{}').order('all.yml')", site.path("owners").display());
+    let server = site.start();
+    for (number, (nodes, message, _)) in MENTIONS.iter().enumerate() {
+        let nodes = nodes.replace("WINDOW", "|window().period(1s).every(1s)").replace("LOAD", &load);
+        let script = format!(
+            "stream|from(){nodes}|alert().crit(lambda: TRUE).stateChangesOnly()
+                .id('<http://wiki|disk> {{{{.Tags.owner}}}}').message('{message}').slack().channel('c{number}')"
+        );
+        let (status, body) = define(&server, &format!("t{number}"), "enabled", &script);
+        assert_eq!(status, 200, "{script}: {body}");
+    }
+    let point = |second| format!("m,owner=<@U2>,same=<@U1> v={second},note=\"<@U3>\" {second}\n");
+    server.write("db", "rp", &(1..=4).map(point).collect::<String>());
+    for (number, (nodes, message, expected)) in MENTIONS.into_iter().enumerate() {
+        let channel = format!("c{number}");
+        let body = until(nodes, || {
+            slack.requests().iter().map(http::Request::json).find(|body| body["channel"] == channel)
+        });
+        assert_eq!(body["attachments"][0]["text"], expected, "{nodes} {message}");
+    }
     server.terminate();
 }

@@ -52,6 +52,11 @@ pub(super) const TEST: Command = Command {
             kind: Kind::Text,
             doc: "Run only tests whose name matches this regular expression.",
         },
+        Flag {
+            name: "strict",
+            kind: Kind::Switch,
+            doc: "Fail a test for any node error that it does not expect.",
+        },
         Flag { name: "watch", kind: Kind::Switch, doc: "Run the tests again whenever a file changes." },
         Flag {
             name: "update",
@@ -175,6 +180,7 @@ impl Tests<'_> {
         let read = || {
             let mut suite = Suite::read(path)?;
             suite.timeout = self.timeout.unwrap_or(suite.timeout);
+            suite.strict = self.given.on("strict");
             Ok::<Suite, Error>(suite)
         };
         let suite = read().map_err(|error| mistake(session, &error))?;
@@ -211,6 +217,9 @@ impl Tests<'_> {
                     outcome.row,
                     escape(&outcome.explain(), Lines::Many)
                 )?,
+            }
+            for warning in &outcome.warnings {
+                writeln!(session.out, "        warning: {}", escape(warning, Lines::One))?;
             }
         }
         Ok(outcomes)

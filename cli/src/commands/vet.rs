@@ -16,8 +16,22 @@ use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::Format;
 
-const FLAGS: &[Flag] =
-    &[Flag { name: "strict", kind: Kind::Switch, doc: "Also exit with 1 if there are warnings." }, JSON];
+const FLAGS: &[Flag] = &[
+    Flag {
+        name: "strict",
+        kind: Kind::Switch,
+        doc: "Also exit with 1 for the warnings V001 to V018, and for those in named YAML or JSON files.",
+    },
+    Flag {
+        name: "pedantic",
+        kind: Kind::Switch,
+        doc: "Also exit with 1 for any warning, including kinds that future releases add.",
+    },
+    JSON,
+];
+
+/// The last code that fails `-strict`. It never changes, so that an upgrade does not fail a build that passed.
+const STRICT_CODE_MAX: &str = "V018";
 
 pub(super) const VET: Command = Command {
     name: "vet",
@@ -46,12 +60,16 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if parsed.rest.is_empty() {
         return Err(Failure::Arguments("Must provide a script, or a directory with scripts.".to_owned()));
     }
+    let fails = |severity: Severity, is_strict_kind: bool| {
+        severity == Severity::Error || parsed.on("pedantic") || (parsed.on("strict") && is_strict_kind)
+    };
     let (mut has_mistake, mut rows) = (false, Vec::new());
     for path in &parsed.rest {
         for (name, text) in read(session, path)? {
             if Format::of(&name).is_some() {
-                for (severity, message) in definitions::findings(&text, name == *path) {
-                    has_mistake |= parsed.on("strict") || severity == Severity::Error;
+                let is_named = name == *path;
+                for (severity, message) in definitions::findings(&text, is_named) {
+                    has_mistake |= fails(severity, is_named);
                     match session.json {
                         true => rows.push(file_row(&name, severity, &message)),
                         false => writeln!(
@@ -65,7 +83,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                 continue;
             }
             for found in ide::diagnostics(&text) {
-                has_mistake |= parsed.on("strict") || found.severity == Severity::Error;
+                has_mistake |= fails(found.severity, found.code <= STRICT_CODE_MAX);
                 match session.json {
                     true => rows.push(row(&name, &text, &found)),
                     false => write(session, &name, &text, found)?,

@@ -59,6 +59,7 @@ fn run(case: &Case) -> Vec<(String, String)> {
                 for outcome in &outcomes {
                     let result = if outcome.passed() { "ok" } else { "FAIL" };
                     report += &format!("{result} {}\n{}", outcome.name, outcome.explain());
+                    outcome.warnings.iter().for_each(|warning| report += &format!("  warning: {warning}\n"));
                 }
                 updated = suite.updated(&outcomes);
                 files.push((path.display().to_string(), outcomes));

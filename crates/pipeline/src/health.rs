@@ -40,6 +40,11 @@ impl Health {
         }
     }
 
+    /// Whether the node could ever use a point.
+    pub fn has_succeeded(&self) -> bool {
+        self.succeeded.load(Relaxed) != NEVER
+    }
+
     /// `skipped_at` counts as a success: the clock of the last point that the node would have dropped without an error.
     pub(crate) fn verdict(&self, skipped_at: Option<Time>) -> Verdict {
         match (self.succeeded.load(Relaxed).max(skipped_at.unwrap_or(NEVER)), self.failed.load(Relaxed)) {

@@ -12,6 +12,8 @@ pub(super) fn findings(text: &str, is_named: bool) -> Vec<(Severity, String)> {
         Err(error) => return Vec::from_iter(is_named.then(|| (Severity::Error, error.to_string()))),
     };
     let has = |name: &str| file.values.keys().any(|key| key.eq_ignore_ascii_case(name));
+    // Without an ID, `topic` and `kind` may be the keys of another program.
+    let is_definition = is_named || has("template-id") || has("id");
     let checked = if has("template-id") {
         vars::read_task_file(text, Format::Yaml).map(|task| task.warnings)
     } else if is_named || has("topic") && has("kind") {
@@ -21,7 +23,8 @@ pub(super) fn findings(text: &str, is_named: bool) -> Vec<(Severity, String)> {
     };
     match checked {
         Ok(warnings) => warnings.into_iter().map(|warning| (Severity::Warning, warning)).collect(),
-        Err(error) => vec![(Severity::Error, error)],
+        Err(error) if is_definition => vec![(Severity::Error, error)],
+        Err(error) => vec![(Severity::Warning, error)],
     }
 }
 

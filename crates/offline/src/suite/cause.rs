@@ -65,7 +65,7 @@ pub(super) fn cause(
     if let Some(why) = search.nothing_read() {
         return Some(why);
     }
-    if let Some(note) = outcome.node_errors.first() {
+    if let Some(note) = outcome.node_errors.first().or(outcome.warnings.first()) {
         return Some(note.clone());
     }
     let why = outcome.lists.iter().filter(|list| !list.fits()).find_map(|list| search.explain(list))?;

@@ -34,6 +34,8 @@ pub struct Suite {
     pub(super) places: Places,
     /// How long a test may take that does not say it itself.
     pub timeout: Duration,
+    /// Any node error that a test does not expect fails it.
+    pub strict: bool,
     pub cases: Vec<Case>,
     /// Everything that was read for it.
     pub files: Vec<PathBuf>,
@@ -72,8 +74,8 @@ pub(super) struct Answered {
 pub(super) struct Expected {
     pub row: usize,
     pub lists: Vec<Wanted>,
-    /// Parts of the errors that nodes report.
-    pub errors: Vec<String>,
+    /// Parts of the errors that nodes report. If there is a list, even an empty one, it is exhaustive.
+    pub errors: Option<Vec<String>>,
 }
 
 /// The subject of a list.
@@ -169,6 +171,7 @@ impl Suite {
             routes,
             places,
             timeout,
+            strict: false,
             cases,
             files,
             warnings,
@@ -430,7 +433,7 @@ impl Reader<'_> {
             TextOr::Other(expect) => expect,
             TextOr::Text(word) if word == "silence" => {
                 let silence = Wanted { of: Of::Events, row, facts: Vec::new(), rows: Vec::new() };
-                return Ok(Expected { row, lists: vec![silence], errors: Vec::new() });
+                return Ok(Expected { row, lists: vec![silence], errors: None });
             }
             TextOr::Text(other) => {
                 let why = format!(
@@ -459,9 +462,9 @@ impl Reader<'_> {
             let (facts, rows) = self.facts(points.referenced, points.value, false)?;
             lists.push(Wanted { of, row: points.referenced.line() as usize, facts, rows });
         }
-        let errors = expect.errors.map_or_else(Vec::new, |errors| errors.value.list(errors.referenced));
-        let errors: Vec<String> = errors.into_iter().map(|(_, part)| part).collect();
-        if lists.is_empty() && errors.is_empty() {
+        let errors = expect.errors.map(|errors| errors.value.list(errors.referenced));
+        let errors = errors.map(|errors| errors.into_iter().map(|(_, part)| part).collect());
+        if lists.is_empty() && errors.is_none() {
             return self.at(place, Err("nothing is expected: write silence if that is meant".to_owned()));
         }
         Ok(Expected { row, lists, errors })

@@ -12,6 +12,7 @@ use alert::Delivery;
 use line::Precision;
 use model::{Column, Event, Level, Name, TagSet, Time, Value};
 use pipeline::Task;
+use pipeline::health::Verdict;
 use pipeline::nodes::query::answer::{Recorded, Series};
 use replay::Times;
 use std::collections::BTreeMap;
@@ -31,8 +32,10 @@ pub struct Outcome {
     pub error: Option<String>,
     /// The likely reason for the differences.
     pub cause: Option<String>,
-    /// Errors of nodes that the test does not expect, and expected ones that did not occur.
+    /// Errors of nodes that fail the test, and expected ones that did not occur.
     pub node_errors: Vec<String>,
+    /// Errors of nodes that do not fail the test.
+    pub warnings: Vec<String>,
     pub(super) start: Time,
 }
 
@@ -99,20 +102,17 @@ impl Suite {
             let expected = list.facts.clone();
             List { rows: align(&expected, &came), of: list.of.clone(), expected, came }
         });
-        let describe = |(node, count, why): (usize, u64, String)| {
-            format!("{} could not use {}: {why}", place(&script.text, task, node), points(count))
-        };
-        let occurred: Vec<String> = failures(task).into_iter().map(describe).collect();
-        let expected_errors = case.expected.as_ref().map_or(&[][..], |expected| &expected.errors);
         let mut outcome = Outcome {
             name: case.name.clone(),
             row: case.row,
             lists: lists.collect(),
             error,
             cause: None,
-            node_errors: compare_errors(&occurred, expected_errors),
+            node_errors: Vec::new(),
+            warnings: Vec::new(),
             start: self.clock.start,
         };
+        self.judge_node_errors(case, task, &mut outcome);
         if case.expected.is_none() && outcome.error.is_none() {
             outcome.error = Some("the test says nothing of what it expects: -update fills it in".to_owned());
             // What an update writes.
@@ -124,8 +124,27 @@ impl Suite {
                 true => outcome.node_errors.first().cloned(),
                 false => cause(&script.text, &prepared, case, &outcome, &happened),
             };
+            outcome.warnings.retain(|warning| Some(warning) != outcome.cause.as_ref());
         }
         Ok(outcome)
+    }
+
+    /// Adds each error of a node to the outcome, as a failure or as a warning.
+    fn judge_node_errors(&self, case: &Case, task: &Task, outcome: &mut Outcome) {
+        let expected = case.expected.as_ref().and_then(|expected| expected.errors.as_deref());
+        let mut serious = Vec::new();
+        for (node, count, why) in failures(task) {
+            let error =
+                format!("{} could not use {}: {why}", place(&self.script.text, task, node), points(count));
+            let stats = task.stats(node);
+            let fails_on_every_point = stats.verdict() == Verdict::Failing && !stats.health.has_succeeded();
+            if self.strict || expected.is_some() || fails_on_every_point {
+                serious.push(error);
+            } else {
+                outcome.warnings.push(error);
+            }
+        }
+        outcome.node_errors = compare_errors(&serious, expected.unwrap_or_default());
     }
 
     /// Returns why the run ended early, and what the task did.

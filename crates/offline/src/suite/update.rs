@@ -46,8 +46,8 @@ impl Suite {
                     {
                         let (old, depth) = (lines[key].clone(), depth(&lines[key]));
                         let end = end_of_block(&lines, key, depth);
-                        let errors = (!expected.errors.is_empty()).then(|| {
-                            format!("{}  errors: {}", " ".repeat(depth), serde_json::json!(expected.errors))
+                        let errors = expected.errors.as_ref().map(|errors| {
+                            format!("{}  errors: {}", " ".repeat(depth), serde_json::json!(errors))
                         });
                         lines.splice(
                             key..end,

@@ -145,11 +145,18 @@ impl<'a> Evaluation<'a> {
 
     /// Counts and logs the errors, the worst level first.
     pub fn report(self, cx: &mut Cx<'_>) {
+        // A point may fail in several conditions, but counts only once towards the node's health.
+        let most_failed = (0..self.failures.len()).max_by_key(|&slot| self.failures[slot].count);
         for (slot, failures) in self.failures.into_iter().enumerate().rev() {
             if failures.count > 0 {
                 let level = Level::ALL[slot % 3 + 1];
                 let pairs = || format!(" level={level}");
-                cx.error_with(failures.count, || describe(slot, &failures.first), pairs);
+                let message = describe(slot, &failures.first);
+                if Some(slot) == most_failed {
+                    cx.error_with(failures.count, || message, pairs);
+                } else {
+                    cx.error_of((cx.stats, cx.name), failures.count, message, pairs);
+                }
             }
         }
     }
