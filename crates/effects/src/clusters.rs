@@ -3,8 +3,9 @@
 use crate::lanes::Unwritten;
 use influx::{Answer, Cluster, Error, Reachable, Room, Write};
 use limits::{Failure, MemoryBudget, MemoryPlan, Share, permanent};
+use parking_lot::Mutex;
 use pipeline::node::Influx;
-use status::InfluxView;
+use status::{InfluxView, Problem};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -35,6 +36,8 @@ pub struct Named {
     pub subscriptions: Option<Subscriptions>,
     /// The number of subscriptions that this member maintains there.
     pub subscribed: AtomicUsize,
+    /// What the last synchronization of the subscriptions found.
+    pub subscription_problems: Mutex<Vec<Problem>>,
     pub queries_failed: AtomicU64,
     points_written: AtomicU64,
     points_dropped: AtomicU64,
@@ -101,6 +104,7 @@ impl Clusters {
             answers: self.answers.clone(),
             subscriptions,
             subscribed: AtomicUsize::default(),
+            subscription_problems: Mutex::default(),
             queries_failed: AtomicU64::default(),
             points_written: AtomicU64::default(),
             points_dropped: AtomicU64::default(),
@@ -141,6 +145,10 @@ impl Clusters {
             view
         };
         self.by_name.iter().map(view).collect()
+    }
+
+    pub fn subscription_problems(&self) -> Vec<Problem> {
+        self.by_name.values().flat_map(|named| named.subscription_problems.lock().clone()).collect()
     }
 
     pub fn find(&self, name: &str) -> Result<&Named, Failure> {

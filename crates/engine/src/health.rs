@@ -1,7 +1,7 @@
 //! Health and readiness, for load balancers and orchestrators.
 
 use crate::engine::Engine;
-use status::{ClusterError, Health, ShardRecovery, StopCheck};
+use status::{ClusterError, Health, ShardRecovery, State, StopCheck};
 
 impl Engine {
     /// Whether this member accepts writes now.
@@ -15,7 +15,19 @@ impl Engine {
                 .push("this member is isolated: it alerts on the points that it receives itself".to_owned());
         }
         health.warnings.extend(self.host.cardinality.refusal("this server").map(|problem| problem.what));
+        for problem in self.host.effects.influx.load().subscription_problems() {
+            health.warnings.push(format!("{}; {}", problem.what, problem.advice));
+        }
         health
+    }
+
+    /// This server's state and cluster ID. A member has no cluster ID until it has joined.
+    pub fn identity(&self) -> (State, Option<String>) {
+        let Some(member) = &self.cluster else {
+            return (State::Standalone, Some(self.options().server.cluster_id.clone()));
+        };
+        let id = member.cluster_id();
+        (if id.is_some() { State::Initialized } else { State::Uninitialized }, id)
     }
 
     /// Why this member should get no traffic and a rollout should wait for it. Empty when it is ready.

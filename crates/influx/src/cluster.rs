@@ -105,6 +105,10 @@ impl Cluster {
         }
     }
 
+    pub(crate) fn first_host(&self) -> Option<&str> {
+        self.servers.first()?.url.host_str()
+    }
+
     /// `None` before the first request.
     pub fn reachable(&self) -> Option<Reachable> {
         *self.reachable.lock()

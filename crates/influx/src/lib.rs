@@ -8,6 +8,7 @@
 mod bucket;
 mod cluster;
 mod credentials;
+mod destination;
 mod error;
 mod field_types;
 mod flux;
@@ -27,6 +28,7 @@ mod write;
 pub use bucket::Bucket;
 pub use cluster::{Cluster, Reachable, Settings};
 pub use credentials::Credentials;
+pub use destination::{Responder, address_of};
 pub use error::Error;
 pub use flux::Flux;
 pub use http_client::Tls;
@@ -34,7 +36,7 @@ pub use meta::{MetaNode, MetaUser};
 pub use quote::{name as quote_name, text as quote_text};
 pub use series::{Answer, Room, Series};
 pub use subscriptions::{
-    Changes, Destinations, Existing, PREFIX as SUBSCRIPTION_PREFIX, Subscription, Wanted, changes,
+    Changes, Destinations, Existing, PREFIX as SUBSCRIPTION_PREFIX, Sent, Subscription, Wanted, changes,
     is_selected,
 };
 pub use version::Version;

@@ -6,6 +6,7 @@ use crate::results::Results;
 use crate::{Cluster, Error};
 use serde_json::Value;
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 
 /// Bytes of an answer. A thousand retention policies take some 100 kB.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -13,6 +14,7 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// One series of an answer, such as the subscriptions of a database.
 pub(crate) struct Listing {
     pub name: String,
+    pub tags: BTreeMap<String, String>,
     columns: Vec<String>,
     rows: Vec<Vec<Value>>,
 }
@@ -51,7 +53,12 @@ impl Cluster {
         let listing = |table: crate::results::Table<'_>| {
             let rows = serde_json::from_str(table.values.map_or("[]", RawValue::get));
             let rows = rows.map_err(|error| Error::Answer(error.to_string()))?;
-            Ok(Listing { name: table.name, columns: table.columns, rows })
+            Ok(Listing {
+                name: table.name,
+                tags: table.tags.unwrap_or_default(),
+                columns: table.columns,
+                rows,
+            })
         };
         Results::read(&body)?.into_tables().map(listing).collect()
     }

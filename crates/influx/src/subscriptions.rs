@@ -1,9 +1,9 @@
 //! Subscriptions, by which InfluxDB 1.x sends on every point that is written to it.
 
 use crate::quote::{name, text};
-use crate::{Cluster, Error};
+use crate::{Cluster, Error, address_of};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Names of Kapacitor's subscriptions, and of ours, begin with this.
 pub const PREFIX: &str = "kapacitor-";
@@ -41,6 +41,8 @@ pub struct Wanted<'a> {
     pub included: &'a BTreeMap<String, Vec<String>>,
     pub excluded: &'a BTreeMap<String, Vec<String>>,
     pub destinations: Destinations<'a>,
+    /// Whether a destination is known to lead to this cluster.
+    pub is_own: &'a (dyn Fn(&str) -> bool + Sync),
 }
 
 /// Whether to subscribe to a retention policy: it is included, or none is, and it is not excluded.
@@ -73,6 +75,26 @@ pub struct Changes {
     pub statements: Vec<String>,
     /// Subscriptions that there are afterwards, of those that are wanted.
     pub total: usize,
+    /// The names of other subscriptions that stay in place of the wanted one, because they have its destinations and nobody
+    /// knows who is there. Whether that is this cluster or a Kapacitor that is restarting, it gets each point once.
+    pub kept: BTreeSet<String>,
+}
+
+/// InfluxDB's counters for a destination.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Sent {
+    pub points: u64,
+    pub failures: u64,
+}
+
+impl Wanted<'_> {
+    /// Whether `found` belongs in [`Changes::kept`]. `urls` are the wanted destinations.
+    fn yields_to(&self, found: &Subscription, urls: &[String]) -> bool {
+        let is_of_other_server =
+            found.name.starts_with(PREFIX) && found.name != self.name && !self.obsolete.contains(&found.name);
+        let is_unverified = |url: &String| urls.contains(url) && !(self.is_own)(url);
+        is_of_other_server && found.mode == "ANY" && found.destinations.iter().all(is_unverified)
+    }
 }
 
 pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
@@ -81,6 +103,14 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
         .map(|(database, policy)| ((database, policy), sorted((wanted.destinations)(database, policy))))
         .collect();
     missing.retain(|_, destinations| !destinations.is_empty());
+    let mut kept = BTreeSet::new();
+    for found in &existing.subscriptions {
+        let place = (&found.database, &found.retention_policy);
+        if missing.get(&place).is_some_and(|urls| wanted.yields_to(found, urls)) {
+            missing.remove(&place);
+            kept.insert(found.name.clone());
+        }
+    }
     let total = missing.len();
     let wanted_urls = missing.clone();
     // It would send points a second time. A Kapacitor that ran here has left it, or this cluster under an earlier ID.
@@ -105,7 +135,7 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
         let (on, urls) = (on(wanted.name, place), urls.join(", "));
         statements.push(format!("CREATE SUBSCRIPTION {on} DESTINATIONS ANY {urls}"));
     }
-    Changes { statements, total }
+    Changes { statements, total, kept }
 }
 
 fn sorted(mut urls: Vec<String>) -> Vec<String> {
@@ -126,10 +156,28 @@ impl Cluster {
         Ok(())
     }
 
-    /// The databases and subscriptions. `None` if this InfluxDB has no subscriptions: from 2.x on, somebody else must
-    /// send the points, such as Telegraf.
+    /// False from 2.x on, where somebody else must send the points, such as Telegraf.
+    pub async fn has_subscriptions(&self) -> Result<bool, Error> {
+        Ok(self.ping().await?.major().is_none_or(|major| major <= 1))
+    }
+
+    /// What the current subscriptions have sent to `host:port` since InfluxDB started.
+    pub async fn sent_to(&self, address: &str) -> Result<Sent, Error> {
+        let mut sent = Sent::default();
+        for listing in self.execute("SHOW STATS FOR 'subscriber'").await? {
+            if listing.tags.get("destination").is_some_and(|url| address_of(url) == address) {
+                for [points, failures] in listing.rows(["pointsWritten", "writeFailures"]) {
+                    sent.points = sent.points.saturating_add(points.as_u64().unwrap_or_default());
+                    sent.failures = sent.failures.saturating_add(failures.as_u64().unwrap_or_default());
+                }
+            }
+        }
+        Ok(sent)
+    }
+
+    /// The databases and subscriptions. `None` if this version of InfluxDB has no subscriptions.
     pub async fn subscriptions(&self) -> Result<Option<Existing>, Error> {
-        if self.ping().await?.major().is_some_and(|major| major > 1) {
+        if !self.has_subscriptions().await? {
             return Ok(None);
         }
         let mut existing = Existing::default();
@@ -254,8 +302,13 @@ mod tests {
                 included: &map(included),
                 excluded: &map(excluded),
                 destinations: &|_, _| vec!["http://a".to_owned(), "http://b".to_owned()],
+                is_own: &|_| true,
             };
-            assert_eq!(changes(&existing, &wanted), Changes { statements, total }, "{existing:?}");
+            assert_eq!(
+                changes(&existing, &wanted),
+                Changes { statements, total, kept: BTreeSet::new() },
+                "{existing:?}"
+            );
             let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
             let gone = |found: &&Subscription| ["k-1", "left"].contains(&found.name.as_str());
             let dropped = existing.subscriptions.iter().filter(gone).count();

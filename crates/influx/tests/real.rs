@@ -88,6 +88,7 @@ async fn subscriptions_bring_points() {
         included: &BTreeMap::new(),
         excluded: &excluded,
         destinations: &|_, _| vec![url.clone()],
+        is_own: &|_| true,
     };
     // The second time nothing is left to do.
     for _ in 0..2 {

@@ -4,6 +4,7 @@
 mod addresses;
 #[cfg(test)]
 mod golden;
+mod ownership;
 pub mod subscriptions;
 mod tcp;
 mod udp;

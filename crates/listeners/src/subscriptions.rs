@@ -4,10 +4,12 @@
 use crate::Listeners;
 use crate::Place;
 use crate::addresses::{Generations, GetAddress};
+use crate::ownership::{Owners, UDP, host_of, kept_subscription, name_conflict};
 use catalog::{Duty, Member, MemberId};
 use effects::clusters::{Clusters, Named, Subscriptions, failure};
 use effects::influx::watch;
 use engine::SUBSCRIBER;
+use engine::status::Problem;
 use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, Wanted};
 use limits::Failure;
 use serde::{Deserialize, Serialize};
@@ -16,13 +18,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// The protocol that needs a port for each subscription.
-const UDP: &str = "udp";
-
 /// Timeout for the member to catch up with the cluster.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Delay after the first failure. Later retries use the configured interval.
+/// Delay after the first failure or problem. Later retries use the configured interval.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Interval between local checks for changes of the members, and between calls to a member that has not responded.
@@ -134,7 +133,7 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
         let call =
             GetAddress { influxdb: cluster.clone(), sender: running.engine.host.replicated.me, generation };
         let topology = running.topology(&call, settings, BTreeSet::new()).await;
-        let result = running.subscribe(&cluster, named, settings, true).await;
+        let result = running.synchronize(&cluster, named, settings).await;
         drop(running);
         if let Err(error) = &result {
             tracing::warn!(
@@ -143,8 +142,9 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
                 "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
             );
         }
-        let wait = if result.is_err() && !has_failed { RETRY_DELAY.min(interval) } else { interval };
-        has_failed = result.is_err();
+        let fails = result.is_err() || !named.subscription_problems.lock().is_empty();
+        let wait = if fails && !has_failed { RETRY_DELAY.min(interval) } else { interval };
+        has_failed = fails;
         // A timeout only means that the next regular synchronization is due.
         let _ = tokio::time::timeout(wait, topology_changed(&listeners, &call, settings, &topology)).await;
     }
@@ -203,7 +203,7 @@ impl Listeners {
             if settings.with_tokens {
                 self.engine.make_subscription_key().await?;
             }
-            if let Err(error) = self.subscribe(cluster, named, settings, true).await {
+            if let Err(error) = self.synchronize(cluster, named, settings).await {
                 let why = failure(error).context(format!("cannot subscribe to the InfluxDB {cluster}"));
                 failed = failed.and(Err(why));
             }
@@ -223,31 +223,56 @@ impl Listeners {
         }
     }
 
-    /// Creates or updates the subscriptions of an InfluxDB, or drops them if `wanted` is false.
+    /// Updates the subscriptions of an InfluxDB, and records the problems for `/health` and the cluster status.
+    async fn synchronize(
+        &self,
+        cluster: &str,
+        named: &Named,
+        settings: &Subscriptions,
+    ) -> Result<(), influx::Error> {
+        let mut problems = self.subscribe(cluster, named, settings, true).await?;
+        problems.extend(self.address_problem(cluster, named, settings).await);
+        let mut known = named.subscription_problems.lock();
+        for problem in problems.iter().filter(|problem| !known.contains(problem)) {
+            tracing::warn!(advice = problem.advice, "{}", problem.what);
+        }
+        *known = problems;
+        Ok(())
+    }
+
+    /// Creates or updates the subscriptions of an InfluxDB, or drops them if `wanted` is false. Returns the conflicts with
+    /// subscriptions of other servers.
     async fn subscribe(
         &self,
         cluster: &str,
         named: &Named,
         settings: &Subscriptions,
         wanted: bool,
-    ) -> Result<(), influx::Error> {
+    ) -> Result<Vec<Problem>, influx::Error> {
         let subscribers = self.subscribers(cluster, settings);
         let is_udp = settings.protocol == UDP && wanted;
         if subscribers.is_none() {
             // Another member maintains them.
             named.subscribed.store(0, Relaxed);
             if !is_udp || self.subscription_ports.any(cluster) {
-                return Ok(());
+                return Ok(Vec::new());
             }
         }
-        let Some(existing) = named.cluster.subscriptions().await? else { return Ok(()) };
+        let Some(existing) = named.cluster.subscriptions().await? else { return Ok(Vec::new()) };
         let places: Vec<Place> = existing.places(&settings.included, &settings.excluded).cloned().collect();
         let Some(Subscribers { id, addresses, obsolete }) = subscribers else {
             // InfluxDB may still send to the ports that this member used before it restarted.
             self.open_ports(cluster, &places, &existing.subscriptions);
-            return Ok(());
+            return Ok(Vec::new());
         };
-        let destinations = if !wanted {
+        let server = &self.engine.host.options.server;
+        let name = format!("{PREFIX}{}", if id.is_empty() { &server.cluster_id } else { &id });
+        let owners = if wanted { self.owners(named, settings, &addresses).await } else { Owners::default() };
+        if let Some(conflict) = name_conflict(cluster, named, &existing, &name, &owners).await {
+            named.subscribed.store(0, Relaxed);
+            return Ok(vec![conflict]);
+        }
+        let mut destinations = if !wanted {
             BTreeMap::new()
         } else if is_udp {
             let own = self.open_ports(cluster, &places, &existing.subscriptions);
@@ -261,8 +286,9 @@ impl Listeners {
             };
             places.into_iter().map(|place| (place.clone(), urls(&place.0))).collect()
         };
-        let server = &self.engine.host.options.server;
-        let name = format!("{PREFIX}{}", if id.is_empty() { &server.cluster_id } else { &id });
+        for urls in destinations.values_mut() {
+            urls.retain(|url| !owners.is_foreign(url));
+        }
         let wanted = Wanted {
             name: &name,
             obsolete: &obsolete,
@@ -271,14 +297,15 @@ impl Listeners {
             destinations: &|database, policy| {
                 destinations.get(&(database.to_owned(), policy.to_owned())).cloned().unwrap_or_default()
             },
+            is_own: &|url| owners.is_own(url),
         };
         let changes = influx::changes(&existing, &wanted);
         named.cluster.change_subscriptions(&changes).await?;
-        if named.subscribed.swap(changes.total, Relaxed) != changes.total {
+        if named.subscribed.swap(changes.total, Relaxed) != changes.total && changes.total > 0 {
             let subscriptions = changes.total;
             tracing::info!(influxdb = cluster, subscriptions, "subscribed to InfluxDB");
         }
-        Ok(())
+        Ok(changes.kept.iter().map(|name| kept_subscription(cluster, name)).collect())
     }
 
     /// The URLs of all members' UDP ports, by [`Place`]. Unresponsive members are omitted: datagrams sent to them are lost.
@@ -331,8 +358,7 @@ impl Listeners {
         self.subscription_ports.close_outdated(&clusters);
         let named = clusters.get(influxdb).and_then(|named| named.subscriptions.as_ref());
         let Some(settings) = named.filter(|settings| settings.protocol == UDP) else { return Vec::new() };
-        let host = settings.address.rsplit_once(':').map_or(&*settings.address, |(host, _)| host);
-        let prefix = format!("{UDP}://{host}:");
+        let prefix = format!("{UDP}://{}:", host_of(&settings.address));
         let before = |(database, policy): &Place| {
             let here =
                 |found: &&Subscription| found.database == *database && found.retention_policy == *policy;

@@ -34,6 +34,10 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
 const KAPACITOR_VERSION: HeaderName = HeaderName::from_static("x-kapacitor-version");
 const OWN_VERSION: HeaderName = HeaderName::from_static("x-farad-version");
 
+/// The response to a ping identifies the cluster, even without credentials. Subscriptions and `run-kapacitor` rely on that.
+const CLUSTER_STATE: HeaderName = HeaderName::from_static("x-farad-cluster-state");
+const CLUSTER_ID: HeaderName = HeaderName::from_static("x-farad-cluster-id");
+
 /// Clients of InfluxDB decide by its version what they send.
 const INFLUXDB_VERSION: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-influxdb-version"), HeaderValue::from_static("1.8.10"));
@@ -89,6 +93,7 @@ pub async fn answer(
     let gzip = gzip::is_accepted(request.headers());
     let id = request_id(server.node);
     let is_page = pages::is_page(request.uri().path());
+    let is_ping = request.uri().path() == "/kapacitor/v1/ping";
     let client = Client::new(peer);
     request.extensions_mut().insert(client.clone());
     let has_session = is_page && server.settings.auth.required && origin::is_same(request.headers());
@@ -114,6 +119,14 @@ pub async fn answer(
     }
     if server.engine.is_isolated() {
         headers.insert(ALONE, ONE_DISK);
+    }
+    if is_ping {
+        let (state, cluster) = server.engine.identity();
+        for (name, text) in [(CLUSTER_STATE, Some(state.to_string())), (CLUSTER_ID, cluster)] {
+            if let Some(Ok(value)) = text.map(HeaderValue::try_from) {
+                headers.insert(name, value);
+            }
+        }
     }
     if let Some(access) = access {
         access.log(status, &id, user);
