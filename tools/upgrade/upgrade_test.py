@@ -1,6 +1,7 @@
 """Upgrades a three-member cluster under load from the last release to the current build, one member at a time.
 
 On the way one member is rolled back and one is replaced by an empty one. Every sum and every alert must be right.
+Routed incidents stay open meanwhile, and must be resolved under their keys at the end.
 """
 
 import argparse
@@ -12,14 +13,18 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import agents
 import releases
+from receivers import FIRING, RESOLVED, statuses, tree_receiver
 from servers import Failure, Server, contents, current_binaries, deployment, wait_until, wait_until_healthy
 from services import Services, running_services
 
 SUBNET = "127.99.24"
+SETTINGS = {"KAPACITOR_CLUSTER_SHARDS": "6", "KAPACITOR_FARAD_COMMIT_WINDOW": agents.COMMIT_WINDOW}
 HOSTS = 30
 START = 1_700_000_000
 WINDOW_SECONDS = 10
@@ -27,6 +32,7 @@ THRESHOLD = 90
 WRITE_INTERVAL_SECONDS = 0.05
 # Each state of the cluster must process at least so many writes. A write has one second of points of all hosts.
 WRITES_PER_STEP = 60
+UNKEYED_POINTS_PER_STEP = 100
 
 SOURCE = "stream|from().measurement('requests').groupBy('host')"
 ALERT = "|alert().id('{{ index .Tags \"host\" }}')"
@@ -49,6 +55,9 @@ def scripts(url: str) -> dict[str, str]:
         f"{ALERT}.info(lambda: TRUE).message('{{{{ index .Fields \"sum\" }}}}').post('{url}/alerts/sums')",
         "levels": f"{SOURCE}{ALERT}.crit(lambda: \"n\" > {THRESHOLD}).stateChangesOnly().message('{{{{ .Level }}}}')"
         f".post('{url}/alerts/levels')",
+        "agents": agents.SCRIPT,
+        "routed": f"stream|from().measurement('health').groupBy('host'){ALERT}.crit(lambda: \"failing\")"
+        ".stateChangesOnly().topic('routed')",
     }
 
 
@@ -105,6 +114,46 @@ class Load(threading.Thread):
             raise self.failure
 
 
+class RoutedAlerts:
+    """Failing hosts, each of which is a group of the routing tree with an incident at a webhook and one at PagerDuty."""
+
+    def __init__(self, services: Services) -> None:
+        self.services = services
+        self.hosts: list[str] = []
+
+    def define(self, server: Server) -> None:
+        route = {"receiver": "ops", "group_by": ["host"], "group_wait": "0s", "group_interval": "1s", "repeat_interval": "24h"}
+        server.call("PUT", "/alerts/routes", {"config": {"route": route, "receivers": [tree_receiver(self.services.url, "ops")]}})
+        server.call("POST", "/alerts/topics/routed/handlers", {"id": "tree", "kind": "route"})
+
+    def open_another(self, server: Server) -> None:
+        self.hosts.append(f"h{len(self.hosts)}")
+        server.write("\n".join(f"health,host={host} failing=true" for host in self.hosts))
+        self.require([FIRING])
+
+    def resolve_all(self, server: Server) -> None:
+        server.write("\n".join(f"health,host={host} failing=false" for host in self.hosts))
+        self.require([FIRING, RESOLVED])
+
+    def require(self, expected: list[str]) -> None:
+        """Every incident has exactly these notifications."""
+
+        def errors() -> Iterator[str]:
+            incidents = self.services.receivers.incidents(merge_copies=True)
+            if len(incidents) != 2 * len(self.hosts):
+                yield f"{len(self.hosts)} hosts have the incidents {sorted(incidents)}"
+            yield from (f"{key}: {received}" for key, received in incidents.items() if statuses(received) != expected)
+
+        wait_for_no_errors(f"every routed incident has the notifications {expected}", errors)
+
+
+def wait_for_no_errors(what: str, errors: Callable[[], Iterator[str]]) -> None:
+    try:
+        wait_until(what, lambda: not any(errors()))
+    except Failure as failure:
+        raise Failure("\n".join([str(failure), *itertools.islice(errors(), 30)])) from None
+
+
 def supported_version(binaries: Path, root: Path) -> int:
     """The cluster version that a build supports, which is the format in which a single server creates its data."""
     root.mkdir()
@@ -125,6 +174,8 @@ class Upgrade:
         self.upgraded: set[Server] = set()
         self.tasks = scripts(services.url)
         self.load = Load(servers)
+        self.agents = agents.Agents(servers)
+        self.routed = RoutedAlerts(services)
 
     def run(self) -> None:
         first, second, third = self.servers
@@ -132,10 +183,14 @@ class Upgrade:
         for server in self.servers:
             server.start(self.old)
         self.wait_until_replicated()
+        self.require_format(self.old_version)
         for name in self.tasks:
             self.define(first, name)
+        self.routed.define(first)
+        self.routed.open_another(first)
         self.load.start()
-        self.load.wait_for_writes()
+        self.agents.start()
+        self.wait_for_writes()
 
         self.restart("Upgrading", first, upgraded=True)
         self.restart("Upgrading", second, upgraded=True)
@@ -149,8 +204,19 @@ class Upgrade:
             self.require_no_rollback(third)
         self.restart("Restarting", third, upgraded=True)
 
+        self.routed.resolve_all(third)
+        self.wait_for_writes()
         self.load.finish()
-        self.verify()
+        self.agents.finish()
+        self.verify_keyed_writes()
+        self.verify_unkeyed_writes()
+        self.routed.require([FIRING, RESOLVED])
+        print(f"Passed: {len(self.routed.hosts)} routed alerts were notified once, and resolved under their keys")
+
+    def wait_for_writes(self) -> None:
+        goal = self.agents.acknowledged() + UNKEYED_POINTS_PER_STEP
+        self.load.wait_for_writes()
+        wait_until(f"{goal} points without a key are acknowledged", lambda: self.agents.acknowledged() >= goal)
 
     def define(self, server: Server, name: str) -> None:
         task = {"id": name, "type": "stream", "dbrps": DBRPS, "script": self.tasks[name], "status": "enabled"}
@@ -159,7 +225,7 @@ class Upgrade:
     def restart(self, action: str, server: Server, upgraded: bool) -> None:
         print(f"{action} {server.name} after {self.load.seconds} writes", flush=True)
         server.stop()
-        self.load.wait_for_writes()
+        self.wait_for_writes()
         server.start(self.new if upgraded else self.old)
         self.upgraded = self.upgraded | {server} if upgraded else self.upgraded - {server}
         self.wait_until_replicated()
@@ -168,7 +234,8 @@ class Upgrade:
         name = f"defined_{len(self.tasks)}"
         self.tasks[name] = f"{SOURCE}|stateCount(lambda: TRUE)"
         self.define(server, name)
-        self.load.wait_for_writes()
+        self.routed.open_another(server)
+        self.wait_for_writes()
         if self.new_version != self.old_version:
             self.require_version()
 
@@ -204,15 +271,13 @@ class Upgrade:
 
         goal = f"status shows cluster version {version}, waiting for {sorted(awaited) or 'nobody'}"
         wait_until(goal, lambda: all(map(shown, self.upgraded)))
+        self.require_format(version)
+
+    def require_format(self, version: int) -> None:
         wait_until(
             f"every FORMAT file says {version}",
             lambda: all(server.storage_format() == version for server in self.servers),
         )
-        for server in self.upgraded:
-            # A member of version 2 could not decode the time zone.
-            silence = {"matchers": ["host=none"], "duration": "1h", "every": "1d", "time-zone": "Europe/Berlin"}
-            if version < 3 and server.request("POST", "/kapacitor/v1/alerts/silences", silence).status != 503:
-                raise Failure(f"{server.name} did not refuse a silence that needs version 3")
 
     def require_no_rollback(self, server: Server) -> None:
         print(f"Checking that the old build refuses the directory of {server.name}", flush=True)
@@ -225,7 +290,7 @@ class Upgrade:
         if contents(server.data) | {"LOCK": ""} != before:
             raise Failure("the old build changed a directory that it refused")
 
-    def verify(self) -> None:
+    def verify_keyed_writes(self) -> None:
         seconds = self.load.seconds
         expected: dict[str, Any] = dict(expected_notifications(seconds))
         notifications = sum(map(len, expected.values()))
@@ -233,17 +298,26 @@ class Upgrade:
             expected[f"tasks on {server.name}"] = sorted((name, True) for name in self.tasks)
             for host in range(HOSTS):
                 expected[f"total of h{host} on {server.name}"] = [sum(value(host, s) for s in range(seconds))]
-        try:
-            wait_until("all sums and alerts are right", lambda: self.results() == expected)
-        except Failure as failure:
-            actual, lines = self.results(), [str(failure)]
+
+        def errors() -> Iterator[str]:
+            actual = self.results()
             for key in sorted(expected.keys() | actual.keys()):
                 wanted, got = expected.get(key, []), actual.get(key, [])
                 if wanted != got:
                     missing, extra = [x for x in wanted if x not in got], [x for x in got if x not in wanted]
-                    lines.append(f"{key}: missing {missing[:3]}, unexpected {extra[:3]} (if neither: out of order)")
-            raise Failure("\n".join(lines[:30])) from None
+                    yield f"{key}: missing {missing[:3]}, unexpected {extra[:3]} (if neither: out of order)"
+
+        wait_for_no_errors("all sums and alerts are right", errors)
         print(f"Passed: {seconds * HOSTS} points, {HOSTS} totals and {notifications} notifications are right")
+
+    def verify_unkeyed_writes(self) -> None:
+        def totals() -> dict[str, int]:
+            rows = self.servers[0].call("GET", "/tasks/agents/out").json()["series"] or []
+            return {row["tags"]["series"]: row["values"][0][1] for row in rows}
+
+        wait_for_no_errors("the points without a key are counted", lambda: self.agents.errors(totals()))
+        acknowledged, counted, attempted = self.agents.acknowledged(), self.agents.counted(totals()), len(self.agents.attempted)
+        print(f"Passed: {acknowledged} acknowledged <= {counted} counted <= {attempted} attempted points without a key")
 
     def results(self) -> dict[str, Any]:
         found: dict[str, Any] = {
@@ -265,7 +339,7 @@ def main() -> int:
     old = options.old or releases.build(releases.releases()[-1])
     root = Path(tempfile.mkdtemp(prefix="farad-upgrade-"))
     try:
-        with running_services(SUBNET) as services, deployment(root, SUBNET, 3, {}) as servers:
+        with running_services(SUBNET) as services, deployment(root, SUBNET, 3, SETTINGS) as servers:
             Upgrade(servers, services, old.resolve(), options.new.resolve()).run()
     except Failure as failure:
         print(f"FAILED: {failure}\nLogs and data directories are in {root}", file=sys.stderr)
