@@ -2,6 +2,7 @@
 
 import signal
 import unittest
+from collections.abc import Callable
 from contextlib import ExitStack
 
 from harness import network
@@ -9,6 +10,8 @@ from harness.aws import REGION, Aws
 from harness.instances import LIFECYCLE_ACTIONS, Gateway
 from harness.machine import LICENSE, Machine, program, wait_for_cluster
 from harness.processes import run, wait
+
+PASSWORD = "p@ss:/#%41 'w\"\\ö"
 
 
 class Group(unittest.TestCase):
@@ -80,6 +83,89 @@ class Group(unittest.TestCase):
         self.gateway.terminating.add(one.instance)
         self.assertEqual(wait_for_cluster([four], one.maintain), cluster)
         self.assertEqual(set(self.gateway.actions), {"DescribeTags", "DescribeAutoScalingGroups", "DescribeInstances"})
+
+    def form_cluster(self, configure: Callable[[Machine], None]) -> list[Machine]:
+        """The first machine is the rally point, also after others are replaced."""
+        machines = self.instances()
+        self.gateway.overrides[machines[0].instance]["launchTime"] = "2024-05-01T10:00:00.000Z"
+        for machine in machines:
+            configure(machine)
+            machine.boot("--asg-name", self.group, "--region", REGION)
+        wait("success", lambda: all("this server belongs to the cluster:" in machine.log() for machine in machines),
+             lambda: "\n".join(machine.log() for machine in machines))
+        return machines
+
+    def replace(self, machine: Machine) -> Machine:
+        """Returns the new instance, which waits in the launch hook."""
+        before = {each.instance for each in self.instances()}
+        machine.stop()
+        self.aws.call("ec2", "terminate-instances", "--instance-ids", machine.instance)
+        [new] = [each for each in self.instances() if each.instance not in before]
+        self.gateway.hold(new.instance)
+        return new
+
+    def check_life_cycle(self, configure_old: Callable[[Machine], None], configure_new: Callable[[Machine], None]) -> None:
+        one, two, three = machines = self.form_cluster(configure_old)
+        cluster = wait_for_cluster(machines)
+
+        four = self.replace(three)
+        configure_new(four)
+        four.boot()
+        self.assertEqual(wait_for_cluster([one, two, four], one.maintain), cluster)
+        wait("readiness", lambda: "not ready" not in four.maintain(), four.log)
+        self.assertFalse(self.gateway.is_held(four.instance))
+
+        self.gateway.terminating.add(one.instance)
+        self.assertIn("Removed member", one.maintain() + one.log().partition("it leaves the cluster")[2])
+        self.assertEqual(wait_for_cluster([two, four]), cluster)
+
+    def test_life_cycle_with_authentication(self) -> None:
+        def configure(machine: Machine) -> None:
+            machine.require_password(PASSWORD)
+
+        self.check_life_cycle(configure, configure)
+
+    def test_life_cycle_with_https(self) -> None:
+        self.check_life_cycle(Machine.enable_https, Machine.enable_https)
+
+    def test_rollout_that_enables_both(self) -> None:
+        def configure(machine: Machine) -> None:
+            machine.require_password(PASSWORD)
+            machine.enable_https()
+
+        self.check_life_cycle(lambda _: None, configure)
+
+    def test_changed_password(self) -> None:
+        machine = self.instances()[0]
+        machine.require_password("initial")
+        arguments = "--peers", machine.address, "--expect", "1", "--hostname", machine.address
+        machine.boot(*arguments)
+        wait("success", lambda: "this server belongs to the cluster:" in machine.log(), machine.log)
+        run(machine.ctl("user", "set", "-password", "admin"), input=PASSWORD)
+        machine.password = PASSWORD
+        self.gateway.hold(machine.instance)
+        self.assertIn("authorization failed", machine.maintain(status=1))
+        self.assertTrue(self.gateway.is_held(machine.instance))
+
+        program(machine.bin / "systemctl", "echo running\n")
+        again = machine.run(*arguments, *LICENSE, KAPACITOR_URL=machine.url())
+        self.assertEqual(again.returncode, 0, again.stderr)
+        self.assertEqual((machine.root / "kapacitor.conf.credentials").stat().st_mode & 0o777, 0o600)
+        wait("readiness", lambda: "this member is ready" in machine.maintain(), machine.log)
+
+    def test_instance_without_a_server_abandons_its_launch(self) -> None:
+        machine = self.instances()[0]
+        self.gateway.overrides[machine.instance]["launchTime"] = "2024-05-01T10:00:00.000Z"
+        program(machine.bin / "systemctl", "echo running\n")
+        program(machine.bin / "journalctl", "echo the last words of the server\n")
+        self.assertEqual(machine.run("--timeout", "0", *LICENSE).returncode, 1)
+        self.assertNotIn("CompleteLifecycleAction", self.gateway.actions, "an instance in service stays")
+
+        self.gateway.hold(machine.instance)
+        found = machine.run("--timeout", "0", *LICENSE)
+        self.assertEqual((found.returncode, self.gateway.abandoned), (1, {machine.instance}), found.stderr)
+        self.assertIn("Connection refused", found.stderr)
+        self.assertIn("the last words of the server", found.stderr)
 
     def test_instance_enters_service_when_its_member_is_ready(self) -> None:
         machines = self.instances()

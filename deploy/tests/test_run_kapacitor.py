@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from contextlib import ExitStack
 from pathlib import Path
+from urllib.parse import unquote
 
 from harness.machine import LICENSE, SCRIPT, SECRET, Machine, program, wait_for_cluster
 from harness.programs import binaries
@@ -148,6 +149,25 @@ class Secrets(MachineTest):
         self.assertNotIn(SECRET, seen)
         self.assertNotIn(SECRET, found.stdout + found.stderr)
         self.assertIn(SECRET, machine.config.read_text())
+
+    def test_password_reaches_the_client_unchanged_and_in_no_argument(self) -> None:
+        for password in "plain", "it's", 'a"b', "a\\n", "'\"", "'\"\\", "'"*3 + '"\\"', "-%s %41\t= #ö@:/":
+            with self.subTest(password=password):
+                machine = Machine(self.stack)
+                machine.require_password(password)
+                machine.has_systemd()
+                program(machine.bin / "kapacitorctl", 'printf "State: initialized\\n%s\\n%s" "$*" "$KAPACITOR_URL"\n')
+                arguments, url = machine.run("--peers", "a,b", *LICENSE).stderr.splitlines()[-2:]
+                self.assertNotIn("admin", arguments)
+                self.assertEqual(unquote(url), f"http://admin:{password}@127.0.0.1:9092")
+
+    def test_configuration_errors_do_not_show_them(self) -> None:
+        machine = Machine(self.stack)
+        machine.enable_https()
+        (machine.root / "api.pem").write_text("no certificate")
+        found = machine.run("--peers", "a,b", *LICENSE)
+        self.assertIn("the filled configuration is wrong", found.stderr)
+        self.assertNotIn(SECRET, found.stderr)
 
 
 class Group(unittest.TestCase):

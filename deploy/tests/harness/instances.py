@@ -31,6 +31,7 @@ class Gateway:
         self.actions: list[str] = []
         # Instances that the group is about to terminate.
         self.terminating: set[str] = set()
+        self.abandoned: set[str] = set()
         # By instance, XML elements of moto's responses and their replacement text. moto skips all transient states.
         self.overrides: dict[str, dict[str, str]] = defaultdict(dict)
         gateway = self
@@ -100,6 +101,8 @@ class Gateway:
             return error(400, "ValidationError", "No active Lifecycle Action found")
         if request.get("LifecycleActionResult") == "CONTINUE":
             del self.overrides[request["InstanceId"]]["LifecycleState"]
+        if request.get("LifecycleActionResult") == "ABANDON":
+            self.abandoned.add(request["InstanceId"])
         return 200, f"<{action}Response><{action}Result/></{action}Response>"
 
     def override(self, response: bytes) -> str:

@@ -8,10 +8,11 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from .instances import Gateway
-from .processes import temporary_directory, wait
-from .programs import DEPLOY, binaries
+from .processes import run, temporary_directory, wait
+from .programs import DEPLOY, binaries, system_program
 
 SCRIPT = DEPLOY / "run-kapacitor/run-kapacitor"
 SECRET = "b7e0c3a2-8f64-4d1e-9a35-52c1f0de7788"
@@ -44,6 +45,24 @@ class Machine:
         program(self.bin / "getent", "exit 2\n")
         self.environment = {"PATH": f"{self.bin}:{os.environ['PATH']}", "HOME": str(self.root)}
         self.instance = ""
+        self.scheme, self.password = "http", ""
+
+    def require_password(self, password: str) -> None:
+        self.password = password
+        config = self.config.read_text().replace("[http]\n", "[http]\n  auth-enabled = true\n")
+        self.config.write_text(f"{config}[auth]\n  bcrypt-cost = 4\n  admin-password = {json.dumps(password)}\n")
+
+    def enable_https(self) -> None:
+        """The certificate is self-signed, and does not name the machine's address."""
+        self.scheme, certificate, key = "https", self.root / "api.pem", self.root / "api.key"
+        run([system_program("openssl"), "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=farad.example.com",
+             "-keyout", key, "-out", certificate])
+        settings = f'https-enabled = true\nhttps-certificate = "{certificate}"\nhttps-private-key = "{key}"\n'
+        self.config.write_text(self.config.read_text().replace("[http]\n", f"[http]\n{settings}"))
+
+    def url(self) -> str:
+        user = f"admin:{quote(self.password, safe='')}@" if self.password else ""
+        return f"{self.scheme}://{user}{self.address}:9092"
 
     def make_instance(self, gateway: Gateway, instance: str) -> None:
         self.instance = instance
@@ -72,11 +91,11 @@ class Machine:
         return subprocess.run(self.command(*arguments), env=self.environment | environment, input=input,
                               capture_output=True, text=True, timeout=60)
 
-    def maintain(self) -> str:
+    def maintain(self, status: int = 0) -> str:
         """Runs what the timer runs, and returns its log."""
         command = [str(SCRIPT), "--config", str(self.config), "--maintain"]
         ended = subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=300)
-        assert ended.returncode == 0, ended.stderr
+        assert ended.returncode == status, ended.stderr
         return ended.stderr
 
     def boot(self, *arguments: str) -> None:
@@ -97,9 +116,11 @@ class Machine:
     def log(self) -> str:
         return (self.root / "log").read_text()
 
+    def ctl(self, *arguments: str) -> list[str]:
+        return [str(binaries() / "kapacitorctl"), "-url", self.url(), "-skipVerify", *arguments]
+
     def status(self) -> Any:
-        url = f"http://{self.address}:9092"
-        command = [str(binaries() / "kapacitorctl"), "-url", url, "-timeout", "3s", "-json", "status"]
+        command = self.ctl("-timeout", "3s", "-json", "status")
         return json.loads(subprocess.run(command, capture_output=True, text=True).stdout or "{}")
 
 
