@@ -3,6 +3,7 @@
 Takes the binaries from the directory in FARAD_BIN; the default is the debug directory of Cargo.
 """
 
+import contextlib
 import re
 import subprocess
 import tempfile
@@ -15,7 +16,7 @@ from pathlib import Path
 
 import shipped
 from releases import releases
-from servers import TIMEOUT_SECONDS, current_binaries, deployment, wait_until_healthy
+from servers import TIMEOUT_SECONDS, Server, current_binaries, deployment, wait_until_healthy
 from services import running_services
 from stored import differences
 
@@ -110,6 +111,17 @@ class ShippedFiles(unittest.TestCase):
         (self.scratch / name).write_text(text)
         return self.scratch / name
 
+    @contextlib.contextmanager
+    def server(self, configuration: str) -> Iterator[Server]:
+        root = Path(tempfile.mkdtemp(dir=self.scratch))
+        (root / "kapacitor.conf").write_text(configuration)
+        # The services hold the lock on the subnet.
+        with running_services(SUBNET), deployment(root, SUBNET, 1, {"KAPACITOR_STORAGE_BOLTDB": "kapacitor.db"}) as (server,):
+            server.start(BINARIES)
+            wait_until_healthy([server])
+            yield server
+            server.stop()
+
     def test_rule_tests_pass(self) -> None:
         for suite in self.files("**/*_test.yaml"):
             with self.subTest(suite.place):
@@ -121,10 +133,12 @@ class ShippedFiles(unittest.TestCase):
             with self.subTest(script.place):
                 self.output("kapacitor", "vet", self.saved("script.tick", script.text))
 
-    def test_handler_files_are_valid(self) -> None:
-        for handler in self.blocks(HANDLER):
-            with self.subTest(handler.place):
-                self.output("kapacitor", "vet", self.saved("handler.yaml", handler.text))
+    def test_handler_files_are_accepted(self) -> None:
+        with self.server("") as server:
+            for handler in self.blocks(HANDLER):
+                with self.subTest(handler.place):
+                    file = self.saved("handler.yaml", handler.text)
+                    self.output("kapacitor", "-url", server.url, "define-topic-handler", file)
 
     def test_configuration_is_read_as_written(self) -> None:
         files = self.files("deploy/*/kapacitor.conf*") + self.files("crates/config/tests/defaults.toml")
@@ -140,23 +154,12 @@ class ShippedFiles(unittest.TestCase):
         for task in self.paths("crates/offline/library/tasks/*"):
             # `kapacitor library install` adds this.
             task.write_text(task.read_text() + "dbrps: [{db: telegraf, rp: autogen}]\n")
-        for configuration in self.paths("deploy/*/kapacitor.conf"):
-            with self.subTest(str(configuration.relative_to(self.root))):
-                self.run_libraries(configuration)
-
-    def run_libraries(self, configuration: Path) -> None:
-        root = Path(tempfile.mkdtemp(dir=self.scratch))
-        (root / "kapacitor.conf").write_text(configuration.read_text())
-        environment = {"KAPACITOR_STORAGE_BOLTDB": "kapacitor.db"}
-        # The services hold the lock on the subnet.
-        with running_services(SUBNET), deployment(root, SUBNET, 1, environment) as (server,):
-            server.start(BINARIES)
-            wait_until_healthy([server])
-            for library in self.paths("crates/offline/library"):
-                self.output("kapacitor", "-url", server.url, "apply", "-yes", "-prune", "tasks/*", "-f", library)
-                executing = [task["id"] for task in server.call("GET", "/tasks").json()["tasks"] if task["executing"]]
-                self.assertCountEqual(executing, [path.stem for path in library.glob("tasks/*")])
-            server.stop()
+        for configuration in self.files("deploy/*/kapacitor.conf"):
+            with self.subTest(configuration.place), self.server(configuration.text) as server:
+                for library in self.paths("crates/offline/library"):
+                    self.output("kapacitor", "-url", server.url, "apply", "-yes", "-prune", "tasks/*", "-f", library)
+                    executing = [task["id"] for task in server.call("GET", "/tasks").json()["tasks"] if task["executing"]]
+                    self.assertCountEqual(executing, [path.stem for path in library.glob("tasks/*")])
 
 
 if __name__ == "__main__":

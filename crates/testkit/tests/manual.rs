@@ -3,6 +3,7 @@
 
 use jiff::Timestamp;
 use serde_json::Value;
+use std::process::Command;
 use testkit::steps::{Step, steps};
 use testkit::{Observed, Server};
 
@@ -28,6 +29,23 @@ fn the_examples_of_the_nodes_are_true() {
     } else if true_page != page {
         let diff = testkit::diff::diff(&page, &true_page);
         panic!("run this test with FARAD_WRITE_MANUAL=1, and read what has changed:\n{diff}");
+    }
+}
+
+#[test]
+fn the_examples_of_the_releases_are_still_true() {
+    let archives = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tools/upgrade/shipped");
+    for entry in std::fs::read_dir(archives).expect("the archives") {
+        let archive = entry.expect("an archive").path();
+        // The first release has no such page.
+        if archive.ends_with("dcc9e947.tar.gz") {
+            continue;
+        }
+        let tar = Command::new("tar").arg("-xOf").arg(&archive).arg("docs/manual/nodes.md").output();
+        let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
+        assert!(page.contains("\n=> "), "{} has no examples of nodes", archive.display());
+        let actual = with_results(&page);
+        assert!(actual == page, "{}:\n{}", archive.display(), testkit::diff::diff(&page, &actual));
     }
 }
 

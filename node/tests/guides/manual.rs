@@ -54,7 +54,7 @@ pages! {
     vet
 }
 
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");
+pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");
 
 /// The names of the pages, without their ending, and their texts.
 fn manual() -> BTreeMap<String, String> {
@@ -90,7 +90,10 @@ fn cross_references_are_links() {
 }
 
 fn follow(name: &str) {
-    let blocks = blocks_of(&Path::new(FOLDER).join(format!("{}.md", name.replace('_', "-"))));
+    follow_blocks(&blocks_of(&Path::new(FOLDER).join(format!("{}.md", name.replace('_', "-")))));
+}
+
+pub fn follow_blocks(blocks: &[Block]) {
     let mut reader = Reader::new();
     if !blocks.iter().any(|block| block.text.contains("$ kapacitord")) {
         blocks
@@ -108,7 +111,7 @@ fn follow(name: &str) {
             "ID Type Status Executing Databases and Retention Policies",
         );
     }
-    for block in &blocks {
+    for block in blocks {
         match &*block.words {
             [kind] if kind == "console" => reader.type_all(block),
             [_, name] if name != "+kapacitor.conf" => reader.save(block),
