@@ -17,6 +17,8 @@ struct Change {
 const CHANGES: &[Change] = &[
     // The heading of a report for people was reworded.
     Change { release: "08c927d9", old: "events  expected  came", new: "events  expected  actual" },
+    // A silence does not withhold the recovery of a failure that was sent.
+    Change { release: "08c927d9", old: "switched off (silence 11638c02)", new: "switched off" },
     // New clusters have 16 shards.
     Change { release: "08c927d9", old: "grep -c ',.*,'\n6\n", new: "grep -c ',.*,'\n16\n" },
 ];
