@@ -11,6 +11,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use side::SECOND;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io::Write;
 use world::{HOSTS, OF_HOSTS, Step, World};
 
 const HOUR: i64 = 3600 * SECOND;
@@ -78,11 +81,11 @@ fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
 fn check_order(world: &World) -> Result<(), TestCaseError> {
     for ((receiver, id), got) in world.got.iter().filter(|((receiver, _), _)| OF_HOSTS.contains(&&**receiver))
     {
-        // Each side has an order of its own. Without a split there is one.
-        for member in [1, 2].into_iter().filter(|_| world.was_split) {
+        // The sides may repeat each other, but not themselves.
+        for member in [1, 2] {
             let times: Vec<_> =
                 got.iter().filter(|got| got.member == member).map(|got| (got.time, got.level)).collect();
-            let is_repeated = |at: usize| member == 1 && times[..at].contains(&times[at]);
+            let is_repeated = |at: usize| times[..at].contains(&times[at]);
             prop_assert!(
                 !(0..times.len()).any(is_repeated),
                 "{receiver} got a change of {id} twice: {got:?}"
@@ -114,6 +117,8 @@ fn every_receiver_ends_with_the_true_level() {
         ..Config::default()
     };
     let sequences = (prop::bool::weighted(0.2), prop::collection::vec(step(), 1..60));
+    let skipped = RefCell::new(BTreeMap::new());
+    let skip = |check: &'static str| *skipped.borrow_mut().entry(check).or_insert(0) += 1;
     let result = TestRunner::new(config).run(&sequences, |(is_small, steps)| {
         let entries_max = if is_small { 2 } else { 1000 };
         let mut world = play(OutboxLimits { entries_max, ..OutboxLimits::default() }, &steps);
@@ -124,7 +129,13 @@ fn every_receiver_ends_with_the_true_level() {
             check_order(&world)?;
         }
         let may_drop = is_small || steps.iter().any(|step| matches!(step, Step::Wait(time) if *time > HOUR));
-        if has_one_owner && !world.was_split && !may_drop {
+        if !has_one_owner {
+            skip("order and duplicates, with two owners");
+        } else if world.was_split {
+            skip("order and repeated levels, after a split");
+        } else if may_drop {
+            skip("repeated levels, after possible drops");
+        } else {
             check_duplicates(&world)?;
         }
         let member = &world.cluster.member;
@@ -135,6 +146,20 @@ fn every_receiver_ends_with_the_true_level() {
         panic!("{why}\nsmall queues: {is_small}\n{steps:?}");
     }
     result.unwrap();
+    writeln!(std::io::stderr(), "checks skipped in {cases} sequences: {:#?}", skipped.borrow()).unwrap();
+}
+
+#[test]
+fn a_notification_that_either_side_repeats_is_found() {
+    for (member, isolated) in [(1, false), (2, true)] {
+        let split = Step::Isolate { outage: false, skew: 0 };
+        let steps = [split, Step::Point { host: "a", level: Critical, isolated }, Step::Deliver];
+        let mut world = play(OutboxLimits::default(), &steps);
+        check_order(&world).unwrap();
+        let got = world.got.get_mut(&("script".to_owned(), "a".to_owned())).unwrap();
+        got.push(got.iter().find(|got| got.member == member).unwrap().clone());
+        assert!(check_order(&world).is_err(), "member {member}");
+    }
 }
 
 fn point(level: Level) -> Step {
