@@ -150,6 +150,16 @@ pub struct Alert {
 }
 
 impl Alert {
+    /// The source of the ID template.
+    pub fn id_template(&self) -> &str {
+        &self.id
+    }
+
+    /// The fields to which the node writes an event's ID and message.
+    pub fn text_fields(&self) -> [&str; 2] {
+        [&self.marks.id_field, &self.marks.message_field]
+    }
+
     /// The source of the message template.
     pub fn message_template(&self) -> &str {
         &self.message

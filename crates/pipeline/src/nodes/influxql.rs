@@ -146,6 +146,11 @@ fn forecast(a: &Args<'_>, with_fit: bool) -> Result<Box<dyn Definition>, Refused
 }
 
 impl InfluxQl {
+    /// The name of the result, unless it is that of the field that the function reads.
+    pub fn renames_to(&self) -> Option<&str> {
+        (self.as_ != self.function.field).then_some(self.as_.as_str())
+    }
+
     /// Returns the function if it can be updated point by point while a window fills.
     pub(super) fn fusable(&self) -> Option<Fusable<'_>> {
         let InfluxQl { function: Function { name, field, method }, as_, point_times } = self;
