@@ -69,6 +69,14 @@ impl HeadMemory {
         heads.give_back();
     }
 
+    /// Frees all memory of a connection that will serve no further request.
+    pub fn release(&self) {
+        let mut heads = self.0.lock();
+        (heads.head, heads.ahead) = (0, 0);
+        heads.give_back();
+        resize(&mut heads.idle, 0);
+    }
+
     /// The head has been read, and its request begins.
     pub fn begin(&self) -> RunningHead {
         let mut heads = self.0.lock();

@@ -109,7 +109,8 @@ fn waits(pulse: &Pulse) -> Waits {
     }
 }
 
-/// A stream that counts its traffic, and reads no more of the heads of requests than there is memory for.
+/// A stream that counts its traffic, and reads no more of the heads of requests than there is memory for. It frees that
+/// memory before the client can see a refusal or the end of the connection, so that a retry finds it available.
 pub struct Watched<S> {
     stream: Take<S>,
     pulse: Arc<Pulse>,
@@ -119,6 +120,12 @@ pub struct Watched<S> {
 impl<S: AsyncRead> Watched<S> {
     pub fn new(stream: S, pulse: Arc<Pulse>, heads: HeadMemory) -> Watched<S> {
         Watched { stream: stream.take(0), pulse, heads }
+    }
+}
+
+impl<S> Drop for Watched<S> {
+    fn drop(&mut self) {
+        self.heads.release();
     }
 }
 
@@ -142,10 +149,15 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let Watched { stream, pulse, heads } = &mut *self;
+        if pulse.is_refused() {
+            // The rest of the request is discarded, which needs no memory.
+            return Pin::new(stream.get_mut()).poll_read(cx, buf);
+        }
         let (before, wanted) = (buf.filled().len(), buf.remaining());
-        let room = if pulse.is_refused() { wanted } else { heads.room(wanted) };
+        let room = heads.room(wanted);
         if room == 0 && wanted > 0 {
             pulse.refused.store(true, Relaxed);
+            heads.release();
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
         stream.set_limit(room as u64);
@@ -183,6 +195,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.heads.release();
         Pin::new(self.stream.get_mut()).poll_shutdown(cx)
     }
 }
@@ -190,7 +203,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use limits::budget::MemoryBudget;
     use std::time::Duration;
+    use tokio::io::AsyncWriteExt;
 
     fn after(start: Instant, seconds: u64) -> Instant {
         start + Duration::from_secs(seconds)
@@ -199,6 +214,30 @@ mod tests {
     const HEAD_MAX: Duration = Duration::from_secs(30);
     const IDLE: u64 = 180;
     const UNREAD: u64 = 60;
+
+    #[tokio::test]
+    async fn memory_is_free_before_the_client_sees_the_end() {
+        const BUDGET: usize = 32 << 10;
+        for ending in ["refusal", "shutdown", "drop"] {
+            let budget = MemoryBudget::new(BUDGET as u64);
+            let is_free = || budget.reserve().grow(BUDGET);
+            // The connection's service holds a clone, which outlives the stream.
+            let heads = HeadMemory::new(&budget, &MemoryBudget::new(1 << 20));
+            let request = io::Cursor::new(vec![0_u8; 2 * BUDGET]);
+            let mut stream = Watched::new(request, Arc::default(), heads.clone());
+            stream.read_exact(&mut vec![0; BUDGET]).await.expect("within the budget");
+            assert!(!is_free());
+            match ending {
+                "refusal" => {
+                    stream.read_to_end(&mut Vec::new()).await.expect_err("beyond the budget");
+                    stream.read_to_end(&mut Vec::new()).await.expect("the rest is discarded");
+                }
+                "shutdown" => stream.shutdown().await.expect("shut down"),
+                _ => drop(stream),
+            }
+            assert!(is_free(), "after a {ending}");
+        }
+    }
 
     #[test]
     fn a_head_that_trickles_is_cut() {
