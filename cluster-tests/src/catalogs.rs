@@ -21,7 +21,7 @@ const BEFORE: usize = 150;
 
 const TOPICS: &str = "/kapacitor/v1/alerts/topics?consistency=linearizable";
 
-/// Waits until the catalogs of all running members are equal.
+/// Waits until the catalogs of all running members are equal. While the feeder changes alerts, they may never be.
 pub fn equal(cluster: &Cluster) -> Outcome {
     until_equal(cluster, |member| catalog(member, cluster.alone()))
 }

@@ -212,8 +212,9 @@ impl Scenario {
     }
 }
 
+/// Only detects a hang of the scenario itself. Each step has its own limit, and a busy machine takes minutes for all of them.
 fn usual() -> Duration {
-    Duration::from_secs(180)
+    Duration::from_secs(600)
 }
 
 fn find<'s>(scenarios: &'s [Scenario], name: &str) -> Outcome<&'s Scenario> {

@@ -30,7 +30,7 @@ const LATE: Duration = Duration::from_secs(40);
 pub fn after_a_lost_quorum(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     oracle::define_one(&run.cluster, &WRITERS.request(""))?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
     for turn in 0..TURNS {
         let stays = run.cluster.shard_leader()?;
         let to = run.cluster.member(stays)?.api();

@@ -23,7 +23,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     ));
     let mut run = Run::with(stage, Cluster::prepare(plan))?;
     oracle::define_one(&run.cluster, &NUMBERED.request(""))?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
     let mut written = write(&run, 0)?;
     for who in run.cluster.running() {
         run.act("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;

@@ -128,7 +128,7 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     let network = Network::open()?;
     let mut run = start(stage, 2)?;
     oracle::define_one(&run.cluster, &SIDE.request(&run.receiver.url()))?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
     let members = run.cluster.targets();
     run.aim(vec![members[0]]);
     let side = Side { to: members[1], points: 0 };

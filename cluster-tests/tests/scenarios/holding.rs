@@ -34,7 +34,7 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
     )?;
     let url = format!("{}/summary", run.receiver.url());
     handle(&run, "summary", &json!({"id": "tell", "kind": "post", "options": {"url": url}}))?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
 
     write(&run, "up", &DOWN, 0)?;
     events(&run, HOSTS_DOWN.id, "CRITICAL", &DOWN)?;

@@ -24,7 +24,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     looped["dbrps"] = json!([{"db": "looped", "rp": "autogen"}]);
     oracle::define_one(&run.cluster, &looped)?;
     oracle::define_one(&run.cluster, &WRITES_BACK.request(""))?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
     write(&run, 0)?;
     let who = run.cluster.shard_leader()?;
     run.act("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;

@@ -3,7 +3,7 @@
 use cluster_tests::cluster::Cluster;
 use cluster_tests::member::Member;
 use cluster_tests::run::{Run, Stage};
-use cluster_tests::{Failure, Outcome, wait};
+use cluster_tests::{Failure, Outcome, http, wait};
 use std::time::Duration;
 
 /// Longest wait until a change of members has come through.
@@ -141,7 +141,8 @@ fn remove(cluster: &mut Cluster, who: usize) -> Outcome {
     let id = cluster.roles()?.member(&name).map(|member| member.id.clone()).unwrap_or_default();
     let asked = cluster.running().into_iter().find(|index| *index != who).unwrap_or(who);
     let path = format!("/kapacitor/v1/cluster/members/{id}");
-    let answer = cluster.member(asked)?.request("DELETE", &path, "").map_err(Failure::Broken)?;
+    let answer =
+        http::request(cluster.member(asked)?.api(), "DELETE", &path, "", CHANGE).map_err(Failure::Broken)?;
     if answer.status != 204 {
         return Err(Failure::broken(format!("{name} is not removed: {} {}", answer.status, answer.body)));
     }

@@ -25,7 +25,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     task["type"] = "batch".into();
     task["dbrps"] = serde_json::json!([{"db": "telegraf", "rp": "autogen"}]);
     oracle::define_one(&run.cluster, &task)?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
     more_runs(&run)?;
     for who in run.cluster.running() {
         run.act("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;

@@ -54,7 +54,7 @@ impl Receivers {
                 &json!({"id": "post", "kind": "post", "options": {"url": format!("{url}/{topic}")}}),
             )?;
         }
-        catalogs::equal(&run.cluster)?;
+        catalogs::equal_tasks(&run.cluster)?;
         Ok(Receivers { receiver, values: [0; HOSTS], writes: 0 })
     }
 

@@ -20,7 +20,7 @@ const BEAT: Duration = Duration::from_millis(200);
 pub fn across_a_kill(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     oracle::define_one(&run.cluster, &SILENCE.request(&run.receiver.url()))?;
-    catalogs::equal(&run.cluster)?;
+    catalogs::equal_tasks(&run.cluster)?;
     beat_until(&mut run, &["a", "b"], "both hosts to be counted", |run| counted(run, "b"))?;
     let who = run.cluster.shard_leader()?;
     run.act("kill -9 of a leader of shards, and one host falls silent", SUDDEN, |cluster| {
