@@ -214,7 +214,7 @@ impl Engine {
         let continues = match before {
             Before::Nothing => None,
             Before::Same => Some(Vec::new()),
-            Before::Defined(before) => Some(reload::successors(before, &built, true)),
+            Before::Defined(before) => Some(reload::successors(before, &built)),
         };
         Ok((built, TaskStart { continues, definition: definition.encode(), topics }))
     }

@@ -1,7 +1,10 @@
 //! Tasks whose scripts are edited while they run.
 
-use crate::support::{Member, lines, until};
+use crate::support::{Member, change_catalog, lines, until};
+use catalog::Command;
 use engine::{Reloaded, TaskChange};
+use pipeline::partition::Placement;
+use shard::definition::Definition;
 
 /// A count, and an alert that tells only changes.
 fn script(file: &std::path::Path, between: &str, message: &str) -> String {
@@ -86,5 +89,45 @@ async fn unchanged_nodes_go_on_and_alerts_keep_their_levels() {
     assert!(reset.kept.is_empty(), "{reset:?}");
     member.write("m,host=a v=1 5\n").await;
     assert!(count(&member).await.contains("5Z\",1,1"), "{}", count(&member).await);
+    member.stop().await;
+}
+
+fn shared_id_script(threshold: u32) -> String {
+    format!(
+        "stream|from().groupBy('service', 'host')|stateCount(lambda: TRUE)|httpOut('n')
+|alert().id('{{{{ .Tags.service }}}}').crit(lambda: \"v\" > {threshold}).topic('services')"
+    )
+}
+
+async fn placement(member: &Member) -> Placement {
+    member.engine.task("t").await.expect("it is there").built().expect("it runs").placement.clone()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_run_keeps_its_placement_until_its_state_is_reset() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = Member::open(dir.path()).await;
+    member.define("t", &shared_id_script(90)).await;
+    member.stop().await;
+    // A run of cluster version 3 has no stored placement.
+    change_catalog(dir.path(), |catalog| {
+        let stored =
+            Definition::decode(&catalog.run("t").expect("it runs").definition).expect("a definition");
+        let definition = Definition { placement: None, ..stored }.encode();
+        vec![Command::StartTask { id: "t".into(), continues: None, definition, topics: Vec::new() }]
+    });
+
+    let mut member = Member::open(dir.path()).await;
+    for (threshold, tags) in [(80, vec!["host".into(), "service".into()]), (70, vec!["service".into()])] {
+        member.write("m,host=a,service=s v=99 1\n").await;
+        let edited = edit(&member, shared_id_script(threshold)).await;
+        assert!(edited.reset.is_empty(), "{edited:?}");
+        member.crash().await;
+        member = Member::open(dir.path()).await;
+        member.write("m,host=a,service=s v=99 2\n").await;
+        assert_eq!(placement(&member).await, Placement::Tags(tags));
+        assert!(count(&member).await.ends_with(",2,99"), "{}", count(&member).await);
+        member.engine.reload_task("t", true).await.expect("it starts");
+    }
     member.stop().await;
 }

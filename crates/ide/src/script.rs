@@ -189,6 +189,7 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
             name: node.stem(),
             edge: nodes[*node.parents.first()?].provides,
             parents: &parents,
+            cadences: &[],
             below_source: node.parents == [0],
             demand: &Demand::All,
             server: &server,

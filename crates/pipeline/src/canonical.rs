@@ -11,6 +11,12 @@ pub(crate) fn write_call(out: &mut String, name: &str, args: &[Value]) {
     let _ = write!(out, "{name}({})", Args(args));
 }
 
+/// The form in which expressions are compared. Formatted source is ambiguous, because it has no parentheses around the value
+/// of a variable, or around the filters that a `from` combines.
+pub(crate) fn canonical(expr: &Expr) -> String {
+    Canonical(expr).to_string()
+}
+
 struct Args<'a>(&'a [Value]);
 
 impl Display for Args<'_> {

@@ -1,7 +1,7 @@
 //! Finds the pairs of a window and a function in a graph that run as one operator, [`window_fused`].
 
 use crate::graph::Graph;
-use crate::node::AnyNode;
+use crate::node::{AnyNode, Build};
 use crate::nodes::influxql::InfluxQl;
 use crate::nodes::window::Window;
 use crate::nodes::window_fused;
@@ -39,13 +39,18 @@ fn pair(graph: &Graph, at: usize) -> Option<(&Window, &InfluxQl)> {
 }
 
 /// Returns the operator of a node that is in a pair. `of_window` are the counters of the pair's window.
-pub fn build(graph: &Graph, at: usize, of_window: &Arc<NodeStats>) -> Option<Box<dyn AnyNode>> {
+pub fn build(
+    graph: &Graph,
+    at: usize,
+    cx: &Build<'_>,
+    of_window: &Arc<NodeStats>,
+) -> Option<Box<dyn AnyNode>> {
     match half(graph, at)? {
         Half::Window => Some(Box::new(window_fused::HandThrough)),
         Half::Function => {
             let parent = *graph.nodes[at].parents.first()?;
             let (window, function) = pair(graph, parent)?;
-            window_fused::build(window, function, of_window, &graph.name(parent))
+            window_fused::build(&window.with_lead(cx), function, of_window, &graph.name(parent))
         }
     }
 }

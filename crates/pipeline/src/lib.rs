@@ -6,6 +6,7 @@
 pub mod args;
 pub mod budget;
 pub mod buffer;
+pub mod cadence;
 mod canonical;
 pub mod compile;
 mod constant;

@@ -7,6 +7,7 @@ pub mod needs;
 mod server;
 
 use crate::args::{Args, Refused};
+use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
 use crate::partition::Placement;
@@ -91,11 +92,6 @@ pub trait Definition: Any + Send + Sync {
         None
     }
 
-    /// Names what the node uses that members of cluster version 2 do not have.
-    fn addition(&self) -> Option<&'static str> {
-        None
-    }
-
     fn demand(&self) -> Demand {
         Demand::All
     }
@@ -108,6 +104,12 @@ pub trait Definition: Any + Send + Sync {
     /// Grouping of the output, given those of the parents.
     fn group_by(&self, parents: &[GroupBy]) -> GroupBy {
         parents.first().cloned().unwrap_or_default()
+    }
+
+    /// Cadence of the output, given those of the parents and the type of their edges. A node that buffers messages or changes
+    /// timestamps must say so here.
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents)
     }
 
     /// The name of the InfluxDB that the node uses, as the script has it. Empty for the default one.
@@ -196,6 +198,8 @@ pub struct Build<'a> {
     pub edge: EdgeKind,
     /// Grouping of each parent.
     pub parents: &'a [GroupBy],
+    /// Cadence of each parent.
+    pub cadences: &'a [Cadence],
     /// Its parent is the source of the task.
     pub below_source: bool,
     /// The part of each point that its children need, if the node keeps points.
@@ -461,7 +465,10 @@ impl Cx<'_> {
     /// Index in `spaces` of the groups of a parent that is not the first, by its grouping. Only
     /// right if points have come in these groups.
     pub fn space_of(&self, by: &GroupBy) -> usize {
-        let found = self.spaces.iter().position(|space| space.by == *by && !space.is_empty());
+        // Tasks with another TTL have their own tables for the same grouping.
+        let ttl = self.spaces[self.space_in].ttl;
+        let found =
+            self.spaces.iter().position(|space| space.by == *by && space.ttl == ttl && !space.is_empty());
         found.unwrap_or(self.space_in)
     }
 

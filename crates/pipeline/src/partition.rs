@@ -59,6 +59,14 @@ impl Placement {
         Placement::Preferring(tag.clone(), Box::new(self))
     }
 
+    /// Without any tag left, the task's id decides.
+    pub(crate) fn or_whole(self, task: &Name) -> Placement {
+        match self {
+            Placement::Tags(tags) if tags.is_empty() => Placement::Whole(task.clone()),
+            other => other,
+        }
+    }
+
     /// Keeps only the tags that `by` groups by and that are not among `changed`.
     pub(crate) fn narrow(self, by: &GroupBy, changed: &[String]) -> Placement {
         let usable = |tag: &Name| !changed.iter().any(|c| **c == **tag);

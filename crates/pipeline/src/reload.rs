@@ -5,6 +5,7 @@ use crate::fusion::{Half, half};
 use crate::graph::Graph;
 use crate::node::Effects;
 use crate::nodes::join;
+use crate::partition::Placement;
 use crate::shard::{Running, Shard};
 use crate::task::{Restored, Task, demand};
 use model::{Name, Time};
@@ -17,6 +18,18 @@ use std::sync::Arc;
 /// Nodes are compared by what they do, so the layout of the script, the names of its variables and the numbers
 /// of its nodes do not matter. The order of a node's properties does. Nodes that do the same keep their order.
 pub fn kept_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
+    if old.placement == new.placement { unchanged_nodes(old, new) } else { vec![None; new.names.len()] }
+}
+
+/// The placement that `new` must take over so that no state is lost. `None` if there is no state to keep.
+pub fn kept_placement(old: &Task, new: &Task) -> Option<Placement> {
+    let mut nodes = new.graph.nodes.iter().zip(unchanged_nodes(old, new));
+    let keeps_state = nodes.any(|(node, from)| from.is_some() && node.definition.is_stateful());
+    (keeps_state && old.group_placement() == new.group_placement()).then(|| old.placement.clone())
+}
+
+/// [`kept_nodes`] for tasks with the same placement.
+fn unchanged_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
     if !is_fed_alike(old, new) {
         return vec![None; new.names.len()];
     }
@@ -78,13 +91,10 @@ fn has_handlers(task: &Task, node: usize) -> bool {
     task.alerts.iter().any(|alert| alert.anonymous.is_some() && *alert.node == *task.names[node])
 }
 
-/// True if both tasks get the same points in each shard, have the same groups, and read the clock alike.
+/// True if both tasks get the same points, have the same groups, and read the clock alike.
 fn is_fed_alike(old: &Task, new: &Task) -> bool {
     let dbrps = |task: &Task| task.dbrps.iter().cloned().collect::<BTreeSet<_>>();
-    old.placement == new.placement
-        && old.group_ttl == new.group_ttl
-        && old.zone == new.zone
-        && dbrps(old) == dbrps(new)
+    old.group_ttl == new.group_ttl && old.zone == new.zone && dbrps(old) == dbrps(new)
 }
 
 /// Everything that decides what a node does and how its state looks.

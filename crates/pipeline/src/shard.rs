@@ -129,7 +129,7 @@ impl Shard {
         let spaces: Vec<(usize, usize)> = spaces.collect();
         let views = task.sources.iter().enumerate().map(|(at, source)| {
             let required = task.required_tags.as_ref().map(|required| &required[at]);
-            self.views.add(&task.placement, source.filter.as_ref(), &task.zone, required)
+            self.views.add(&task.placement, source, &task.zone, required)
         });
         let views = views.collect();
         let states: Vec<Option<Box<dyn AnyStates>>> =

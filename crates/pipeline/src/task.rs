@@ -1,5 +1,6 @@
 //! A task that is ready to run: the script's graph with every node built.
 
+use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
 use crate::fusion::{self, Half};
 use crate::graph::Graph;
@@ -8,12 +9,14 @@ use crate::health::Verdict;
 use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
+use crate::nodes::alert::Alert;
 use crate::partition::Placement;
 use crate::stats::NodeStats;
 use jiff::tz::TimeZone;
 use lambda::RequiredTags;
 use model::{Level, Name, Origin, Time};
 use serde::{Deserialize, Serialize};
+use std::any::Any;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use crate::node::needs::{AlertTopics, InlineHandler};
@@ -69,6 +72,7 @@ pub struct Task {
     pub sources: Vec<Source>,
     /// For each source, if the task need not see points with other values of these tags.
     pub(crate) required_tags: Option<Vec<RequiredTags>>,
+    /// As wide as its groups allow, unless the run has [a narrower one](Task::ordered_placement).
     pub placement: Placement,
     /// See [`Task::set_locality`].
     locality: Option<Name>,
@@ -110,6 +114,7 @@ impl Task {
         graph.nodes.shrink_to_fit();
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
+        let cadences = cadences(&graph);
         let (mut operators, mut needs) = (Vec::with_capacity(graph.nodes.len()), Vec::new());
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
@@ -121,13 +126,14 @@ impl Task {
                 name: &names[at],
                 edge: graph.nodes[first].provides,
                 parents: &inputs.of_parents[at],
+                cadences: &cadences[at],
                 below_source: node.parents == [0],
                 demand: &demand(&graph, at),
                 server,
                 dbrps: &dbrps,
             };
             let of_parent = operators[first].as_ref().map(|operator: &Operator| &operator.stats);
-            let fused = of_parent.and_then(|stats| fusion::build(&graph, at, stats));
+            let fused = of_parent.and_then(|stats| fusion::build(&graph, at, &cx, stats));
             operators.push(Some(Operator {
                 half: fused.as_ref().and_then(|_| fusion::half(&graph, at)),
                 node: fused.map_or_else(|| node.definition.build(&cx), Ok)?,
@@ -184,6 +190,30 @@ impl Task {
 
     pub fn locality(&self) -> Option<&Name> {
         self.locality.as_ref()
+    }
+
+    /// The widest placement that keeps each group in one shard.
+    pub(crate) fn group_placement(&self) -> Placement {
+        placement(&self.id, &self.graph, &groupings(&self.graph).of_parents)
+    }
+
+    /// The placement, narrowed so that groups with the same alert ID share a shard. Events of different shards reach a topic in
+    /// any order.
+    pub fn ordered_placement(&self) -> Placement {
+        let mut placement = self.placement.clone();
+        for topics in self.alerts.iter().filter(|topics| topics.anonymous.is_some() || topics.named.is_some())
+        {
+            let Some(at) = self.names.iter().position(|name| **name == *topics.node) else { continue };
+            let definition: &dyn Any = &*self.graph.nodes[at].definition;
+            if let (Some(alert), Some(operator)) = (definition.downcast_ref::<Alert>(), &self.operators[at]) {
+                placement =
+                    placement.narrow(&alert.id_tags(&self.id, &operator.by_in), &[]).or_whole(&self.id);
+            }
+        }
+        match &self.locality {
+            Some(tag) => placement.preferring(tag),
+            None => placement,
+        }
     }
 
     /// The memory limit of the task in a shard with the limit `of_shard`.
@@ -331,6 +361,18 @@ fn groupings(graph: &Graph) -> Groupings {
     found
 }
 
+/// For each node, the cadences of its parents.
+fn cadences(graph: &Graph) -> Vec<Vec<Cadence>> {
+    let (mut of_parents, mut of_output) = (Vec::new(), Vec::new());
+    for node in &graph.nodes {
+        let parents: Vec<Cadence> = node.parents.iter().map(|&parent| of_output[parent]).collect();
+        let edge = node.parents.first().map_or(node.provides, |&parent| graph.nodes[parent].provides);
+        of_output.push(node.definition.cadence(&parents, edge));
+        of_parents.push(parents);
+    }
+    of_parents
+}
+
 /// The placement of a task, from how the inputs of its nodes are grouped (`inputs[node]` has one
 /// grouping per parent).
 fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
@@ -353,10 +395,7 @@ fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
         above.extend(node.definition.changes_tags());
         changed.push(above);
     }
-    match placement {
-        Placement::Tags(tags) if tags.is_empty() => Placement::Whole(task.clone()),
-        other => other,
-    }
+    placement.or_whole(task)
 }
 
 /// The part of each point that the children of a node need. This is one field if all need the same.

@@ -4,6 +4,7 @@
 use crate::edge::Run;
 use crate::group::GroupTable;
 use crate::memory::Allowance;
+use crate::node::needs::Source;
 use crate::partition::Placement;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
@@ -28,7 +29,7 @@ struct Conditions {
     /// The placement of the tasks that use the view. Points that are in this shard only for the
     /// sake of other tasks are not in the view.
     placement: Placement,
-    /// The filter and the zone in which it reads times, as text.
+    /// The filter in canonical form, and the zone in which it reads times.
     filter: Option<String>,
     /// The view gets [`Candidates`] instead of all rows.
     is_indexed: bool,
@@ -122,20 +123,19 @@ impl Views {
     pub fn add(
         &mut self,
         placement: &Placement,
-        filter: Option<&Arc<Lambda>>,
+        source: &Source,
         zone: &Option<TimeZone>,
         required: Option<&RequiredTags>,
     ) -> usize {
-        let text = filter.map(|filter| format!("{filter} in {zone:?}"));
         let conditions = Arc::new(Conditions {
             placement: placement.clone(),
-            filter: text,
+            filter: source.filter_key.as_ref().map(|key| format!("{key} in {zone:?}")),
             is_indexed: required.is_some(),
         });
         let number = *self.numbers.entry(conditions.clone()).or_insert_with(|| {
             self.views.insert(View {
                 conditions,
-                filter: filter.cloned(),
+                filter: source.filter.clone(),
                 is_tags_only: required.is_some_and(|required| required.is_complete),
                 users: 0,
                 here: Vec::new(),

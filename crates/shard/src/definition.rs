@@ -6,6 +6,7 @@ use pipeline::Server;
 use pipeline::compile::{Compiled, compile_with};
 use pipeline::nodes::deadman;
 use pipeline::nodes::udf::data::Functions;
+use pipeline::partition::Placement;
 use pipeline::task::Task;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -53,7 +54,13 @@ pub struct Definition {
     /// The tag that its placement prefers. It follows the other fields as plain text, and needs cluster version 3.
     #[serde(skip)]
     pub locality: Option<Name>,
+    /// Set if alert IDs make the placement narrower than the groups do. It follows `locality`, and needs cluster version 4.
+    #[serde(skip)]
+    pub placement: Option<Placement>,
 }
+
+/// Precedes an encoded placement. It cannot occur in the UTF-8 of the locality tag.
+const PLACEMENT_MARKER: u8 = 0xff;
 
 /// One run of a task. The same task started again is another run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -125,13 +132,20 @@ impl Definition {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = postcard::to_allocvec(self).expect("plain values always encode");
         bytes.extend(self.locality.as_deref().unwrap_or_default().as_bytes());
+        if let Some(placement) = &self.placement {
+            bytes.push(PLACEMENT_MARKER);
+            bytes.extend(postcard::to_allocvec(placement).expect("plain values always encode"));
+        }
         bytes
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Definition, String> {
         let (definition, rest) = postcard::take_from_bytes(bytes).map_err(|error| error.to_string())?;
-        let tag = str::from_utf8(rest).map_err(|error| error.to_string())?;
-        Ok(Definition { locality: (!tag.is_empty()).then(|| tag.into()), ..definition })
+        let mut parts = rest.splitn(2, |byte| *byte == PLACEMENT_MARKER);
+        let tag = str::from_utf8(parts.next().unwrap_or_default()).map_err(|error| error.to_string())?;
+        let placement =
+            parts.next().map(postcard::from_bytes).transpose().map_err(|error| error.to_string())?;
+        Ok(Definition { locality: (!tag.is_empty()).then(|| tag.into()), placement, ..definition })
     }
 
     /// Builds the task for so many shards.
@@ -146,6 +160,9 @@ impl Definition {
         task.zone = crate::zone::named(&self.time_zone);
         task.memory_max = self.memory_max;
         task.set_locality(self.locality.clone());
+        if let Some(placement) = &self.placement {
+            task.placement = placement.clone();
+        }
         Ok(Arc::new(task))
     }
 }
@@ -166,6 +183,7 @@ mod tests {
             memory_max: Some(7),
             functions: Functions::new(),
             locality: Some("host".into()),
+            placement: Some(Placement::Whole("T".into())),
         };
         assert_eq!(Definition::decode(&definition.encode()).as_ref(), Ok(&definition));
         assert!(Definition::decode(&definition.encode()[..10]).is_err());

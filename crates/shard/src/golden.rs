@@ -9,6 +9,7 @@ use crate::saved;
 use crate::taken::Taken;
 use golden::{Hint, Samples};
 use pipeline::node::{Call, Write};
+use pipeline::partition::Placement;
 use std::sync::Arc;
 
 #[test]
@@ -44,8 +45,11 @@ fn entries(samples: &mut Samples) {
         memory_max: None,
         functions: Default::default(),
         locality: Some("host".into()),
+        placement: None,
     };
     samples.example("task definition with a locality tag", &local, Definition::encode, Definition::decode);
+    let placed = Definition { placement: Some(Placement::Tags(vec!["service".into()])), ..local };
+    samples.example("task definition with a placement", &placed, Definition::encode, Definition::decode);
     samples.generated(
         "tick entry",
         |tick: &Tick| Other::Tick(tick.clone()).encode(),

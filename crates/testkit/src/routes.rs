@@ -3,7 +3,7 @@
 use line::{LANE_NONE, MORE_NONE, Slot};
 use model::{Name, Origin, Series, TagSet};
 use pipeline::Task;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// Database and retention policy of the input.
@@ -11,6 +11,10 @@ pub const DBRP: (&str, &str) = ("db", "rp");
 
 pub struct Routes {
     pub task: Arc<Task>,
+    /// The other tasks in the shards.
+    pub neighbors: BTreeMap<Name, Arc<Task>>,
+    /// For series that several shards need: the shards after the first, with the series' number in each.
+    more: Vec<Vec<(u32, u32)>>,
     origins: Vec<Arc<Origin>>,
     pub directories: Vec<Directory>,
 }
@@ -37,7 +41,7 @@ impl Directory {
 impl Routes {
     pub fn new(task: Arc<Task>, shards: u32) -> Routes {
         let directories = (0..shards).map(|_| Directory::default()).collect();
-        Routes { task, origins: Vec::new(), directories }
+        Routes { task, neighbors: BTreeMap::new(), more: Vec::new(), origins: Vec::new(), directories }
     }
 
     fn origin_number(&mut self, measurement: &str) -> u32 {
@@ -56,15 +60,23 @@ impl line::Router for Routes {
         let number = self.origin_number(measurement);
         let origin = self.origins[number as usize].clone();
         let mut slot = Slot { origin: number, plan: number, lane: LANE_NONE, series: 0, more: MORE_NONE };
-        if self.task.reads(&origin) {
-            slot.lane = self.task.placement.shard(tags, self.directories.len() as u32);
-            slot.series = self.directories[slot.lane as usize].number(&origin, tags);
+        let readers = self.neighbors.values().chain([&self.task]).filter(|task| task.reads(&origin));
+        let lanes: BTreeSet<u32> =
+            readers.map(|task| task.placement.shard(tags, self.directories.len() as u32)).collect();
+        let mut lanes =
+            lanes.into_iter().map(|lane| (lane, self.directories[lane as usize].number(&origin, tags)));
+        if let Some(first) = lanes.next() {
+            (slot.lane, slot.series) = first;
+        }
+        if lanes.len() > 0 {
+            slot.more = self.more.len() as u32;
+            self.more.push(lanes.collect());
         }
         slot
     }
 
-    fn more(&self, _list: u32) -> &[(u32, u32)] {
-        &[]
+    fn more(&self, list: u32) -> &[(u32, u32)] {
+        &self.more[list as usize]
     }
 
     fn origin(&self, origin: u32) -> &Arc<Origin> {

@@ -1,4 +1,4 @@
-//! A small server for one task and any number of shards, without log, threads or clock. It routes
+//! A small server that observes one task in any number of shards, without log, threads or clock. It routes
 //! and numbers series as the engine does, and passes entries through the codec, as the log would.
 
 use crate::observed::{Moment, NodeErrors, Observed, endpoint_json};
@@ -19,7 +19,7 @@ use pipeline::nodes::autoscale;
 use pipeline::nodes::deadman;
 use pipeline::nodes::http_post::{Endpoint, answer_bytes};
 use pipeline::nodes::sideload::Content;
-use pipeline::reload::kept_nodes;
+use pipeline::reload::{kept_nodes, kept_placement};
 use pipeline::task::{AlertTopics, Restored};
 use pipeline::{Effects, Shard, Task};
 use std::collections::{BTreeMap, HashMap};
@@ -82,10 +82,23 @@ pub fn compile(script: &str) -> Result<Compiled, String> {
 
 /// Builds the task of a script. The error is the text that a user would see.
 pub fn build(script: &str, shards: u32) -> Result<Arc<Task>, String> {
-    build_with(script, shards, None)
+    build_new(TASK, script, shards, None)
 }
 
-fn build_with(script: &str, shards: u32, locality: Option<&Name>) -> Result<Arc<Task>, String> {
+fn build_new(id: &str, script: &str, shards: u32, locality: Option<&Name>) -> Result<Arc<Task>, String> {
+    let mut task = build_with(id, script, shards, locality)?;
+    task.placement = task.ordered_placement();
+    Ok(Arc::new(task))
+}
+
+/// Builds the task that replaces `old`.
+fn build_successor(old: &Task, script: &str, shards: u32) -> Result<Arc<Task>, String> {
+    let mut task = build_with(&old.id, script, shards, old.locality())?;
+    task.placement = kept_placement(old, &task).unwrap_or_else(|| task.ordered_placement());
+    Ok(Arc::new(task))
+}
+
+fn build_with(id: &str, script: &str, shards: u32, locality: Option<&Name>) -> Result<Task, String> {
     let compiled = compile(script)?;
     let facts = pipeline::Server {
         hostname: "host".into(),
@@ -96,9 +109,9 @@ fn build_with(script: &str, shards: u32, locality: Option<&Name>) -> Result<Arc<
         ..pipeline::Server::default()
     };
     let dbrps = vec![(DBRP.0.into(), DBRP.1.into())];
-    let mut task = Task::build(TASK.into(), dbrps, compiled.graph, &facts, shards as usize)?;
+    let mut task = Task::build(id.into(), dbrps, compiled.graph, &facts, shards as usize)?;
     task.set_locality(locality.cloned());
-    Ok(Arc::new(task))
+    Ok(task)
 }
 
 /// The `[[httppost]]` endpoints of the configuration: `plain`, and `shaped` with all settings.
@@ -170,7 +183,7 @@ impl Server {
 
     /// Like [`Self::start`], with a tag that the placement prefers.
     pub fn start_local(script: &str, shards: u32, locality: Option<&str>) -> Result<Server, String> {
-        let task = build_with(script, shards, locality.map(Name::from).as_ref())?;
+        let task = build_new(TASK, script, shards, locality.map(Name::from).as_ref())?;
         Ok(Server::start_task(script, task, shards, None))
     }
 
@@ -334,10 +347,14 @@ impl Server {
         Ok(())
     }
 
-    fn take(&mut self, at: usize, effects: Effects) -> Result<(), Error> {
+    fn take(&mut self, at: usize, mut effects: Effects) -> Result<(), Error> {
         if let Some((_, failure)) = self.shards[at].shard.failures().next() {
             return Err(Error::Failed { entry: self.entry, why: failure.why.clone() });
         }
+        effects.events.retain(|event| *event.task == *TASK);
+        effects.logs.retain(|log| *log.task == *TASK);
+        effects.calls.retain(|call| *call.task == *TASK);
+        effects.writes.retain(|write| *write.task == *TASK);
         for event in &effects.events {
             self.seen.events.extend(event_json(&mut self.topics, event, self.clock));
         }
@@ -366,7 +383,7 @@ impl Server {
     /// Continues the task with another script.
     pub fn edit(&mut self, script: &str) -> Result<(), Error> {
         self.run_due(self.clock)?;
-        let task = build_with(script, self.shards(), self.task.locality()).map_err(Error::Script)?;
+        let task = build_successor(&self.task, script, self.shards()).map_err(Error::Script)?;
         let kept = kept_nodes(&self.task, &task);
         let line = |(name, from): (&Name, &Option<usize>)| match from {
             Some(from) => format!("{name} was {}", self.task.names[*from]),
@@ -379,14 +396,40 @@ impl Server {
         self.replace(task)
     }
 
+    /// Stops the task and starts it with empty state.
+    pub fn start_again(&mut self) {
+        for one in &mut self.shards {
+            one.shard.start(self.task.clone(), self.script.as_bytes().into(), Restored::default());
+        }
+    }
+
+    /// Starts or edits another task in the same shards. Its results are not observed.
+    pub fn set_neighbor(&mut self, id: &str, script: &str) -> Result<(), Error> {
+        let built = match self.routes.neighbors.get(id) {
+            Some(old) => build_successor(old, script, self.shards()),
+            None => build_new(id, script, self.shards(), self.task.locality()),
+        };
+        let (task, clock) = (built.map_err(Error::Script)?, self.clock);
+        self.index.clear();
+        self.routes.neighbors.insert(id.into(), task.clone());
+        self.moment(|shard, entry, effects| {
+            shard.reload(
+                (entry, clock),
+                task.clone(),
+                script.as_bytes().into(),
+                Restored::default(),
+                effects,
+            );
+        })
+    }
+
     /// Starts the task again with the same script, which must not change anything. A task that was stopped stays
     /// stopped.
     pub fn reload(&mut self) -> Result<(), Error> {
         if self.seen.last_shown.is_some() {
             return Ok(());
         }
-        let task =
-            build_with(&self.script, self.shards(), self.task.locality()).expect("it was built before");
+        let task = build_successor(&self.task, &self.script, self.shards()).expect("it was built before");
         self.replace(task)
     }
 
@@ -434,26 +477,33 @@ impl Server {
         self.shards.len() as u32
     }
 
-    /// Saves every shard and replaces it by a new one that loads the checkpoint.
+    /// Builds the task again, and continues from a checkpoint.
     pub fn restart(&mut self) -> Result<(), Error> {
         self.seen.before = figures(&self.task, &self.seen.before);
-        let count = self.shards.len() as u32;
-        let task = build_with(&self.script, count, self.task.locality()).expect("it was built before");
+        self.task = build_successor(&self.task, &self.script, self.shards()).expect("it was built before");
+        self.routes.task = self.task.clone();
+        self.save_and_load()
+    }
+
+    /// Saves every shard and replaces it by a new one that loads the checkpoint.
+    pub fn save_and_load(&mut self) -> Result<(), Error> {
+        let count = self.shards();
         for (number, one) in self.shards.iter_mut().enumerate() {
             one.shard.save(&mut one.store);
             one.shard = empty(number as u32, count).with_memory(self.memory);
             let mut again = |saved: &SavedTask| {
+                if let Some(neighbor) = self.routes.neighbors.get(&saved.id) {
+                    return Some(neighbor.clone());
+                }
                 assert_eq!(
                     *saved.definition,
                     *self.script.as_bytes(),
                     "a checkpoint keeps a definition as it is"
                 );
-                Some(task.clone())
+                Some(self.task.clone())
             };
             one.shard.load(&one.store, &mut again)?;
         }
-        self.routes.task = task.clone();
-        self.task = task;
         Ok(())
     }
 

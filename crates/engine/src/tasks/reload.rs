@@ -96,7 +96,7 @@ impl Engine {
 
     /// Closes the anonymous topics that the task had and has no more, once the last events are in them.
     pub(super) fn leave_topics(&self, before: &Task, now: &Task) {
-        let successors = successors(before, now, false);
+        let successors = successors(before, now);
         let left = anonymous(before).filter(|topic| !anonymous(now).any(|now| now == *topic));
         let commands: Vec<(Name, Command)> = left
             .map(|topic| match successors.iter().find(|(from, _)| **from == *topic) {
@@ -142,9 +142,8 @@ fn anonymous(task: &Task) -> impl Iterator<Item = &str> {
 }
 
 /// The anonymous topics that have another name in the new definition, because nodes were added or removed above their
-/// alerts, with the new names. A changed alert is recognised by its receivers, then by its name, then by its order. Only with
-/// `may_reuse` are topics included whose old name goes to another node.
-pub(super) fn successors(before: &Task, now: &Task, may_reuse: bool) -> Vec<(Name, Name)> {
+/// alerts, with the new names. A changed alert is recognised by its receivers, then by its name, then by its order.
+pub(super) fn successors(before: &Task, now: &Task) -> Vec<(Name, Name)> {
     let kept = kept_nodes(before, now);
     let node = |task: &Task, alert: &AlertTopics| task.names.iter().position(|name| **name == *alert.node);
     let mut old: Vec<&AlertTopics> = before.alerts.iter().collect();
@@ -168,8 +167,7 @@ pub(super) fn successors(before: &Task, now: &Task, may_reuse: bool) -> Vec<(Nam
     }
     let topics =
         pairs.into_iter().filter_map(|(old, new)| Some((old.anonymous.clone()?, new.anonymous.clone()?)));
-    let moved =
-        topics.filter(|(from, to)| from != to && (may_reuse || !anonymous(now).any(|topic| topic == from)));
+    let moved = topics.filter(|(from, to)| from != to);
     moved.map(|(from, to)| (from.into(), to.into())).collect()
 }
 

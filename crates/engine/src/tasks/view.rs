@@ -63,6 +63,7 @@ pub(super) fn definition(task: &catalog::Task, functions: Functions) -> Definiti
         memory_max: None,
         functions,
         locality: None,
+        placement: None,
     }
 }
 
@@ -89,8 +90,12 @@ impl TaskView {
 
     /// The task that runs, or the one that would. `None` if it cannot be built.
     pub fn built(&self) -> Option<&Arc<Task>> {
-        let build =
-            || definition(&self.task, self.functions.clone()).build(&pipeline::Server::default(), 1).ok();
+        let build = || {
+            let built = definition(&self.task, self.functions.clone()).build(&pipeline::Server::default(), 1);
+            let mut task = Arc::into_inner(built.ok()?)?;
+            task.placement = task.ordered_placement();
+            Some(Arc::new(task))
+        };
         self.running.as_ref().or_else(|| self.built.get_or_init(build).as_ref())
     }
 

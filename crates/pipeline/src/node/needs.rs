@@ -37,6 +37,8 @@ pub struct Source {
     pub measurement: Option<Name>,
     /// The `where`, if the shard can apply it once for all tasks that select the same points.
     pub filter: Option<Arc<Lambda>>,
+    /// `filter` in canonical form.
+    pub(crate) filter_key: Option<String>,
 }
 
 fn is(wanted: &Option<Name>, got: &Name) -> bool {

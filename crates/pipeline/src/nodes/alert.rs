@@ -5,6 +5,7 @@ mod delays;
 mod departed;
 mod evaluation;
 pub mod handlers;
+mod id_tags;
 mod inhibiting;
 mod levels;
 mod marks;
@@ -286,11 +287,6 @@ impl Alert {
 }
 
 impl Definition for Alert {
-    fn addition(&self) -> Option<&'static str> {
-        let delays = (self.delays != Delays::default()).then_some("for or keepFiringFor");
-        delays.or((!self.annotations.is_empty()).then_some("an annotation"))
-    }
-
     fn own_properties(&self, kinds: &[InlineKind]) -> Vec<String> {
         let open = self.handlers.last().filter(|_| self.receiver == Receiver::Handler);
         let methods = kinds.iter().map(|kind| kind.method.name);

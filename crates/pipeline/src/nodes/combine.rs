@@ -11,6 +11,7 @@ mod made;
 mod tests;
 
 use crate::args::Duration;
+use crate::cadence::Cadence;
 use crate::dimensions::go_round;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
 use crate::merge::kept::Kept;
@@ -68,6 +69,11 @@ pub struct Combine {
 const MAX: i64 = 10_000_000;
 
 impl Definition for Combine {
+    fn cadence(&self, parents: &[Cadence], edge: EdgeKind) -> Cadence {
+        let input = Cadence::of(parents);
+        if edge == EdgeKind::Stream { input.every(self.tolerance).buffered() } else { input.unbatched() }
+    }
+
     fn validate(&self, _parents: usize) -> Result<(), String> {
         if self.names.is_empty() {
             return Err("a call to combine.as() is required to specify the output stream prefixes.".into());

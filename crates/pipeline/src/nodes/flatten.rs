@@ -9,6 +9,7 @@ mod columns;
 mod tests;
 
 use crate::args::Duration;
+use crate::cadence::Cadence;
 use crate::dimensions::go_round;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message, Run};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
@@ -53,6 +54,11 @@ pub struct Flatten {
 }
 
 impl Definition for Flatten {
+    fn cadence(&self, parents: &[Cadence], edge: EdgeKind) -> Cadence {
+        let input = Cadence::of(parents);
+        if edge == EdgeKind::Stream { input.every(self.tolerance).buffered() } else { input }
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

@@ -1,6 +1,8 @@
 //! `|from()`: selects the points of a measurement, and gives them their first grouping.
 
 use crate::args::{Args, Refused};
+use crate::cadence::Cadence;
+use crate::canonical::canonical;
 use crate::dimensions::{dimensions, go_round, go_truncate};
 use crate::edge::{EdgeKind, Message, Run};
 use crate::group::GroupBy;
@@ -95,6 +97,7 @@ impl From {
             db: text(&self.database),
             rp: text(&self.retention_policy),
             measurement: text(&self.measurement),
+            filter_key: self.filter.as_deref().filter(|_| filter.is_some()).map(canonical),
             filter,
         })
     }
@@ -114,6 +117,10 @@ fn and(left: Arc<Expr>, right: Arc<Expr>) -> Arc<Expr> {
 }
 
 impl Definition for From {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents).every(self.truncate.max(self.round)).shifted(self.round / 2)
+    }
+
     fn validate(&self, _parents: usize) -> Result<(), String> {
         self.wrong.clone().map_or(Ok(()), Err)
     }

@@ -3,6 +3,7 @@
 //! ends.
 
 use crate::args::Args;
+use crate::cadence::Cadence;
 use crate::dimensions::dimensions;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message, Run};
 use crate::group::{Group, GroupBy};
@@ -48,6 +49,11 @@ impl Regroup {
 }
 
 impl Definition for Regroup {
+    fn cadence(&self, parents: &[Cadence], edge: EdgeKind) -> Cadence {
+        let input = Cadence::of(parents);
+        if edge == EdgeKind::Batch { input.buffered() } else { input }
+    }
+
     fn validate(&self, _parents: usize) -> Result<(), String> {
         if !self.by.all && !self.by.exclude.is_empty() {
             return Err("exclude requires '*'".into());

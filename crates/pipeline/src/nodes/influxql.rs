@@ -24,6 +24,7 @@ pub(super) use points::{Among, go_kind, why_not};
 pub(super) use sent::{Place, Sent};
 
 use crate::args::{Args, Duration, Refused};
+use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
 use crate::node::{AnyNode, Build, Definition, Demand, Kind, Property};
 use crate::properties;
@@ -164,6 +165,16 @@ impl InfluxQl {
 }
 
 impl Definition for InfluxQl {
+    fn cadence(&self, parents: &[Cadence], edge: EdgeKind) -> Cadence {
+        let input = Cadence::of(parents);
+        match edge {
+            _ if self.function.method.is_transformation() => input,
+            EdgeKind::Stream => input.buffered(),
+            EdgeKind::Batch if self.point_times => input.unbatched(),
+            EdgeKind::Batch => input,
+        }
+    }
+
     fn demand(&self) -> Demand {
         if self.function.method.gives_points() {
             Demand::All

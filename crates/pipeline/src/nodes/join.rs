@@ -5,7 +5,7 @@
 //! A barrier of a parent counts as its last time in the group. The end of a group drops what is waiting in
 //! it. The end of the task sends on what is waiting, in order of time.
 //!
-//! With `fill`, nothing waits for a parent that has been silent for `idleTimeout` of the entries' clock.
+//! With `fill`, nothing waits for a parent that has been silent for [`parent_timeout`] of the entries' clock.
 //! Without `fill`, the points of the others go on waiting, because they are of no use alone. If too much is
 //! waiting, the oldest is given up ([`Limit`]), as if every parent had passed its time.
 
@@ -19,6 +19,7 @@ mod stream;
 mod tests;
 
 use crate::args::{Args, Duration, Refused};
+use crate::cadence::{Cadence, parent_timeout};
 use crate::dimensions::go_round;
 use crate::edge::{EdgeKind, Flow, Mark};
 use crate::group::{Group, GroupBy};
@@ -123,6 +124,14 @@ pub fn check_idle_timeout(timeout: i64) -> Result<(), String> {
 }
 
 impl Definition for Join {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        let input = Cadence::of(parents);
+        if self.fill == Fill::Inner {
+            return input;
+        }
+        input.delayed_up_to(parent_timeout(parents, self.idle_timeout, self.tolerance))
+    }
+
     fn validate(&self, parents: usize) -> Result<(), String> {
         check_idle_timeout(self.idle_timeout)?;
         if self.names.is_empty() {
@@ -182,7 +191,7 @@ impl Definition for Join {
             tolerance: self.tolerance,
             fill,
             delete_all: self.delete_all,
-            idle_timeout: self.idle_timeout,
+            idle_timeout: parent_timeout(cx.cadences, self.idle_timeout, self.tolerance),
             limit: self.limit,
             elsewhere: cx.parents.iter().map(|by| (*by != first).then(|| by.clone())).collect(),
             goes_on: cx.parents.iter().map(|by| *by == out).collect(),

@@ -50,10 +50,6 @@ pub struct Regression {
 }
 
 impl Definition for Regression {
-    fn addition(&self) -> Option<&'static str> {
-        Some(KIND.name)
-    }
-
     fn demand(&self) -> Demand {
         Demand::Field(self.field.clone())
     }

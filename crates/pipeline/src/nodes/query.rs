@@ -8,6 +8,7 @@ pub mod runs;
 pub mod schedule;
 
 use crate::args::{Args, Duration, Refused};
+use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
 use crate::node::needs::Need;
@@ -153,6 +154,10 @@ fn check_sources(read: &[(Name, Name)], allowed: &[(Name, Name)]) -> Result<(), 
 }
 
 impl Definition for Query {
+    fn cadence(&self, _parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        self.timing.cadence()
+    }
+
     fn has_own_rhythm(&self) -> bool {
         self.timing.every > 0 && !self.timing.align
     }

@@ -3,6 +3,7 @@
 use super::query::runs::{self, Question, Runner};
 use super::query::schedule::Timing;
 use crate::args::Duration;
+use crate::cadence::Cadence;
 use crate::edge::EdgeKind;
 use crate::group::GroupBy;
 use crate::node::needs::Need;
@@ -44,6 +45,10 @@ pub struct QueryFlux {
 }
 
 impl Definition for QueryFlux {
+    fn cadence(&self, _parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        self.timing.cadence()
+    }
+
     fn has_own_rhythm(&self) -> bool {
         self.timing.every > 0 && !self.timing.align
     }

@@ -1,8 +1,9 @@
 //! `|sample()`: passes every nth point of a group, or the points whose time is a multiple of a duration.
 
 use crate::args::{Args, Refused};
+use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
-use crate::edge::Message;
+use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::state::States;
 use model::Time;
@@ -42,6 +43,15 @@ fn rate(args: &Args<'_>) -> Result<Sample, Refused> {
 }
 
 impl Definition for Sample {
+    fn cadence(&self, parents: &[Cadence], edge: EdgeKind) -> Cadence {
+        let input = Cadence::of(parents);
+        match *self {
+            _ if edge == EdgeKind::Batch => input,
+            Sample::Count(count) => input.every_nth(count.saturating_abs()),
+            Sample::Every(interval) => input.every(interval),
+        }
+    }
+
     fn is_stateful(&self) -> bool {
         matches!(self, Sample::Count(_))
     }

@@ -1,7 +1,8 @@
 //! `|shift()`: moves points and batches in time.
 
 use crate::args::Duration;
-use crate::edge::Message;
+use crate::cadence::Cadence;
+use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::state::States;
 use model::{Rows, Time};
@@ -30,6 +31,10 @@ pub struct Shift {
 }
 
 impl Definition for Shift {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents).shifted(self.by)
+    }
+
     fn is_stateful(&self) -> bool {
         false
     }

@@ -104,10 +104,6 @@ fn field_value(value: &tick::Value) -> Option<Value> {
 }
 
 impl Definition for Definer {
-    fn addition(&self) -> Option<&'static str> {
-        self.source.starts_with("table:").then_some("a table")
-    }
-
     fn validate(&self, _parents: usize) -> Result<(), String> {
         check_fields(&self.fields, field_value)
     }

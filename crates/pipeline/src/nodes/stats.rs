@@ -6,6 +6,7 @@
 //! nor the statistics show an edge between the two.
 
 use crate::args::Duration;
+use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
 use crate::group::Group;
@@ -46,6 +47,10 @@ pub struct Stats {
 }
 
 impl Definition for Stats {
+    fn cadence(&self, _parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::default().every(self.interval)
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

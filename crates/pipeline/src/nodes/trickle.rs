@@ -1,5 +1,6 @@
 //! `|trickle()`: turns batches into a stream of their points.
 
+use crate::cadence::Cadence;
 use crate::edge::{Batch, EdgeKind, Message, Run};
 use crate::group::Group;
 use crate::merge::merge;
@@ -31,6 +32,10 @@ pub static KIND: Kind = Kind {
 pub struct Trickle;
 
 impl Definition for Trickle {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents).unbatched()
+    }
+
     fn is_stateful(&self) -> bool {
         false
     }

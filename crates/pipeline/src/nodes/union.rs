@@ -4,7 +4,7 @@
 //! [`stream`] and [`batch`] hold it until then. The times of *all* groups of a parent count, so all points of
 //! the task must be in one shard. If each group were treated by itself, a group that only one parent has
 //! would wait forever. If too much is waiting, the oldest is sent on early ([`Limit`]). Nothing waits for a
-//! parent that has been silent for `idleTimeout` of the entries' clock.
+//! parent that has been silent for [`parent_timeout`] of the entries' clock.
 
 mod batch;
 mod queues;
@@ -13,6 +13,7 @@ mod stream;
 mod tests;
 
 use crate::args::{Args, Duration};
+use crate::cadence::{Cadence, parent_timeout};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy};
 use crate::merge::limit::Limit;
@@ -57,6 +58,10 @@ pub struct Union {
 }
 
 impl Definition for Union {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents).delayed_up_to(parent_timeout(parents, self.idle_timeout, 0))
+    }
+
     fn validate(&self, _parents: usize) -> Result<(), String> {
         super::join::check_idle_timeout(self.idle_timeout)
     }
@@ -80,8 +85,8 @@ impl Definition for Union {
             elsewhere: cx.parents.iter().map(|by| (*by != out).then(|| by.clone())).collect(),
         };
         Ok(match cx.edge {
-            EdgeKind::Stream => Box::new(self.operator::<stream::Stream>(rules)),
-            EdgeKind::Batch => Box::new(self.operator::<batch::Batches>(rules)),
+            EdgeKind::Stream => Box::new(self.operator::<stream::Stream>(cx, rules)),
+            EdgeKind::Batch => Box::new(self.operator::<batch::Batches>(cx, rules)),
         })
     }
 }
@@ -90,8 +95,9 @@ impl Definition for Union {
 const BYTES_A_POINT: usize = 128;
 
 impl Union {
-    fn operator<E>(&self, rules: Rules) -> Operator<E> {
-        Operator { rules, limit: self.limit, idle_timeout: self.idle_timeout, edge: PhantomData }
+    fn operator<E>(&self, cx: &Build<'_>, rules: Rules) -> Operator<E> {
+        let idle_timeout = parent_timeout(cx.cadences, self.idle_timeout, 0);
+        Operator { rules, limit: self.limit, idle_timeout, edge: PhantomData }
     }
 }
 

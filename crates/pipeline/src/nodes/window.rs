@@ -11,6 +11,7 @@ pub(crate) mod marks;
 
 use crate::args::Duration;
 use crate::buffer::{Buffer, Wanted};
+use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
@@ -62,12 +63,18 @@ pub struct Window {
     /// Points that are older than the newest by up to this many nanoseconds are put in the order of their
     /// times. 0 keeps the order of arrival.
     pub lateness: i64,
+    /// [`Cadence::lead`] of the input. It is not a property.
+    lead: i64,
 }
 
 /// Most points that a count window may hold for each group, so that a wrong script cannot exhaust memory.
 const PERIOD_COUNT_MAX: i64 = 10_000_000;
 
 impl Window {
+    pub(crate) fn with_lead(&self, cx: &Build<'_>) -> Window {
+        Window { lead: Cadence::of(cx.cadences).lead(), ..self.clone() }
+    }
+
     /// True if each point is in exactly one batch, in the order of arrival. An aggregate that can be updated
     /// point by point then needs no buffer.
     pub fn is_tumbling(&self) -> bool {
@@ -100,6 +107,10 @@ impl Window {
 }
 
 impl Definition for Window {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents).every(self.every).every_nth(self.every_count).delayed(self.lateness)
+    }
+
     fn keeps_points(&self) -> bool {
         true
     }
@@ -145,12 +156,13 @@ impl Definition for Window {
             Demand::Field(field) => Wanted::Field(field.clone()),
             Demand::All => Wanted::All,
         };
+        let window = self.with_lead(cx);
         Ok(if self.lateness > 0 {
-            Box::new(late::ByLateTime { window: self.clone(), wanted })
+            Box::new(late::ByLateTime { window, wanted })
         } else if self.period_count > 0 {
-            Box::new(ByCount { window: self.clone(), wanted })
+            Box::new(ByCount { window, wanted })
         } else {
-            Box::new(ByTime { window: self.clone(), wanted })
+            Box::new(ByTime { window, wanted })
         })
     }
 }
@@ -161,7 +173,7 @@ struct Held {
     origin: Option<(Name, Name, Name)>,
     /// The time or the count of points at which the next batch is due.
     next_emit: i64,
-    /// Number of points seen: in all for a window by count, since the last batch for one by time.
+    /// Number of points that a window by count has seen.
     count: i64,
     buffer: Buffer,
 }
@@ -199,8 +211,8 @@ impl Node for ByTime {
             let t = run.rows.times[row];
             if !held.started(run.rows.origins.get(row)) {
                 held.next_emit = self.window.first_emit(t);
-            } else if ahead.resets(t, held.next_emit, || held.count == 1) {
-                self.reset(held, t);
+            } else if ahead.resets(t, held.next_emit) {
+                self.reset(held, t, &ahead);
             }
             let due = if self.window.every == 0 {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
@@ -214,7 +226,6 @@ impl Node for ByTime {
             if self.window.every != 0 {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
             }
-            held.count += 1;
         }
         for (count, why) in ahead.errors() {
             cx.error_of((cx.stats, cx.name), count, why, String::new);
@@ -239,12 +250,11 @@ impl Node for ByTime {
 
 impl ByTime {
     /// Takes the window back to `t`, without the points that had moved it ahead.
-    fn reset(&self, held: &mut Held, t: Time) {
+    fn reset(&self, held: &mut Held, t: Time, ahead: &WindowsAhead) {
         // A tumbling window has emitted all points before those.
-        held.buffer.drop_from(|time| self.window.is_tumbling() || WindowsAhead::is_ahead(time, t));
+        held.buffer.drop_from(|time| self.window.is_tumbling() || ahead.is_ahead(time, t));
         held.next_emit =
             if held.buffer.is_empty() { self.window.first_emit(t) } else { self.window.next_emit(t) };
-        held.count = 0;
     }
 
     /// Emits a batch with each point. The window is `(t - period, t]`.
@@ -254,7 +264,7 @@ impl ByTime {
         }
         let oldest = t.saturating_sub(self.window.period);
         held.buffer.drop_until(|time| time > oldest);
-        (held.next_emit, held.count) = (t, 0);
+        held.next_emit = t;
         Some(t)
     }
 
@@ -266,7 +276,7 @@ impl ByTime {
         }
         let oldest = due.saturating_sub(self.window.period);
         held.buffer.drop_until(|time| time >= oldest);
-        (held.next_emit, held.count) = (self.window.next_emit(t), 0);
+        held.next_emit = self.window.next_emit(t);
         Some(due)
     }
 }

@@ -174,11 +174,6 @@ impl Held {
         }
     }
 
-    /// Number of points in the window, usable or not.
-    fn points(&self) -> u64 {
-        u64::from(self.count) + u64::from(self.kind_and_unused & UNUSED)
-    }
-
     fn unused(&self) -> Unused {
         let first = self.kind_and_unused >> 26 & 0b1111;
         let latched = KINDS[(self.kind_and_unused >> 30) as usize + 1];
@@ -282,7 +277,7 @@ impl Fused {
             let held = states.get(group);
             if time >= held.next_emit {
                 self.due(cx, held, run, row, done);
-            } else if ahead.resets(time, held.next_emit, || held.points() == 1) {
+            } else if ahead.resets(time, held.next_emit) {
                 held.take(self.fold);
                 held.next_emit = self.window.first_emit(time);
             }

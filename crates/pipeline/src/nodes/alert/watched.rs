@@ -1,6 +1,7 @@
 //! The value that an alert's conditions compare with thresholds. It is found in the expressions, and traced for charts.
 
 use super::scope::RowScope;
+use crate::canonical::canonical;
 use crate::rowwise::compile_lambda;
 use crate::trace::Reading;
 use lambda::Lambda;
@@ -72,12 +73,11 @@ impl Watched {
     pub fn of(conditions: &[Option<Arc<Expr>>; 3]) -> Option<Watched> {
         let by_level = conditions.each_ref().map(|one| one.as_deref().map(comparisons).unwrap_or_default());
         let thresholds_of = |value: &Expr| {
-            let text = tick::format_expr(value);
-            by_level.each_ref().map(|all| Some(all.iter().find(|one| tick::format_expr(one.0) == text)?.1))
+            let text = canonical(value);
+            by_level.each_ref().map(|all| Some(all.iter().find(|one| canonical(one.0) == text)?.1))
         };
         let differs = |value: &&Expr| {
-            let limits: Vec<String> =
-                thresholds_of(value).into_iter().flatten().map(tick::format_expr).collect();
+            let limits: Vec<String> = thresholds_of(value).into_iter().flatten().map(canonical).collect();
             limits.windows(2).any(|pair| pair[0] != pair[1])
         };
         let values = || by_level.iter().rev().flatten().map(|(value, _)| *value);

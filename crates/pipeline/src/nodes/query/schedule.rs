@@ -1,5 +1,6 @@
 //! The times at which a query runs.
 
+use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use chrono::{DateTime, Datelike, NaiveDateTime, Timelike};
 use croner::Cron;
@@ -47,6 +48,15 @@ impl Timing {
     /// Checks the schedule, if there is one. A task needs one only to start.
     pub fn validate(&self) -> Result<(), String> {
         if self.every == 0 && self.cron.is_empty() { Ok(()) } else { self.schedule().map(drop) }
+    }
+
+    /// The interval of a cron expression is estimated from two consecutive runs.
+    pub fn cadence(&self) -> Cadence {
+        let interval = self.schedule().map_or(0, |schedule| {
+            let first = schedule.after(0, &TimeZone::UTC);
+            schedule.after(first, &TimeZone::UTC).saturating_sub(first)
+        });
+        Cadence::default().every(interval).shifted(self.offset.saturating_neg())
     }
 
     pub fn schedule(&self) -> Result<Schedule, String> {

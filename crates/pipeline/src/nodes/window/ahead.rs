@@ -1,6 +1,9 @@
 //! A point with a timestamp in the future moves its group's window there. Kapacitor then emits no batch until the other
 //! points have reached that time. Here the next point with a plausible time resets a window that is far ahead. If the
 //! window is only a little ahead, the points that wait for it are counted as errors.
+//!
+//! Only the clock can show that a timestamp is wrong. In the past, an outlier followed by a correct point looks exactly like a
+//! correct point followed by a late one, so a window there is never reset.
 
 use super::Window;
 use crate::nodes::log::rfc3339;
@@ -9,11 +12,9 @@ use model::Time;
 /// Clocks may differ by this many nanoseconds without a window being reset.
 const CLOCK_SKEW: i64 = 5 * 60_000_000_000;
 
-/// The same for data from the past, where the server's clock cannot tell which of two points is wrong.
-const OUTLIER_DISTANCE: i64 = 60 * 60_000_000_000;
-
 /// Finds the windows that are ahead of their points, during one entry.
 pub struct WindowsAhead {
+    /// The clock, moved ahead as far as the script moves timestamps.
     now: Time,
     /// If a window is less than two lengths ahead, the clocks may just differ a little.
     span: i64,
@@ -26,7 +27,7 @@ pub struct WindowsAhead {
 impl WindowsAhead {
     pub fn new(now: Time, window: &Window) -> WindowsAhead {
         WindowsAhead {
-            now,
+            now: now.saturating_add(window.lead),
             span: window.period.max(window.every).saturating_mul(2),
             stalled: None,
             resets: None,
@@ -34,23 +35,17 @@ impl WindowsAhead {
     }
 
     /// Returns true if the window must be reset before it takes a point with this time. `due` is when its next batch is
-    /// due. `is_lone` returns whether a single point has taken it there.
+    /// due.
     #[inline]
-    pub fn resets(&mut self, time: Time, due: Time, is_lone: impl FnOnce() -> bool) -> bool {
-        time < due.saturating_sub(self.span) && self.judge(time, due, is_lone())
+    pub fn resets(&mut self, time: Time, due: Time) -> bool {
+        time < due.saturating_sub(self.span) && self.judge(time, due)
     }
 
     #[cold]
-    fn judge(&mut self, time: Time, due: Time, is_lone: bool) -> bool {
-        let tolerance = self.span.saturating_add(CLOCK_SKEW);
-        let (earliest, latest) = (self.now.saturating_sub(tolerance), self.now.saturating_add(tolerance));
+    fn judge(&mut self, time: Time, due: Time) -> bool {
+        let latest = self.now.saturating_add(self.span).saturating_add(CLOCK_SKEW);
         let behind = due.saturating_sub(self.span).saturating_sub(time);
-        // A window that agrees with the clock is right, and the point is late.
-        let resets = if due > latest && time <= latest {
-            behind > CLOCK_SKEW
-        } else {
-            !(earliest..=latest).contains(&due) && is_lone && behind > OUTLIER_DISTANCE
-        };
+        let resets = due > latest && time <= latest && behind > CLOCK_SKEW;
         if resets {
             self.resets.get_or_insert((0, due)).0 += 1;
         } else if due > self.now.saturating_add(self.span) {
@@ -60,8 +55,8 @@ impl WindowsAhead {
     }
 
     /// Whether a point of a window that a point at `time` resets is one of those with a wrong timestamp.
-    pub fn is_ahead(buffered: Time, time: Time) -> bool {
-        buffered > time.saturating_add(CLOCK_SKEW)
+    pub fn is_ahead(&self, buffered: Time, time: Time) -> bool {
+        buffered > time.max(self.now).saturating_add(CLOCK_SKEW)
     }
 
     /// The error about the windows that were reset, with their number.

@@ -53,10 +53,8 @@ impl Node for ByLateTime {
         for (row, &group) in run.groups.iter().enumerate() {
             let waiting = states.get(group);
             let time = run.rows.times[row];
-            if waiting.phase != Phase::New
-                && ahead.resets(time, self.certain(waiting), || waiting.has_outlier(time))
-            {
-                waiting.held.buffer.drop_from(|buffered| WindowsAhead::is_ahead(buffered, time));
+            if waiting.phase != Phase::New && ahead.resets(time, self.certain(waiting)) {
+                waiting.held.buffer.drop_from(|buffered| ahead.is_ahead(buffered, time));
                 waiting.phase = Phase::New;
             }
             if waiting.phase == Phase::New {
@@ -185,12 +183,6 @@ impl ByLateTime {
 }
 
 impl Waiting {
-    /// Whether the last point, and not the one before it, is far ahead of `time`.
-    fn has_outlier(&self, time: Time) -> bool {
-        let last = self.held.buffer.times().iter().rev().take(2);
-        last.take_while(|buffered| WindowsAhead::is_ahead(**buffered, time)).count() == 1
-    }
-
     /// Takes the time of an accepted point into account.
     fn meet(&mut self, time: Time) {
         self.newest = self.newest.max(time);

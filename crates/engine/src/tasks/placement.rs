@@ -1,0 +1,71 @@
+//! Chooses how a run is spread over shards. The choice is stored in its definition, so that all members route alike.
+
+use super::before::{Before, not_started};
+use crate::engine::Engine;
+use crate::error::TaskError;
+use pipeline::reload::kept_placement;
+use pipeline::task::Task;
+use shard::definition::Definition;
+use std::sync::Arc;
+
+/// The cluster version from which all members read [`Definition::placement`].
+const PLACEMENT_VERSION: u32 = 4;
+
+impl Engine {
+    /// Sets the locality and the placement of a definition, and builds it. State that the run takes over stays in its shards.
+    pub(super) async fn build_placed(
+        &self,
+        definition: &mut Definition,
+        before: &Before<'_>,
+    ) -> Result<Arc<Task>, TaskError> {
+        let running = self.host.router.task(&definition.id);
+        let before = match before {
+            Before::Nothing => None,
+            Before::Same => running.as_deref(),
+            Before::Defined(before) => Some(*before),
+        };
+        definition.locality = before.map_or_else(|| self.locality(), |before| before.locality().cloned());
+        definition.placement = None;
+        let built = self.build_run(definition).await?;
+
+        let ordered = self.compile(|| built.ordered_placement()).await;
+        let placement = match before.and_then(|before| kept_placement(before, &built)) {
+            Some(kept) => kept,
+            None if self.catalog().version() >= PLACEMENT_VERSION => ordered.clone(),
+            None => built.placement.clone(),
+        };
+        let built = if placement == built.placement {
+            built
+        } else {
+            definition.placement = Some(placement);
+            // One shard may get the groups that would have been spread over all.
+            definition.memory_max = self.host.options.task_memory_in(1).map(|limit| limit.bytes);
+            self.build_run(definition).await?
+        };
+        // A kept placement may also be narrower than the IDs need.
+        if built.placement != ordered && built.placement != self.compile(|| built.ordered_placement()).await {
+            tracing::warn!(
+                task = &*built.id,
+                advice = "disable and enable the task once all members are upgraded",
+                "groups that share an alert ID can be in different shards, so their events can arrive out of order"
+            );
+        }
+        Ok(built)
+    }
+
+    async fn build_run(&self, definition: &Definition) -> Result<Arc<Task>, TaskError> {
+        self.compile(|| self.host.recovery.tasks.prepare(definition)).await.map_err(not_started)
+    }
+
+    /// The tag that the placement of a new run prefers.
+    fn locality(&self) -> Option<model::Name> {
+        let options = &self.host.options;
+        let tag = match options.locality_tag.as_str() {
+            // Clusters with fewer shards may have been sized for an even spread.
+            "auto" if self.is_clustered() && options.shards >= member::options::cluster::SHARDS => "host",
+            "auto" | "" => return None,
+            tag => tag,
+        };
+        Some(tag.into())
+    }
+}
