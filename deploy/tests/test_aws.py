@@ -167,6 +167,20 @@ class Group(unittest.TestCase):
         self.assertIn("Connection refused", found.stderr)
         self.assertIn("the last words of the server", found.stderr)
 
+    def test_replacement_whose_server_keeps_exiting_powers_off_without_a_hook(self) -> None:
+        member, new, _ = self.instances()
+        systemctl = f'case $1 in show) echo 3 ;; poweroff) touch {new.root}/off ;; *) echo running ;; esac\n'
+        program(new.bin / "systemctl", systemctl)
+        program(new.bin / "journalctl", "")
+        self.gateway.overrides[new.instance]["launchTime"] = "2024-05-01T10:00:00.000Z"
+        self.assertEqual(new.run("--timeout", "0", *LICENSE).returncode, 1)
+        self.assertFalse((new.root / "off").exists(), "without a cluster there is nothing to protect")
+
+        member.boot("--peers", member.address, "--expect", "1", "--hostname", member.address)
+        wait("success", lambda: "this server belongs to the cluster:" in member.log(), member.log)
+        found = new.run(*LICENSE)
+        self.assertEqual((found.returncode, (new.root / "off").exists()), (1, True), found.stderr)
+
     def test_instance_enters_service_when_its_member_is_ready(self) -> None:
         machines = self.instances()
         first, peers = machines[0], ",".join(machine.address for machine in machines)
