@@ -106,9 +106,15 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
     let mut kept = BTreeSet::new();
     for found in &existing.subscriptions {
         let place = (&found.database, &found.retention_policy);
-        if missing.get(&place).is_some_and(|urls| wanted.yields_to(found, urls)) {
+        let Some(urls) = missing.get_mut(&place).filter(|urls| wanted.yields_to(found, urls)) else {
+            continue;
+        };
+        kept.insert(found.name.clone());
+        if urls.iter().any(|url| (wanted.is_own)(url)) {
+            // One member's doubtful address must not cut off the others.
+            urls.retain(|url| !found.destinations.contains(url));
+        } else {
             missing.remove(&place);
-            kept.insert(found.name.clone());
         }
     }
     let total = missing.len();
@@ -242,6 +248,26 @@ mod tests {
             mode: mode.to_owned(),
             destinations: urls.split(',').map(str::to_owned).collect(),
         }
+    }
+
+    #[test]
+    fn a_contested_address_leaves_the_verified_members_subscribed() {
+        let existing = Existing {
+            policies: vec![("t".to_owned(), "auto".to_owned())],
+            subscriptions: ["t.auto k-1 ANY http://a", "t.auto kapacitor-2 ANY http://b"]
+                .map(subscription)
+                .to_vec(),
+        };
+        let wanted = Wanted {
+            name: "k-1",
+            obsolete: &[],
+            included: &map(""),
+            excluded: &map(""),
+            destinations: &|_, _| vec!["http://a".to_owned(), "http://b".to_owned()],
+            is_own: &|url| url == "http://a",
+        };
+        let kept = BTreeSet::from(["kapacitor-2".to_owned()]);
+        assert_eq!(changes(&existing, &wanted), Changes { statements: Vec::new(), total: 1, kept });
     }
 
     #[test]
