@@ -19,7 +19,7 @@ pub(super) const DEFINE_TOPIC_HANDLER: Command = Command {
 		topic: cpu
 		id: chat
 		kind: slack
-		match: level() == CRITICAL
+		match: level() == CRITICAL OR level() == OK
 		options:
 		  channel: '#alerts'
 		$ kapacitor define-topic-handler chat.yaml

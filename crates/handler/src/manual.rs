@@ -13,7 +13,7 @@ that are left empty default to the configuration. [Delivery](delivery.md) explai
 ## Set up a handler
 
 Enable the service in `kapacitor.conf` or with environment variables, and restart the server. [Configuration overrides](overrides.md)
-do the same without a restart.
+do the same without a restart, for [most services](overrides.md#supported-sections).
 
     [[slack]]
       enabled = true
@@ -34,13 +34,13 @@ Use it in a script:
 
     |alert().crit(lambda: \"usage_idle\" < 10).slack().channel('#db')
 
-Or for all alerts of a topic:
+Or on a topic. This handler gets critical alerts and, through the second half of `match`, recoveries:
 
     $ cat chat.yaml
     topic: cpu
     id: chat
     kind: slack
-    match: level() == CRITICAL
+    match: level() == CRITICAL OR level() == OK
     options:
       channel: '#db'
     $ kapacitor define-topic-handler chat.yaml
