@@ -53,6 +53,7 @@ stress: prerequisites-test
 upgrade-test: prerequisites-test
 	$(CARGO) test --workspace --no-run --test node --test cli
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/upgrade_test.py $(ARGS)
+	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/old_cluster_test.py
 
 deb dist: prerequisites
 	FARAD_COMMIT="$$(git rev-parse --short HEAD)" FARAD_BRANCH="$$(git branch --show-current)" \

@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
 /// whose flags it shares.
-const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing timeline catalog files certificates http-client influx scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog console api-types api testkit kapacitor-db cli node";
+const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing timeline catalog frozen files certificates http-client influx scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog console api-types api testkit kapacitor-db cli node";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 9] = [

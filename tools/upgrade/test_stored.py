@@ -55,6 +55,44 @@ class StoredDirectories(unittest.TestCase):
                 installation.require_closed_incidents()
 
 
+class OutdatedCluster(unittest.TestCase):
+    """Not all members of a format 2 cluster return after the full stop."""
+
+    def start_waiting(self, servers, missing):
+        for server in servers:
+            server.start(BINARIES)
+
+        def waits(server):
+            response = server.request("GET", "/health")
+            self.assertNotEqual(response.status, 200)
+            return f"it waits for {', '.join(other.address for other in missing)}" in response.body.decode()
+
+        wait_until("the members say whom they wait for", lambda: all(map(waits, servers)))
+        self.assertEqual({server.storage_format() for server in servers}, {2})
+
+    def assert_continues(self, installation, servers):
+        installation.servers = servers
+        wait_until("the members are ready", lambda: all(server.is_ready() for server in servers))
+        for stage in installation.manifest["stages"][:2]:
+            installation.enter(stage)
+            wait_until("the sums continue", lambda stage=stage: not installation.compare(stage, "/tasks/transforms/cumulativeSum"))
+
+    def test_removing_the_missing_member_completes_the_upgrade(self):
+        with stored.unpacked(archive("08c927d9-cluster")) as installation:
+            *present, missing = installation.servers
+            self.start_waiting(present, [missing])
+            present[0].call("DELETE", f"/cluster/members/{missing.address}")
+            self.assert_continues(installation, present)
+
+    def test_the_only_survivor_can_be_recovered(self):
+        with stored.unpacked(archive("08c927d9-cluster")) as installation:
+            survivor, *missing = installation.servers
+            self.start_waiting([survivor], missing)
+            survivor.call("POST", "/cluster/recover")
+            wait_until("the survivor has restarted", lambda: survivor.storage_format() > 2)
+            self.assert_continues(installation, [survivor])
+
+
 class InterruptedMigration(unittest.TestCase):
     ARCHIVE = archive("dcc9e947-single")
 

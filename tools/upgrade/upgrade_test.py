@@ -232,12 +232,18 @@ class Upgrade:
         # The member must also lead, and propose a change, so that the other build has to read what it writes.
         server.call("POST", "/cluster/leader", {"group": "all", "to": server.address})
         name = f"defined_{len(self.tasks)}"
-        self.tasks[name] = f"{SOURCE}|stateCount(lambda: TRUE)"
+        # Its groups share an alert ID, for which version 4 stores a placement that the old build cannot read.
+        self.tasks[name] = f"{SOURCE}|stateCount(lambda: TRUE)|httpOut('out')|alert().id('all').crit(lambda: FALSE).topic('none')"
         self.define(server, name)
+        wait_until(f"all members run {name}", lambda: all(self.has_all_hosts(each, name) for each in self.servers))
         self.routed.open_another(server)
         self.wait_for_writes()
         if self.new_version != self.old_version:
             self.require_version()
+
+    def has_all_hosts(self, server: Server, task: str) -> bool:
+        response = server.request("GET", f"/kapacitor/v1/tasks/{task}/out")
+        return response.status == 200 and len(response.json()["series"] or []) == HOSTS
 
     def wait_until_replicated(self) -> None:
         """Waits until exactly the three running members vote in every group."""

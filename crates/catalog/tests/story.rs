@@ -107,7 +107,7 @@ fn deliveries_survive_until_they_arrive() {
         "who mends it wants it used"
     );
     member.apply(&Command::CloseTopic { topic: ANON.into() }).expect("never refused");
-    assert!(member.catalog.deliveries().all(|delivery| *delivery.handler == handler("log0")));
+    assert!(member.catalog.deliveries().all(|delivery| *delivery.handler == mended));
     for _ in 0..2 {
         member
             .apply(&Command::Delivered { ids: vec![made[0].id, made[1].id, DeliveryId(77)] })

@@ -26,7 +26,6 @@ mod machine;
 mod marks;
 mod members;
 mod network;
-mod proposals;
 mod pulse;
 mod read;
 mod recent;

@@ -37,7 +37,10 @@ async fn write_as_a_fleet(members: Vec<Member>) {
                 if futures::poll!(tokio::task::unconstrained(&mut write)).is_pending() {
                     pending.push(write);
                 }
-                tokio::time::sleep(Duration::from_millis(1)).await;
+                // In bursts, so that the rate opens the window even if a busy machine stretches each pause.
+                if time % 20 == 0 {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
             }
             while pending.next().await.is_some() {}
             // Alone, each write would have an entry in several shards.

@@ -134,9 +134,6 @@ async fn all_members_free_the_series_of_expired_groups_and_results_are_unchanged
         .define("pods", "stream|from().measurement('m').groupBy('pod').groupTTL(1s)|httpOut('n')")
         .await;
     members[0].define("t", &COUNT.replace("'m'", "'hosts'")).await;
-    for member in &members {
-        until("the cluster version", || member.engine.catalog().version() >= 3).await;
-    }
     for (round, member) in (0..).zip(&members) {
         member.write("hosts,host=a v=1 1\nhosts,host=b v=1 1\n").await;
         member.write(&lines("pod", round * 6000..(round + 1) * 6000)).await;

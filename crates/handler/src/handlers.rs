@@ -116,13 +116,6 @@ pub struct Kind {
     build: fn(&Options<'_>, &Services) -> Built,
 }
 
-/// Names what a handler uses that members of cluster version 2 do not have.
-pub fn addition(spec: &HandlerSpec) -> Option<&'static str> {
-    let kinds = ["alertmanager", "googlechat", "incidentio", "jira", "ntfy", "sns", "webex"];
-    let has_thread = &*spec.kind == "telegram" && spec.options.get("thread-id").is_some_and(|id| id != 0);
-    kinds.into_iter().find(|kind| **kind == *spec.kind).or(has_thread.then_some("thread-id"))
-}
-
 pub type Built = Result<Arc<dyn Handler>, Error>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -34,7 +34,7 @@ pub use deliver::{Deliverer, Drained, LaneStats, Report, Settings};
 pub use deprecation::deprecation;
 pub use error::{Cause, DeliveryError, Error};
 pub use handlers::{
-    Handler, Handlers, KINDS, Kind, Limits, Retry, Services, addition, failed_to_create, global, inline_kinds,
+    Handler, Handlers, KINDS, Kind, Limits, Retry, Services, failed_to_create, global, inline_kinds,
 };
 pub use http::{Endpoint, Endpoints};
 pub use manual::manual;

@@ -7,7 +7,6 @@ use catalog::{Member, MemberId, MemberStatus};
 use engine::Engine;
 use futures::future::join_all;
 use member::calls::{Call, Envelope};
-use member::clustered::PEER_QUERIES_VERSION;
 use member::membership::CALL_TIMEOUT;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -101,7 +100,6 @@ impl Addresses {
         let address = |member: &Member| match all.get(influxdb).and_then(|reported| reported.get(&member.id))
         {
             _ if member.id == me => Some(own.to_owned()),
-            _ if !can_be_asked(member) => Some(member.api.clone()),
             Some(reported) => Some(reported.as_ref().unwrap_or(&member.api).clone()),
             // It has not responded yet. If this member needs another address than its API's, so probably does that one.
             None => uses_api_address.then(|| member.api.clone()),
@@ -112,12 +110,8 @@ impl Addresses {
 }
 
 fn peers_to_ask(members: &[Member], me: MemberId, responded: &BTreeSet<MemberId>) -> Vec<MemberId> {
-    let live = members.iter().filter(|member| member.status == MemberStatus::Alive && can_be_asked(member));
+    let live = members.iter().filter(|member| member.status == MemberStatus::Alive);
     live.map(|member| member.id).filter(|id| *id != me && !responded.contains(id)).collect()
-}
-
-fn can_be_asked(member: &Member) -> bool {
-    member.supported_version() >= PEER_QUERIES_VERSION
 }
 
 #[cfg(test)]
@@ -142,9 +136,8 @@ mod tests {
 
     #[test]
     fn only_live_peers_that_have_not_responded_are_asked() {
-        let old = Member { version: "0.1.0".to_owned(), ..member(4) };
         let down = Member { status: MemberStatus::Down, ..member(5) };
-        let members = [member(1), member(2), member(3), old, down];
+        let members = [member(1), member(2), member(3), down];
         for (responded, expected) in [(vec![], vec![2, 3]), (vec![2], vec![3]), (vec![2, 3], vec![])] {
             assert_eq!(peers_to_ask(&members, 1, &BTreeSet::from_iter(responded)), expected);
         }
@@ -152,7 +145,6 @@ mod tests {
 
     #[test]
     fn the_address_of_a_second_member() {
-        let old = Member { version: "0.1.0".to_owned(), ..member(2) };
         let down = Member { status: MemberStatus::Down, ..member(2) };
         let witness = Member { roles: vec![catalog::WITNESS.to_owned()], ..member(2) };
         for (own, other, response, expected) in [
@@ -163,9 +155,6 @@ mod tests {
             ("a:1", member(2), Some(Some("a:1")), "a:1"),
             // Its subscriptions are disabled.
             ("a:1", member(2), Some(None), "a:1 api2:9092"),
-            // An earlier release, also after a rollback.
-            ("a:1", old.clone(), None, "a:1 api2:9092"),
-            ("a:1", old, Some(Some("b:2")), "a:1 api2:9092"),
             // It has never responded.
             ("a:1", down.clone(), None, "a:1"),
             ("api1:9092", down, None, "api1:9092 api2:9092"),

@@ -35,7 +35,6 @@ mod shards;
 mod unsent;
 
 pub use machine::is_clustered;
-pub use peers::PEER_QUERIES_VERSION;
 
 use crate::error::Error;
 use crate::host::Host;

@@ -13,9 +13,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The cluster version from which a shard's log may free its series.
-const FREEING_VERSION: u32 = 3;
-
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A shard without quorum must not hold up the others for longer.
@@ -108,7 +105,7 @@ impl Collector {
     /// Frees the series that are due, and decides whether the router may exceed its limit until the next poll.
     pub async fn poll(&mut self, host: &Host) {
         let (periods, memory) = (&mut self.periods, &host.router.memory);
-        if host.catalog().version() < FREEING_VERSION || host.is_isolated() {
+        if host.is_isolated() {
             memory.series.set_reclaimable(false);
             return;
         }

@@ -68,9 +68,6 @@ pub trait Membership: Send + Sync + 'static {
     /// and number). Returns the commit of each shard.
     fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)>;
 
-    /// Announces that all members will submit writes within a short interval.
-    fn expect_burst(&self, _interval: std::ops::Range<std::time::Instant>) {}
-
     /// Why a shard has not committed a write in time.
     fn explain_timeout(&self, shard: u32) -> String {
         format!("shard {shard} is busy")

@@ -56,8 +56,9 @@ impl Results {
     }
 
     /// Successes come first, in one command: a dead receiver must not delay them.
-    fn commands(self, delivered: impl FnOnce(Vec<DeliveryId>) -> Command) -> Vec<Command> {
-        let done = (!self.delivered.is_empty()).then(|| delivered(self.delivered));
+    fn commands(self, member: catalog::MemberId, now: Time) -> Vec<Command> {
+        let done =
+            (!self.delivered.is_empty()).then_some(Command::DeliveredAt { ids: self.delivered, member, now });
         done.into_iter().chain(self.others.into_values()).collect()
     }
 }
@@ -99,7 +100,7 @@ pub async fn report(
 async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, results: Results, now: Time) {
     let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
     let mut made = results.delivered.clone();
-    let commands = results.commands(|ids| Command::DeliveredAt { ids, member: replicated.me, now });
+    let commands = results.commands(replicated.me, now);
     let applied = stream::iter(commands).map(commit).buffer_unordered(CONCURRENT_COMMANDS_MAX);
     let applied: Vec<_> = applied.collect().await;
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
@@ -127,8 +128,10 @@ mod tests {
         let mut results = Results::default();
         reports.into_iter().for_each(|report| results.add(report));
         results.add(Report::Delivered { id: two });
-        let commands = results.commands(|ids| Command::Delivered { ids });
-        let [Command::Delivered { ids }, failed, dropped] = &commands[..] else { panic!("{commands:?}") };
+        let commands = results.commands(1, 0);
+        let [Command::DeliveredAt { ids, .. }, failed, dropped] = &commands[..] else {
+            panic!("{commands:?}")
+        };
         assert_eq!(*ids, [two]);
         assert!(matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == one));
         assert!(matches!(dropped, Command::DropDelivery { id, .. } if *id == three));

@@ -79,10 +79,6 @@ async fn no_label_name_is_special() {
     let matcher = |(name, value)| json!({"name": name, "value": value, "isRegex": false, "isEqual": true});
     let matchers: Vec<Value> = labels.as_object().expect("an object").iter().map(matcher).collect();
     let silence = json!({"matchers": matchers, "endsAt": "2100-01-01T00:00:00Z"}).to_string();
-    test_support::until("the cluster version that has such matchers", || {
-        server.engine.catalog().version() >= 3
-    })
-    .await;
     assert_eq!(server.post("/api/v2/silences", &silence).await.status, 200);
     assert_eq!(names("silenced=false").await, ["Other"]);
     let found = get(&server, "/api/v2/silences?filter=topic%3Dorders&expired=false").await;

@@ -8,11 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures::FutureExt;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{
     ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, LinearizableReadError,
     RaftError,
 };
+use openraft::impls::ProgressResponder;
 use openraft::{Config, ReadPolicy, SnapshotPolicy};
 use parking_lot::Mutex;
 use store::{Log, State};
@@ -26,11 +28,13 @@ use super::joining::Joining;
 use super::machine::Machine;
 use super::marks::Marks;
 use super::network::Network;
-use super::proposals::{Proposals, QUEUE_MAX};
 use super::settle::settle;
 use super::spool::Spool;
 use super::types::{Raft, Types, from_log_id};
 use crate::carrier::{Carrier, MemberId};
+
+/// Proposals that wait for openraft to take them.
+const QUEUE_MAX: u64 = 4096;
 
 /// Largest proposal, in bytes. An entry travels in one message, and a message has at most 64 MiB.
 pub const PROPOSAL_BYTES_MAX: usize = 32 << 20;
@@ -90,7 +94,6 @@ struct Inner {
     applied: watch::Receiver<Option<u64>>,
     spool: Spool,
     fault: Fault,
-    proposals: Arc<Proposals>,
     /// When a leader was heard last; the start of the group if none was.
     heard: Arc<Mutex<Instant>>,
     joining: Joining,
@@ -146,7 +149,6 @@ impl Group {
         let joining = Joining::new(options.joins);
         let inner = Inner {
             options,
-            proposals: Proposals::new(raft.clone()),
             raft,
             carrier,
             entries,
@@ -231,11 +233,6 @@ impl Group {
         self.propose_when(Some(term), proposal)
     }
 
-    /// Announces several proposals within a short interval. They are logged and replicated together, at its end.
-    pub fn expect_burst(&self, interval: Range<Instant>) {
-        self.inner.proposals.expect_burst(interval.start.into()..interval.end.into());
-    }
-
     fn propose_when(
         &self,
         term: Option<u64>,
@@ -248,8 +245,7 @@ impl Group {
                 Ok(Ok(written)) => Ok((from_log_id(written.log_id), written.data.0)),
                 Ok(Err(error)) => Err(write_failed(error)),
                 Err(_) => {
-                    // openraft has stopped, and the entries that it had queued may have reached others. Or it had no
-                    // room for a proposal that was held.
+                    // openraft has stopped, and the entries that it had queued may have reached others.
                     let fault = group.upgrade().and_then(|inner| inner.fault.text());
                     Err(ProposeError::Unknown(
                         fault.unwrap_or_else(|| "the group has stopped or is overloaded".to_owned()),
@@ -271,7 +267,18 @@ impl Group {
         if self.is_stopped() {
             return Err(ProposeError::Stopped);
         }
-        self.inner.proposals.queue(term, proposal)
+        let (responder, outcome) = ProgressResponder::complete_only();
+        let mut sending = self.raft().write(proposal.into()).responder(responder);
+        if let Some(term) = term {
+            sending = sending.with_leader(term);
+        }
+        // Polled once, and not subject to the task's budget: either the queue has room, or the proposal is
+        // dropped with the future.
+        match tokio::task::unconstrained(sending.into_future()).now_or_never() {
+            Some(Ok(())) => Ok(outcome),
+            Some(Err(_)) => Err(ProposeError::Stopped),
+            None => Err(ProposeError::Retry(format!("{QUEUE_MAX} proposals are already queued"))),
+        }
     }
 
     /// Returns the index that must be applied before a linearizable read. Only the leader knows it, and asks
@@ -301,7 +308,6 @@ impl Group {
     /// # Errors
     /// [`ProposeError::Stopped`].
     pub async fn last_entry(&self) -> Result<Option<EntryId>, ProposeError> {
-        self.inner.proposals.release();
         let last = self.raft().with_raft_state(|state| state.log_ids.last().copied()).await;
         last.map(|last| last.map(from_log_id)).map_err(|_| ProposeError::Stopped)
     }

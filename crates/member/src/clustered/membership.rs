@@ -73,10 +73,6 @@ impl Membership for Member {
         sent.chain(lost).collect()
     }
 
-    fn expect_burst(&self, interval: std::ops::Range<std::time::Instant>) {
-        self.replicas.read().values().for_each(|replica| replica.group.expect_burst(interval.clone()));
-    }
-
     fn explain_timeout(&self, shard: u32) -> String {
         Member::explain_timeout(self, shard)
     }

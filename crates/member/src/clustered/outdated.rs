@@ -25,11 +25,23 @@ impl Member {
                      start them with this release. See docs/manual/upgrade.md",
                     peer.about.name
                 );
+                if let Err(error) = self.forget_unused_shard_count() {
+                    tracing::warn!(%error, "empty the data directory before you start the old release on it");
+                }
                 self.shut_down(why.to_string());
                 return Err(why);
             }
         }
         Ok(())
+    }
+
+    /// A new directory has this build's default number of shards, which the old build cannot adapt to the cluster's.
+    fn forget_unused_shard_count(&self) -> store::Result<()> {
+        let recovery = &self.host.recovery;
+        if super::is_clustered(&recovery.log, &recovery.state)? {
+            return Ok(());
+        }
+        recovery.state.delete_prefix(store::Family::Checkpoints, crate::shard_count::KEY, true)
     }
 
     /// Says which members an outdated cluster waits for. `None` if it is not outdated, or about to raise its version.

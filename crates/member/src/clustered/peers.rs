@@ -22,9 +22,6 @@ const RELAYS_MAX: usize = 3;
 /// Consecutive direct responses before a relay is dropped, so that a lossy link does not flap.
 const DIRECT_RESPONSES_MIN: u32 = 5;
 
-/// The cluster version from which members relay, and serve reports and their subscription addresses.
-pub const PEER_QUERIES_VERSION: u32 = 3;
-
 #[derive(Serialize, Deserialize)]
 pub struct GetReport;
 
