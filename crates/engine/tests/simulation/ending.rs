@@ -3,13 +3,14 @@
 use super::coverage::Excuse;
 use super::member::{Client, Member, name};
 use super::oracle::{Reference, Rows, Verdict, levels, sorted};
-use super::points::ENDPOINTS;
+use super::points::{ENDPOINTS, probe};
 use super::story::Story;
-use super::writers::write;
+use super::writers::write_lines;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use test_support::LIMIT;
 
-/// Longest wait until all points are counted and all alerts delivered. It ends sooner if nothing changes for [`LIMIT`].
+/// Longest wait until all points are counted and all alerts delivered. It ends sooner if the checks find nothing new for [`LIMIT`].
 const END_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// Time after the last fault within which the cluster must work again.
@@ -25,11 +26,16 @@ impl Story {
             return vec![why];
         }
         let begun = Instant::now();
-        let (mut before, mut changed) = (Vec::new(), begun);
+        let mut changed = begun;
+        let mut seen = BTreeSet::new();
         loop {
             let mut wrong = self.look(reference).await;
-            if wrong != before {
-                (before, changed) = (wrong.clone(), Instant::now());
+            if seen.insert(wrong.clone()) {
+                changed = Instant::now();
+                // Printed at once, so that a run that is killed has the reason in its output.
+                if let Some(first) = wrong.first() {
+                    super::print(&format!("after {:.1?} of final checks: {first}", begun.elapsed()));
+                }
             }
             let is_late = changed.elapsed() >= LIMIT || begun.elapsed() >= END_TIMEOUT;
             if wrong.is_empty() || is_late {
@@ -40,7 +46,7 @@ impl Story {
                 return wrong;
             }
             Excuse::CheckRepeated.count();
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
         }
     }
 
@@ -70,8 +76,8 @@ impl Story {
             let mut last = "no response".to_owned();
             let recovered = async {
                 loop {
-                    // The first body has points for all shards, and counts once however often it is sent.
-                    last = match write(client, 0, 0).await {
+                    // The probe counts once however often it is sent.
+                    last = match write_lines(client, "liveness".to_owned(), probe()).await {
                         Ok(()) if client.is_isolated().await => "it is isolated".to_owned(),
                         Ok(()) => return,
                         Err(why) => why,

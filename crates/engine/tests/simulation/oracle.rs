@@ -97,6 +97,7 @@ impl Reference {
             let all: String = (0..BODIES).map(|number| points::body(writer, number)).collect();
             member.write(&all).await;
         }
+        member.write(&points::probe()).await;
         member.delivered().await;
         let mut rows = Rows::new();
         for (task, endpoint) in ENDPOINTS {

@@ -97,6 +97,11 @@ pub fn task(id: &str, script: &str) -> NewTask {
     NewTask { id: id.to_owned(), script, status: catalog::Status::Enabled, ..NewTask::default() }
 }
 
+/// Points for all shards that are counted, but reach no alert. Unlike a [`body`], they can arrive at any time without changing a level.
+pub fn probe() -> String {
+    (0..16).map(|host| format!("visits,host=probe{host} value=1i {START}")).collect::<Vec<_>>().join("\n")
+}
+
 /// Line protocol with a point of each host of the writer and of some visitors, times in seconds.
 pub fn body(writer: u64, number: u64) -> String {
     let (mut lines, time) = (String::new(), START + number);

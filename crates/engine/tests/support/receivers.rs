@@ -227,7 +227,7 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         .clone()
         .filter_map(|one| Some((one["labels"]["host"].as_str()?, level(one)?.name())))
         .collect();
-    let levels = firing.filter_map(level);
+    let levels = firing.filter_map(|one| level(one).or_else(|| summarized_level(one)));
     let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').next()?.parse().ok());
     json!({
         "id": group_id(body["groupLabels"]["dc"].as_str().unwrap_or_default()),
@@ -236,6 +236,13 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         "duration": 0,
         "hosts": hosts,
     })
+}
+
+/// A correction can have the group itself as its only alert. That has no severity, but its summary lists the alerts' messages.
+fn summarized_level(alert: &Value) -> Option<Level> {
+    let firing =
+        alert["annotations"]["summary"].as_str()?.lines().filter(|line| line.starts_with("firing: "));
+    firing.filter_map(|line| Level::parse(line.rsplit_once(" is ")?.1)).max()
 }
 
 /// The alert id of a data center at the receivers `grouped` and `routed`.
