@@ -73,9 +73,10 @@ class OutdatedCluster(unittest.TestCase):
     def assert_continues(self, installation, servers):
         installation.servers = servers
         wait_until("the members are ready", lambda: all(server.is_ready() for server in servers))
+        sums = "/tasks/transforms/cumulativeSum"
         for stage in installation.manifest["stages"][:2]:
             installation.enter(stage)
-            wait_until("the sums continue", lambda stage=stage: not installation.compare(stage, "/tasks/transforms/cumulativeSum"))
+            wait_until("the sums continue", lambda stage=stage: not installation.compare(stage, sums))
 
     def test_removing_the_missing_member_completes_the_upgrade(self):
         with stored.unpacked(archive("08c927d9-cluster")) as installation:
