@@ -205,7 +205,7 @@ impl Engine {
         mut definition: Definition,
         before: Before<'_>,
     ) -> Result<(Arc<Task>, TaskStart), TaskError> {
-        let built = self.build_placed(&mut definition, &before).await?;
+        let built = self.compile(|| self.build_placed(&mut definition, &before)).await?;
         self.check_handlers(&built)?;
         self.check_functions(&built).await?;
         // Each shard's leader reads its own copy; this only checks that the sources are readable.

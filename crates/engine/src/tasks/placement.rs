@@ -13,7 +13,8 @@ const PLACEMENT_VERSION: u32 = 4;
 
 impl Engine {
     /// Sets the locality and the placement of a definition, and builds it. State that the run takes over stays in its shards.
-    pub(super) async fn build_placed(
+    /// Call it within one [`Self::compile`], so that no request holds a built task while it waits for a slot.
+    pub(super) fn build_placed(
         &self,
         definition: &mut Definition,
         before: &Before<'_>,
@@ -26,9 +27,9 @@ impl Engine {
         };
         definition.locality = before.map_or_else(|| self.locality(), |before| before.locality().cloned());
         definition.placement = None;
-        let built = self.build_run(definition).await?;
+        let built = self.build_run(definition)?;
 
-        let ordered = self.compile(|| built.ordered_placement()).await;
+        let ordered = built.ordered_placement();
         let placement = match before.and_then(|before| kept_placement(before, &built)) {
             Some(kept) => kept,
             None if self.catalog().version() >= PLACEMENT_VERSION => ordered.clone(),
@@ -40,21 +41,21 @@ impl Engine {
             definition.placement = Some(placement);
             // One shard may get the groups that would have been spread over all.
             definition.memory_max = self.host.options.task_memory_in(1).map(|limit| limit.bytes);
-            self.build_run(definition).await?
+            self.build_run(definition)?
         };
         // A kept placement may also be narrower than the IDs need.
-        if built.placement != ordered && built.placement != self.compile(|| built.ordered_placement()).await {
+        if built.placement != ordered && built.placement != built.ordered_placement() {
             tracing::warn!(
                 task = &*built.id,
-                advice = "disable and enable the task once all members are upgraded",
+                advice = "disable and enable the task once all members are upgraded and its alerts are OK",
                 "groups that share an alert ID can be in different shards, so their events can arrive out of order"
             );
         }
         Ok(built)
     }
 
-    async fn build_run(&self, definition: &Definition) -> Result<Arc<Task>, TaskError> {
-        self.compile(|| self.host.recovery.tasks.prepare(definition)).await.map_err(not_started)
+    fn build_run(&self, definition: &Definition) -> Result<Arc<Task>, TaskError> {
+        self.host.recovery.tasks.prepare(definition).map_err(not_started)
     }
 
     /// The tag that the placement of a new run prefers.
