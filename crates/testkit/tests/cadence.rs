@@ -64,3 +64,16 @@ fn a_silent_source_is_filled_after_the_timeout_and_the_delay_of_its_branch() {
         assert_eq!((joined(due - 10), joined(due)), (0, 1), "{chain}");
     }
 }
+
+#[test]
+fn a_union_orders_the_write_with_which_an_idle_parent_resumes() {
+    let script = "stream|from().measurement('a')|union(stream|from().measurement('b'))|log()";
+    let mut server = Server::start(script, 1).expect("a valid script");
+    server.write(b"a v=1 1000000000").expect("a valid line");
+    server.tick(30 * SECOND).expect("it ticks");
+    server.write(b"a v=3 3000000000\nb v=2 2000000000").expect("valid lines");
+    server.stop().expect("it stops");
+    let log = server.observe().logs;
+    assert_eq!(log.len(), 3, "{log:#?}");
+    assert!(log.iter().map(|line| line.rsplit(' ').next()).is_sorted(), "{log:#?}");
+}

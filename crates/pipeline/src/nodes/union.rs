@@ -186,6 +186,7 @@ impl<E: Edge> Node for Operator<E> {
         let state = self.state(states);
         let mut lets = Vec::new();
         self.shed(cx, state, &mut lets);
+        self.update_idle(cx, state, |source| inputs[source].count() > 0, &mut lets);
         let mut ordinals = vec![0; lets.len()];
         {
             let arrived: Vec<Arrived<'_>> = inputs.iter().map(E::arrived).collect();
@@ -193,20 +194,11 @@ impl<E: Edge> Node for Operator<E> {
             cx.expect_bytes(count * BYTES_A_POINT);
             lets.reserve(count);
             ordinals.reserve(count);
-            let (mut next, mut line) = (vec![0; arrived.len()], None);
             for (source, at) in InOrder::new(arrived.iter().map(|arrived| &*arrived.ordinals)) {
-                let ordinal = arrived[source].ordinals[at];
-                // A parent stays idle until its own line, so that the size of a write does not matter.
-                if line.replace(ordinal) != Some(ordinal) {
-                    let has_line =
-                        |parent: usize| arrived[parent].ordinals.get(next[parent]) == Some(&ordinal);
-                    self.update_idle(cx, state, has_line, &mut lets);
-                }
-                next[source] = at + 1;
                 if state.queues.push(source, arrived[source].times[at], What::New(at as u32)) {
                     state.queues.release(false, &mut lets);
+                    ordinals.resize(lets.len(), arrived[source].ordinals[at]);
                 }
-                ordinals.resize(lets.len(), ordinal);
             }
         }
         let message = self.send_points(cx, state, inputs, lets, ordinals);

@@ -51,7 +51,8 @@ const TRANSFORMS: &[&str] = &[
     "|window().period(thePeriod).every(thePeriod).align()|mean('v').as('v')",
     "|window().period(thePeriod).every(2s)",
     "|barrier().idle(thePeriod).delete(TRUE)|window().period(4s).every(4s)|max('v').as('v')",
-    "|union(stream|from().measurement('n').groupBy('host'))",
+    // An idle parent resumes with a whole write, which is merged in time order. Row by row, that order is lost.
+    "|union(stream|from().measurement('n').groupBy('host')).idleTimeout(0s)",
     r#"|join(stream|from().measurement('n').groupBy('host')).as('a', 'b').on('host').tolerance(thePeriod).fill(theFloor)
         |eval(lambda: "a.v" + "b.v").as('v')"#,
 ];
