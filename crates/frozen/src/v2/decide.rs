@@ -74,7 +74,8 @@ impl Machine<'_> {
             match &handler.role {
                 // An escalated alert recovers whatever the match expression says.
                 Role::Escalate(escalate) if level == Level::Ok => {
-                    if self.topics.level(&escalate.topic, &id) != Level::Ok {
+                    let is_escalated = self.topics.level(&escalate.topic, &id) != Level::Ok;
+                    if is_escalated {
                         add_new(reached, handler.role.topics());
                     }
                 }
