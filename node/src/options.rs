@@ -39,6 +39,7 @@ pub fn engine(
     options.write_timeout = farad.write_timeout;
     options.commit_window = farad.commit_window;
     options.future_limit = farad.future_limit;
+    options.orphan_grace = farad.orphan_grace;
     options.group_ttl = farad.group_ttl;
     options.group_memory_max = farad.group_memory_max.0;
     options.task_memory_max = farad.task_memory_max.0;

@@ -1,13 +1,11 @@
 //! The events that an `aggregate` handler makes of those that came in an interval.
 
-use crate::decide::refusal;
 use crate::role::Aggregate;
 use crate::summary::Summary;
-use crate::{Delivery, Matching, Topics};
+use crate::{Delivery, Handler, Matching};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The shard in the identity of events that no shard made.
 pub const NO_SHARD: u32 = u32::MAX;
@@ -20,37 +18,50 @@ pub fn via(topic: &str, handler: &str) -> Name {
     format!("{topic}/{handler}").into()
 }
 
+/// The topic of an `aggregate` handler.
+pub trait Aggregated {
+    /// `None` if it was deleted.
+    fn handler(&self) -> Option<&Handler>;
+
+    fn state(&self, id: &str) -> Option<&EventState>;
+
+    /// The level that the handler has of an alert whose current level is withheld. A group counts that one, because the
+    /// handler gets no event if the level changes back.
+    fn known_level(&self, id: &str) -> Option<Level>;
+}
+
 /// Makes events of the deliveries to an `aggregate` handler of a topic: one, or one for each group of tags. `index` must
 /// be different for each call. `firing` are the topic's alerts that may belong to the groups, with their tags.
 pub fn aggregate<'a>(
     handler: &Aggregate,
     index: u64,
     waiting: &'a [Delivery],
-    firing: impl Iterator<Item = (&'a Arc<EventState>, Option<&'a TagSet>)>,
-    topics: &'a Topics,
+    firing: impl Iterator<Item = (&'a EventState, Option<&'a TagSet>)>,
+    topic: &'a impl Aggregated,
     now: Time,
 ) -> Vec<Event> {
-    let Some(first) = waiting.first() else { return Vec::new() };
+    if waiting.is_empty() {
+        return Vec::new();
+    }
     if !handler.follows_alerts() {
         let states = waiting.iter().map(|delivery| delivery.event.state.clone()).collect();
         return vec![one(handler, (index, 0), TagSet::empty(), states, &waiting.iter().collect::<Vec<_>>())];
     }
-    let topic = topics.get(&first.topic);
     let mut groups: BTreeMap<TagSet, Group<'_>> = BTreeMap::new();
     for delivery in waiting {
         let group = groups.entry(delivery.event.tags.project(&handler.by)).or_default();
         let state = &delivery.event.state;
-        let latest = topic.and_then(|topic| topic.event(&state.id)).unwrap_or(state);
+        let latest = topic.state(&state.id).unwrap_or(state);
         group.alerts.insert(&state.id, latest);
         group.deliveries.push(delivery);
     }
-    add_lasting(topics, handler, first, firing, &mut groups, now);
+    add_lasting(topic, handler, firing, &mut groups, now);
     let groups = groups.into_iter().zip(0..).map(|((tags, group), sequence)| {
         let mut states: Vec<EventState> = group
             .alerts
             .into_values()
             .map(|state| {
-                let level = known_level(topics, first, &state.id).unwrap_or(state.level);
+                let level = topic.known_level(&state.id).unwrap_or(state.level);
                 EventState { level, ..state.clone() }
             })
             .collect();
@@ -58,14 +69,6 @@ pub fn aggregate<'a>(
         one(handler, (index, sequence), tags, states, &group.deliveries)
     });
     groups.collect()
-}
-
-/// The level that the handler of a delivery has for an unsettled alert. A group counts that one: it would not hear if a
-/// withheld level changed back.
-fn known_level(topics: &Topics, delivery: &Delivery, id: &str) -> Option<Level> {
-    let unsettled = topics.unsettled.get(&delivery.topic, &id.into()).filter(|one| one.event.is_some())?;
-    let [one, other] = unsettled.known.candidates(&delivery.handler.id);
-    (one == other).then_some(one)
 }
 
 /// Alerts with equal values of some tags.
@@ -79,16 +82,14 @@ struct Group<'a> {
 /// Adds the alerts that last, and that the handler was told of before. Without them a group would be OK as soon as one of
 /// its alerts is. Those that are held back since they began are left out.
 fn add_lasting<'a>(
-    topics: &'a Topics,
+    topic: &'a impl Aggregated,
     role: &Aggregate,
-    first: &Delivery,
-    firing: impl Iterator<Item = (&'a Arc<EventState>, Option<&'a TagSet>)>,
+    firing: impl Iterator<Item = (&'a EventState, Option<&'a TagSet>)>,
     groups: &mut BTreeMap<TagSet, Group<'a>>,
     now: Time,
 ) {
-    let Some(topic) = topics.get(&first.topic) else { return };
-    let Some(handler) = topic.handler(&first.handler.id) else { return };
-    let is_unknown = |id: &str| known_level(topics, first, id) == Some(Level::Ok);
+    let Some(handler) = topic.handler() else { return };
+    let is_unknown = |id: &str| topic.known_level(id) == Some(Level::Ok);
     let none = TagSet::empty();
     for (state, tags) in firing {
         let tags = tags.unwrap_or(&none);
@@ -97,7 +98,7 @@ fn add_lasting<'a>(
         let matches = |other: &&Delivery| {
             let state = EventState::clone(state);
             let event = Event { state, tags: tags.clone(), ..Event::clone(&other.event) };
-            refusal(handler, &event, Level::Ok, now).is_none()
+            handler.matches(&event, Level::Ok, now) == Ok(true)
         };
         let matches =
             matches!(handler.matching, Matching::All) || group.deliveries.first().is_some_and(matches);

@@ -1,7 +1,8 @@
 //! A delivery: one event on its way to one handler.
 
 use crate::HandlerSpec;
-use model::{Event, EventState, Level, Name, Time, Value};
+use crate::notification::Notification;
+use model::{Event, EventState, Level, Name, Purpose, Time, Value};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -9,6 +10,16 @@ use std::sync::Arc;
 /// Deliveries in the order of their numbers are in the order in which their events were taken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeliveryId(pub u64);
+
+impl DeliveryId {
+    /// Planned deliveries are in no outbox. Each member numbers its own from here.
+    pub const FIRST_PLANNED: DeliveryId = DeliveryId(1 << 63);
+
+    /// Whether it carries the current state of an alert or a group, rather than a queued event.
+    pub fn is_planned(self) -> bool {
+        self >= DeliveryId::FIRST_PLANNED
+    }
+}
 
 impl fmt::Display for DeliveryId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -19,7 +30,7 @@ impl fmt::Display for DeliveryId {
 /// Stored by number: new reasons go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DropReason {
-    /// The receiver refused it for good, or the handler cannot work as it is defined.
+    /// The receiver refused it, or the handler cannot work as it is defined.
     Refused,
     /// It failed as often as its kind of handler allows.
     Attempts,
@@ -30,13 +41,15 @@ pub enum DropReason {
     /// Its kind of handler is switched off (`-disable-handlers`).
     Disabled,
     Removed,
+    /// Refused, and the current state is not retried: its service is disabled, or its kind has a limit of attempts.
+    RefusedFinally,
 }
 
 impl DropReason {
     /// One word for logs and statistics.
     pub fn name(self) -> &'static str {
         match self {
-            DropReason::Refused => "refused",
+            DropReason::Refused | DropReason::RefusedFinally => "refused",
             DropReason::Attempts => "attempts",
             DropReason::Age => "age",
             DropReason::Overflow => "overflow",
@@ -69,6 +82,10 @@ pub struct Delivery {
     pub next_at: Time,
     /// A member makes it that is alone, and cannot agree with the others.
     pub provisional: bool,
+    /// Unless 0, it extends the idempotency key: of a reminder, a correction, a new occurrence or a group.
+    pub variant: u64,
+    /// The alerts of a routed group. The event then only summarizes them.
+    pub group: Option<Arc<Notification>>,
 }
 
 impl Delivery {
@@ -96,9 +113,13 @@ impl Delivery {
         let text = if event.via.is_empty() { "" } else { &*state.details };
         let who = [&*event.task, &*event.node, &*state.id].join("\0") + text;
         let hash = xxhash_rust::xxh3::xxh3_64(who.as_bytes());
-        let _ = write!(key, "/{hash:016x}-{}-{}", state.level.name(), state.time);
-        // A reminder repeats an event, and must not be taken for a duplicate.
-        if self.previous_level == state.level
+        // The time of a planned group is that of its owner's clock, which another member would not reproduce.
+        let starts = self.group.iter().filter(|_| self.variant != 0).flat_map(|group| &group.alerts);
+        let time = starts.map(|(_, alert)| alert.starts).max().unwrap_or(state.time);
+        let _ = write!(key, "/{hash:016x}-{}-{time}", state.level.name());
+        if self.variant != 0 {
+            let _ = write!(key, "-{}", self.variant);
+        } else if self.previous_level == state.level
             && matches!(crate::role::repeat_interval(&self.handler), Ok(Some(_)))
         {
             let _ = write!(key, "-{}", self.created);
@@ -106,8 +127,9 @@ impl Delivery {
         key
     }
 
+    /// What it counts in a queue. Planned deliveries are bounded by the number of alerts instead.
     pub fn bytes(&self) -> u64 {
-        event_bytes(&self.event)
+        if self.id.is_planned() { 0 } else { event_bytes(&self.event) }
     }
 }
 
@@ -135,6 +157,13 @@ pub fn event_bytes(event: &Event) -> u64 {
     let data: usize = event.data.iter().map(row_bytes).sum();
     let via: usize = event.via.iter().map(|name| name.len() + 16).sum();
     (FIXED + via + texts + names + topics + event.tags.as_bytes().len() + fields + data) as u64
+}
+
+/// True for a recovery of which receivers are not notified.
+pub fn is_silent(event: &Event) -> bool {
+    // Aggregates are not recoverable either, but their recoveries are sent.
+    event.purpose == Purpose::Recover
+        || event.state.level == Level::Ok && !event.recoverable && event.via.is_empty()
 }
 
 /// An event that fits into a command. A routed group of many alerts may not.

@@ -1,6 +1,6 @@
 //! The latest changes of alert levels, for people who look for what happened.
 
-use crate::{DropReason, clip, json};
+use crate::{DropReason, Table, clip, json};
 use model::{Event, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -111,11 +111,11 @@ impl Cause {
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// Shared with answers that are being sent.
-    changes: BTreeMap<u64, Arc<Change>>,
+    changes: Table<u64, Arc<Change>>,
     /// By the number of the change whose event did not arrive.
-    lost: BTreeMap<u64, Vec<Lost>>,
+    lost: Table<u64, Vec<Lost>>,
     /// By the number of the change.
-    causes: BTreeMap<u64, Cause>,
+    causes: Table<u64, Cause>,
     of_alert: BTreeMap<Name, BTreeSet<u64>>,
     bytes: usize,
 }
@@ -158,7 +158,7 @@ impl History {
     /// of the change.
     pub fn lose(&mut self, id: &str, topic: &str, time: Time, lost: Lost) -> Option<u64> {
         let number = self.last(id, topic, time)?;
-        let all = self.lost.entry(number).or_default();
+        let all = self.lost.get_or_default(number);
         let error = clip(&lost.error, ERROR_BYTES_MAX).to_owned();
         match all.iter().position(|one| (&one.topic, &one.handler) == (&lost.topic, &lost.handler)) {
             Some(at) => all[at] = Lost { count: all[at].count + lost.count, error, ..lost },
@@ -186,6 +186,10 @@ impl History {
     /// if they are new.
     pub fn add_notified(&mut self, id: &str, topic: &Name, handlers: &[Name]) -> Option<u64> {
         let number = self.last(id, topic, Time::MAX)?;
+        let known = &self.causes.get(&number)?.notified;
+        if handlers.iter().all(|handler| known.contains(&(topic.clone(), handler.clone()))) {
+            return None;
+        }
         let notified = &mut self.causes.get_mut(&number)?.notified;
         let before = notified.len();
         for handler in handlers {
@@ -196,21 +200,29 @@ impl History {
         }
         let added = &notified[before..];
         self.bytes += size_of_val(added);
-        (!added.is_empty()).then_some(number)
+        Some(number)
     }
 
-    /// Replaces the name of a topic in all changes. Returns the numbers of those that had it.
-    pub fn rename_topic(&mut self, name: &Name, new: &Name) -> Vec<u64> {
-        let mut renamed = Vec::new();
-        for (number, change) in self.changes.iter_mut().filter(|(_, change)| change.topics.contains(name)) {
+    /// Replaces the name of a topic in all changes.
+    pub fn rename_topic(&mut self, name: &Name, new: &Name) {
+        let affected = self.iter().filter(|(_, change)| change.topics.contains(name));
+        for number in &affected.map(|(number, _)| number).collect::<Vec<_>>() {
+            let Some(change) = self.changes.get_mut(number) else { continue };
             let lost = self.lost.get_mut(number).into_iter().flatten().map(|lost| &mut lost.topic);
             let notified = self.causes.get_mut(number).into_iter().flat_map(|cause| &mut cause.notified);
             let names = Arc::make_mut(change).topics.iter_mut().chain(lost);
             let names = names.chain(notified.map(|(topic, _)| topic));
             names.filter(|topic| *topic == name).for_each(|topic| *topic = new.clone());
-            renamed.push(*number);
         }
-        renamed
+    }
+
+    /// The numbers of the changes, losses and causes that must be stored again.
+    pub fn take_changed(&mut self) -> [Vec<u64>; 3] {
+        [
+            self.changes.take_changed().collect(),
+            self.lost.take_changed().collect(),
+            self.causes.take_changed().collect(),
+        ]
     }
 
     /// Adds a change. Returns its number, and those of the changes that had to make room.

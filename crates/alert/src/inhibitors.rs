@@ -1,6 +1,7 @@
 //! Inhibition of alerts by other alerts: `.inhibit('category', 'tag', ...)`. While a group of an alert is not
 //! OK, alerts of that category with equal values of the tags are not handled.
 
+use crate::Table;
 use model::{Event, Inhibitor, Name, TagSet};
 use std::collections::BTreeMap;
 
@@ -34,7 +35,7 @@ type ByTags = BTreeMap<Vec<Name>, BTreeMap<Vec<Name>, u32>>;
 
 #[derive(Clone, Debug, Default)]
 pub struct Inhibitors {
-    by_source: BTreeMap<Source, Vec<Inhibitor>>,
+    by_source: Table<Source, Vec<Inhibitor>>,
     by_category: BTreeMap<Name, ByTags>,
 }
 
@@ -50,6 +51,10 @@ impl Inhibitors {
             self.by_source.insert(source, holds);
         }
         released
+    }
+
+    pub fn take_changed(&mut self) -> impl Iterator<Item = Source> + use<> {
+        self.by_source.take_changed()
     }
 
     /// The groups of a task that have inhibitors.

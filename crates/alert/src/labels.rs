@@ -21,11 +21,20 @@ pub struct Labels<'a> {
     pub id: &'a str,
     pub level: Level,
     pub tags: &'a TagSet,
+    /// The labels `task` and `alertname`, unless tags have these names. Empty if no task raised the alert.
+    pub task: &'a str,
+    /// The label `severity` of routed notifications, unless a tag has that name.
+    pub severity: &'a str,
 }
 
 impl<'a> Labels<'a> {
+    /// Without the derived labels.
+    pub fn new(topic: &'a str, id: &'a str, level: Level, tags: &'a TagSet) -> Labels<'a> {
+        Labels { topic, id, level, tags, task: "", severity: "" }
+    }
+
     pub fn of(topic: &'a str, event: &'a Event) -> Labels<'a> {
-        Labels { topic, id: &event.state.id, level: event.state.level, tags: &event.tags }
+        Labels::new(topic, &event.state.id, event.state.level, &event.tags)
     }
 }
 
@@ -140,8 +149,8 @@ impl Matcher {
         own + self.fallback.as_ref().map_or(0, |fallback| fallback.pattern_bytes())
     }
 
-    /// A tag that the alert does not have counts as empty. Without a tag `alertname`, which Alertmanager demands of every
-    /// alert, the id of the event takes its place.
+    /// A tag that the alert does not have counts as empty. Without a tag `alertname`, that name stands for both the ID
+    /// and the task: either may match, and a negated matcher excludes both.
     pub fn matches(&self, labels: &Labels<'_>) -> bool {
         if let (Label::Tag(name), Some(fallback)) = (&self.label, &self.fallback)
             && labels.tags.get(name).is_none()
@@ -152,10 +161,14 @@ impl Matcher {
             Label::Topic => labels.topic,
             Label::Id => labels.id,
             Label::Level => labels.level.name(),
-            Label::Tag(name) => {
-                let other = if name == "alertname" { labels.id } else { "" };
-                labels.tags.get(name).unwrap_or(other)
-            }
+            Label::Tag(name) => match (labels.tags.get(name), name.as_str()) {
+                (Some(value), _) => value,
+                (None, "alertname") if !labels.task.is_empty() && self.accepts(labels.task) => labels.task,
+                (None, "alertname") => labels.id,
+                (None, "task") => labels.task,
+                (None, "severity") => labels.severity,
+                (None, _) => "",
+            },
         })
     }
 
@@ -165,11 +178,14 @@ impl Matcher {
     }
 
     pub fn matches_value(&self, value: &str) -> bool {
-        let equal = match &self.test {
+        self.accepts(value) != self.negated
+    }
+
+    fn accepts(&self, value: &str) -> bool {
+        match &self.test {
             Test::Equal(expected) => expected == value,
             Test::Pattern(pattern) => pattern.matches(value),
-        };
-        equal != self.negated
+        }
     }
 }
 
@@ -228,7 +244,7 @@ mod tests {
     #[test]
     fn matchers() {
         let tags = TagSet::new([("host", "db1"), ("level", "3"), ("path", "a=b")]);
-        let labels = Labels { topic: "main:cpu:alert2", id: "cpu db1", level: Level::Warning, tags: &tags };
+        let labels = Labels::new("main:cpu:alert2", "cpu db1", Level::Warning, &tags);
         for (text, expected) in [
             ("host=db1", true),
             ("host==db1", true),
@@ -269,7 +285,7 @@ mod tests {
     #[test]
     fn names_from_alertmanager_prefer_tags() {
         let (tags, none) = (TagSet::new([("topic", "orders"), ("level", "error")]), TagSet::empty());
-        let labels = |tags| Labels { topic: "alertmanager", id: "a", level: Level::Critical, tags };
+        let labels = |tags| Labels::new("alertmanager", "a", Level::Critical, tags);
         for (text, with_tags, without) in [
             ("topic=orders", true, false),
             (" topic = alertmanager", false, true),

@@ -96,12 +96,40 @@ impl Scope for EventScope<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::decide::tests::event;
+    use model::{EventState, Identity, Purpose, TagSet};
+
+    fn event(shard: u32, index: u64, id: &str, level: Level) -> Event {
+        Event {
+            identity: Identity { shard, index, sequence: 0 },
+            topics: vec!["main:task:alert2".into(), "named".into()],
+            state: EventState {
+                id: id.into(),
+                message: "m".into(),
+                details: "d".into(),
+                time: index as i64,
+                duration: 0,
+                level,
+            },
+            previous_level: Level::Ok,
+            recoverable: true,
+            name: "cpu".into(),
+            task: "task".into(),
+            group: "".into(),
+            category: "".into(),
+            tags: TagSet::empty(),
+            fields: vec![],
+            data: vec![],
+            node: "alert2".into(),
+            purpose: Purpose::Alert,
+            inhibits: None,
+            via: vec![],
+        }
+    }
 
     #[test]
     fn expressions() {
         let mut event = event(0, 1, "e", Level::Warning);
-        event.tags = model::TagSet::new([("host", "db1")]);
+        event.tags = TagSet::new([("host", "db1")]);
         event.state.duration = 90_000_000_000;
         for (text, expected) in [
             ("TRUE", Ok(true)),
@@ -148,7 +176,7 @@ mod tests {
     #[test]
     fn comparisons_that_always_fail_are_reported() {
         let mut event = event(0, 1, "e", Level::Critical);
-        event.tags = model::TagSet::new([("cpu", "1")]);
+        event.tags = TagSet::new([("cpu", "1")]);
         for (text, advice) in [
             ("level() == 'CRITICAL'", "write CRITICAL without quotes"),
             (r#"TRUE AND "warning" <= level()"#, "write WARNING without quotes"),

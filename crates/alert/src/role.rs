@@ -31,6 +31,14 @@ pub const RECEIVER_PREFIX: &str = "receiver ";
 /// The option of any delivering handler that sets the time between reminders.
 pub const REPEAT_INTERVAL: &str = "repeat-interval";
 
+/// The option of a delivering handler that has it notified of the alerts that are firing when it is defined.
+pub const CATCH_UP: &str = "catch-up";
+
+pub fn catches_up(spec: &HandlerSpec) -> Result<bool, Error> {
+    let given = option(&spec.options, CATCH_UP).map_or(Some(false), Value::as_bool);
+    given.ok_or_else(|| Error::Options(format!("option {CATCH_UP:?} must be true or false")))
+}
+
 /// The time between a handler's reminders, in nanoseconds.
 pub fn repeat_interval(spec: &HandlerSpec) -> Result<Option<i64>, Error> {
     const MIN: i64 = 1_000_000_000;

@@ -4,8 +4,8 @@ mod zone;
 
 pub use zone::Zone;
 
-use crate::Error;
 use crate::labels::{Labels, Matcher};
+use crate::{Error, Table};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -147,6 +147,8 @@ impl SilenceSpec {
 pub struct Silence {
     pub spec: SilenceSpec,
     matchers: Vec<Matcher>,
+    /// False for a silence from before cluster version 4, which must match what it matched then.
+    pub sees_derived_labels: bool,
 }
 
 impl Silence {
@@ -181,7 +183,7 @@ impl Silence {
                 "the silence would match every alert: specify a topic, id, level or tag; id=~.+ if you mean all",
             );
         }
-        Ok(Silence { spec, matchers })
+        Ok(Silence { spec, matchers, sees_derived_labels: true })
     }
 
     pub fn matchers(&self) -> &[Matcher] {
@@ -194,13 +196,15 @@ impl Silence {
     }
 
     pub fn matches(&self, labels: &Labels<'_>) -> bool {
+        let labels =
+            if self.sees_derived_labels { labels } else { &Labels { task: "", severity: "", ..*labels } };
         !self.matchers.is_empty() && self.matchers.iter().all(|matcher| matcher.matches(labels))
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Silences {
-    by_id: BTreeMap<Name, Arc<Silence>>,
+    by_id: Table<Name, Arc<Silence>>,
     matcher_bytes: usize,
     /// Silences that were loaded and could not be compiled.
     unreadable: usize,
@@ -222,7 +226,16 @@ impl Matched {
     fn get_or(&self, labels: &Labels<'_>, find: impl FnOnce() -> Arc<[Name]>) -> Arc<[Name]> {
         let key = [0, 1].map(|half: u8| {
             let mut hasher = DefaultHasher::new();
-            (half, labels.topic, labels.id, labels.level as u8, labels.tags.as_bytes()).hash(&mut hasher);
+            (
+                half,
+                labels.topic,
+                labels.id,
+                labels.level as u8,
+                labels.tags.as_bytes(),
+                labels.task,
+                labels.severity,
+            )
+                .hash(&mut hasher);
             hasher.finish()
         });
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -244,6 +257,10 @@ impl Silences {
         self.by_id.is_empty()
     }
 
+    pub fn take_changed(&mut self) -> impl Iterator<Item = Name> + use<> {
+        self.by_id.take_changed()
+    }
+
     /// Sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Silence>> {
         self.by_id.values()
@@ -261,13 +278,15 @@ impl Silences {
 
     /// Puts a silence that was accepted before, perhaps by another version. One that is refused now matches nothing, and so
     /// does one without room for its patterns.
-    pub fn load(&mut self, spec: SilenceSpec) {
-        let inert = Silence { spec, matchers: Vec::new() };
+    pub fn load(&mut self, spec: SilenceSpec, sees_derived_labels: bool) {
+        let inert = Silence { spec, matchers: Vec::new(), sees_derived_labels };
         if self.unreadable >= UNREADABLE_MAX {
             return self.put(inert);
         }
         match Silence::new(inert.spec.clone()) {
-            Ok(silence) if self.has_room(&silence).is_ok() => self.put(silence),
+            Ok(silence) if self.has_room(&silence).is_ok() => {
+                self.put(Silence { sees_derived_labels, ..silence })
+            }
             _ => {
                 self.unreadable += 1;
                 self.put(inert);
@@ -279,7 +298,7 @@ impl Silences {
     pub fn end(&mut self, id: &str, now: Time) {
         if let Some(silence) = self.by_id.get(id).cloned() {
             let spec = SilenceSpec { until: now, ..silence.spec.clone() };
-            self.put(Silence { spec, matchers: silence.matchers.clone() });
+            self.put(Silence { spec, ..Silence::clone(&silence) });
         }
     }
 
@@ -404,7 +423,7 @@ pub(crate) mod tests {
             silences.put(Silence::new(spec(id, &[host], 10, end)).expect("valid"));
         }
         let tags = TagSet::new([("host", "x")]);
-        let labels = Labels { topic: "t", id: "e", level: Level::Critical, tags: &tags };
+        let labels = Labels::new("t", "e", Level::Critical, &tags);
         assert_eq!(silences.covering(&labels, 10), Some((&"b".into(), 30)));
         assert_eq!(silences.covering(&labels, 30), None);
     }
@@ -428,8 +447,9 @@ pub(crate) mod tests {
             assert!(error.contains(part), "{error}");
         }
         let mut silences = Silences::default();
-        silences.load(spec("s", &["a"], 1, 3));
-        let labels = Labels { topic: "t", id: "e", level: Level::Ok, tags: &TagSet::empty() };
+        silences.load(spec("s", &["a"], 1, 3), true);
+        let no_tags = TagSet::empty();
+        let labels = Labels::new("t", "e", Level::Ok, &no_tags);
         assert_eq!(silences.covering(&labels, 2), None, "one that cannot be read silences nothing");
         assert!(silences.get("s").is_some(), "it stays visible");
     }
@@ -467,7 +487,7 @@ pub(crate) mod tests {
         assert!((10..SILENCES_MAX).contains(&number), "{number}");
         assert!(silences.matcher_bytes <= MATCHER_BYTES_MAX);
         assert!(silences.has_room(&large(0)).is_ok(), "it is replaced");
-        silences.load(next.spec.clone());
+        silences.load(next.spec.clone(), true);
         assert_eq!(silences.get(&format!("s{number:04}")).map(|one| one.matchers.len()), Some(0));
         silences.remove(&format!("s{number:04}"));
         assert_eq!(silences.prune(10, &next), ["s0000".into()], "expired ones make room");
@@ -481,7 +501,7 @@ pub(crate) mod tests {
     fn changes_of_silences_count_for_known_alerts() {
         let mut silences = Silences::default();
         let tags = TagSet::new([("host", "x")]);
-        let labels = Labels { topic: "t", id: "e", level: Level::Critical, tags: &tags };
+        let labels = Labels::new("t", "e", Level::Critical, &tags);
         for (matcher, expected) in [("host=y", None), ("host=x", Some(20)), ("host=z", None)] {
             silences.put(Silence::new(spec("s", &[matcher], 10, 20)).expect("valid"));
             for _ in 0..2 {

@@ -149,6 +149,8 @@ objects! {
         inhibited: bool,
         /// Deliveries that were not made, with the reasons.
         suppressed: Vec<Suppressed>,
+        /// Empty if no task raised the alert, or if the task is unknown.
+        task: String,
     }
     Alerts { total: usize as "u64", alerts: Vec<Alert>, }
     /// Deliveries that the handlers of a topic did not make.
@@ -165,7 +167,7 @@ objects! {
         /// The number of deliveries, by handler.
         handlers: BTreeMap<String, u64>,
     }
-    /// An alert in every topic that has it.
+    /// An alert in every topic that has it. A topic is listed once for each task that uses the ID.
     Explanation { id: String, topics: Vec<ExplainedTopic>, }
     ExplainedTopic {
         topic: String,
@@ -174,6 +176,10 @@ objects! {
         handlers: Vec<ExplainedHandler>,
         /// Notifications that were dropped since the level changed.
         dropped: Vec<Suppressed>,
+        /// Empty if no task raised the alert, or if the task is unknown.
+        task: String,
+        /// The integrations of the routing tree, once for each group of the alert.
+        receivers: Vec<ExplainedHandler>,
     }
     /// What holds back an alert's notifications. The other fields depend on the reason.
     Hold {
@@ -184,6 +190,12 @@ objects! {
         comment: Option<Option<String>> as "Option<String>" omit "Option::is_none",
         category: Option<String> as "Option<String>" omit "Option::is_none",
         tags: Option<Entries<String>> as "Option<BTreeMap<String, String>>" omit "Option::is_none",
+        /// The position in `inhibit_rules`, from 0.
+        rule: Option<u64> as "Option<u64>" omit "Option::is_none",
+        /// The ID of an alert that matches the rule's sources.
+        source: String as "Option<String>" omit "String::is_empty",
+        /// The time intervals that mute the route.
+        intervals: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }
     ExplainedHandler {
         id: String,
@@ -196,6 +208,15 @@ objects! {
         pending: Option<PendingNotifications>,
         /// Why the alert's level is neither delivered nor pending.
         withheld: Option<String> as "Option<Withheld>",
+        /// Why it gets its next notification, or why it gets none.
+        reason: String as "PlanReason",
+        hold: Option<Hold>,
+        /// When the next notification is due.
+        due: Option<String> as "Option<Time>",
+        /// The receiver in the routing tree.
+        receiver: String as "Option<String>" omit "String::is_empty",
+        /// Alertmanager's `groupKey`.
+        group: String as "Option<String>" omit "String::is_empty",
     }
     /// The last notification that a handler delivered.
     SentNotification {

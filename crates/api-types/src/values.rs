@@ -83,7 +83,8 @@ words! {
     JobStatus "lowercase" { Running Finished Failed }
     Clock "lowercase" { Fast Real }
     SilenceState "lowercase" { Active Pending Expired }
-    HoldReason "lowercase" { Acknowledged Inhibited Silenced Stopped }
+    HoldReason "lowercase" { Acknowledged Inhibited Silenced Stopped Muted Rejoining }
+    PlanReason "kebab-case" { UpToDate Queued Held Unwanted Firing Resolved Reminder Escalation }
     Withheld "kebab-case" { Held Rejoining QueueFull Due }
     UserKind "lowercase" { Normal Admin }
     Permission "snake_case" { None Api ConfigApi WritePoints ReadApi OnCall WriteAlerts All }

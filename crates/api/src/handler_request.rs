@@ -2,7 +2,8 @@
 
 use crate::go_json::member;
 use crate::json_patch::kind;
-use alert::{HandlerSpec, Topic};
+use alert::HandlerSpec;
+use alerting::Topic;
 use catalog::Catalog;
 use serde_json::{Map, Value};
 

@@ -1,297 +1,232 @@
-//! Commands about topics, events and deliveries.
+//! Passes the commands about alerts to [`Alerting`].
 
-use crate::handlers::Terms;
-use crate::key::Key;
-use crate::load::of_topic;
-use crate::outbox::{New, OutboxLimits};
-use crate::{Catalog, Outcome, Published, Rejection};
-use alert::{
-    Decision, DeliveryId, Handler, HandlerSpec, Order, Reason, Source, TopicDecision, Verdict, Wake,
-    check_topic_name, decide_in,
-};
-use model::{Event, EventState, Level, Name, Time};
-use std::collections::BTreeSet;
+use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
+use alert::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
+use alerting::record::Selected;
+use alerting::rejoin::REJOIN_MAX;
+use alerting::resets::Resets;
+use alerting::scripts::DELETED;
+use alerting::{Alerting, Changes, Order, Published, Terms, Topic};
+use model::{Event, Identity, Level, Name, Time};
+use routing::Routes;
 use std::sync::Arc;
 
-/// The deliveries that a command has added, and their topics and handlers.
-#[derive(Default)]
-struct Queued {
-    ids: Vec<DeliveryId>,
-    lanes: BTreeSet<(Name, Name)>,
+fn terms(now: &Time, limits: &OutboxLimits) -> Terms {
+    Terms { now: *now, limits: *limits }
+}
+
+fn of_all_sources(alerts: &[(Name, Name, Level)]) -> Vec<Selected> {
+    alerts.iter().cloned().map(|(topic, id, level)| Selected { topic, id, task: None, level }).collect()
 }
 
 impl Catalog {
-    pub(crate) fn publish(&mut self, events: &[Arc<Event>], now: Time, limits: &OutboxLimits) -> Outcome {
-        self.publish_in(Order::Shard, events, (now, limits))
-    }
-
-    /// Publishes the events of tasks, each with the revision of its run.
-    pub(crate) fn publish_of_runs(
-        &mut self,
-        order: Order,
-        events: &[(Arc<Event>, u64)],
-        terms: Terms<'_>,
-    ) -> Outcome {
-        let events: Vec<_> =
-            events.iter().map(|(event, revision)| self.with_present_name(event, *revision)).collect();
-        let outcome = self.publish_in(order, &events, terms);
-        for shard in events.iter().map(|event| event.identity.shard).collect::<BTreeSet<_>>() {
-            if self.topics.prune_ahead(shard) || order == Order::Task {
-                self.dirty.insert(Key::Ahead(shard));
+    /// Executes the commands that may queue events, and passes on all others.
+    pub(crate) fn publish(&mut self, command: &Command) -> Result<Outcome, Rejection> {
+        let state = &mut self.alerting;
+        Ok(Outcome::Published(match command {
+            Command::PublishEvents { events, now, limits } => {
+                state.publish(Order::Shard, events, terms(now, limits))
             }
-        }
-        outcome
-    }
-
-    fn publish_in(&mut self, order: Order, events: &[Arc<Event>], (now, limits): Terms<'_>) -> Outcome {
-        let (mut published, mut lanes) = (Published::default(), Queued::default());
-        for event in events {
-            let decision = decide_in(order, &mut self.topics, event, now);
-            if decision.reason != Reason::AlreadyTaken {
-                self.mark_decision(event, &decision);
-                self.follow_decision(event, &decision, now);
-                self.note_change(event, &decision);
-                let new = decision.topics.iter().flat_map(|one| New::of(&one.topic, &one.offer, event));
-                self.queue(event, new.collect(), now, &mut lanes);
+            Command::PublishEventsOfRuns { events, now, limits } => {
+                self.publish_of_runs(Order::Shard, events, terms(now, limits))
             }
-            published.decisions.push(decision);
-        }
-        self.enforce_limits(lanes, (now, limits), &mut published);
-        Outcome::Published(published)
-    }
-
-    /// Updates what depends on the latest event of an alert.
-    fn follow_decision(&mut self, event: &Arc<Event>, decision: &Decision, now: Time) {
-        let id: Name = event.state.id.as_str().into();
-        for TopicDecision { topic, level_before, offer, .. } in &decision.topics {
-            self.write_journal(topic, event);
-            self.take_reset(topic, &id);
-            self.route_offered(topic, event, offer, now);
-            for (handler, verdict) in offer.handlers.iter().filter(|_| *level_before != event.state.level) {
-                // An alert is escalated only if it matches for the whole time.
-                if *handler.kind == *alert::ESCALATE
-                    && matches!(verdict, Verdict::NoMatch | Verdict::MatchFailed(_))
-                {
-                    self.outbox.end_escalation(topic, &handler.id, &id, &mut self.dirty);
-                }
+            Command::PublishEventsAhead { events, now, limits } => {
+                self.publish_of_runs(Order::Task, events, terms(now, limits))
             }
-        }
-    }
-
-    /// Puts events with their deliveries into the outbox, and drops what is too much there.
-    pub(crate) fn push_deliveries(
-        &mut self,
-        made: Vec<(Arc<Event>, Vec<New>)>,
-        terms: Terms<'_>,
-        published: &mut Published,
-    ) {
-        let mut queued = Queued::default();
-        for (event, new) in made {
-            self.queue(&event, new, terms.0, &mut queued);
-        }
-        self.enforce_limits(queued, terms, published);
-    }
-
-    fn queue(&mut self, event: &Arc<Event>, mut new: Vec<New>, now: Time, queued: &mut Queued) {
-        new.retain(|new| !self.outbox.is_escalating(&new.topic, &new.handler.id, &event.state.id));
-        queued.lanes.extend(new.iter().map(|new| (new.topic.clone(), new.handler.id.clone())));
-        queued.ids.extend(self.outbox.push(event.clone(), new, now, &mut self.dirty));
-    }
-
-    fn enforce_limits(&mut self, queued: Queued, (now, limits): Terms<'_>, published: &mut Published) {
-        for lane in &queued.lanes {
-            let dropped = self.outbox.enforce(lane, limits, now, &mut self.dirty);
-            self.note_lost(&dropped);
-            published.dropped.extend(dropped);
-        }
-        // Deliveries that were dropped at once are gone from the outbox. Those that wait for an aggregate are
-        // not handed out either.
-        let deliveries = queued.ids.iter().filter_map(|id| self.outbox.delivery(id.0));
-        published.deliveries.extend(deliveries.filter(|made| !alert::waits(&made.handler.kind)));
-    }
-
-    /// Marks what an event has changed, for the store.
-    pub(crate) fn mark_decision(&mut self, event: &Event, decision: &Decision) {
-        self.dirty.insert(Key::Taken(decision.identity.shard));
-        if event.inhibits.is_some() {
-            self.dirty.insert(Key::of_source(&Source::of(event)));
-        }
-        let id: Name = event.state.id.as_str().into();
-        for topic in &decision.topics {
-            self.dirty.insert(Key::Collected(topic.topic.clone()));
-            if topic.offer.handlers.iter().any(|(_, verdict)| *verdict == Verdict::Acknowledged) {
-                self.dirty.insert(Key::Ack(topic.topic.clone(), id.clone()));
+            Command::RecordPlans { member, results, now, limits } => {
+                state.record(*member, results, terms(now, limits))
             }
-            if topic.new_tags {
-                self.dirty.insert(Key::EventTags(topic.topic.clone(), id.clone()));
+            Command::ReplaceHandler { topic, id, handler, now, limits } => {
+                state.replace_handler(topic, id, handler, terms(now, limits))?
             }
-            self.mark_state(&topic.topic, event, topic.opened, topic.forgotten.as_ref());
-        }
-        for topic in &decision.corrected {
-            self.mark_state(&topic.topic, event, topic.opened, topic.forgotten.as_ref());
-        }
+            Command::DeleteHandler { topic, id, now, limits } => {
+                state.delete_handler(topic, id, terms(now, limits))
+            }
+            Command::CloseWindow { topic, handler, now, limits } => {
+                state.close_due_window(topic, handler, terms(now, limits))
+            }
+            Command::ReceiveAlerts { alerts, now, limits } => state.receive(alerts, terms(now, limits))?,
+            Command::EndReceived { now, limits } => state.expire_received(terms(now, limits)),
+            Command::Resolve { alerts, author, comment, now, limits } => {
+                state.resolve(&of_all_sources(alerts), author, comment, terms(now, limits))?
+            }
+            Command::ResolveSelected { alerts, author, comment, now, limits } => {
+                state.resolve(alerts, author, comment, terms(now, limits))?
+            }
+            Command::EndOrphans { orphans, now, limits } => state.end_orphans(orphans, terms(now, limits)),
+            Command::Isolate { member, now, limits } => state.isolate(member, terms(now, limits)),
+            Command::EndRejoin { member, now, limits } => state.end_rejoin(*member, terms(now, limits)),
+            Command::Reconcile { now, limits } => self.time_rejoins(terms(now, limits)),
+            other => return self.change_alerts(other),
+        }))
     }
 
-    fn mark_state(&mut self, topic: &Name, event: &Event, opened: bool, forgotten: Option<&Name>) {
-        let id: Name = event.state.id.as_str().into();
-        self.end_stale_marks(topic, &id);
-        self.dirty.insert(Key::EventState(topic.clone(), id));
-        self.mark_forgotten(topic, forgotten);
-        if opened {
-            self.dirty.insert(Key::Topic(topic.clone()));
-        }
-    }
-
-    fn mark_forgotten<'a>(&mut self, topic: &Name, events: impl IntoIterator<Item = &'a Name>) {
-        for id in events {
-            // A recovery is still owed after the topic has forgotten it.
-            let event = self.unsettled().get(topic, id).and_then(|unsettled| unsettled.event.as_ref());
-            if event.is_none_or(|event| event.state.level != Level::Ok) {
-                self.topics.unsettled.remove(topic, id);
+    fn change_alerts(&mut self, command: &Command) -> Result<Outcome, Rejection> {
+        let state = &mut self.alerting;
+        let dropped = |dropped: Option<_>| Ok(Outcome::Dropped(Vec::from_iter(dropped)));
+        match command {
+            Command::SetTopicHandlers { topic, handlers } => {
+                state.open_topic(topic, state.checked_handlers(topic, handlers)?)
             }
-            if self.journal.alerts.remove(&(topic.clone(), id.clone())).is_some() {
-                self.dirty.insert(Key::Journal(topic.clone(), id.clone()));
-            }
-            self.prune_log(topic, id);
-            let (name, id) = (topic.clone(), id.clone());
-            self.dirty.extend([
-                Key::EventTags(name.clone(), id.clone()),
-                Key::Ack(name.clone(), id.clone()),
-                Key::EventState(name, id),
-            ]);
-        }
-    }
+            Command::CloseTopic { topic } => state.close_topic(topic),
+            Command::MoveTopic { topic, to } => state.move_topic(topic, to),
+            Command::DeleteTopic { topic } => state.delete_topic(topic),
+            Command::SetEventState { topic, state: event } => state.import(topic, event, None),
+            Command::RestoreEvent { topic, state: event, now } => state.import(topic, event, Some(*now)),
+            Command::ForgetAlerts { bytes_max } => state.forget_alerts(*bytes_max),
+            Command::DefineHandler { topic, handler } => state.define_handler(topic, handler)?,
+            Command::SetRoutes { json, .. } => state.set_routes(json.as_deref()),
 
-    /// Tasks still know the levels of their alerts, and tell of the end. Only the topic knew those that other programs sent:
-    /// nobody hears of their end.
-    pub(crate) fn forget_alerts(&mut self, bytes_max: u64) -> Outcome {
-        while self.alert_bytes() > bytes_max {
-            let Some((topic, forgotten)) = self.topics.forget_oldest() else { break };
-            if forgotten.is_empty() {
-                break;
+            Command::Delivered { ids } => state.delivered(ids, 0, 0),
+            Command::DeliveredAt { ids, member, now } => state.delivered(ids, *member, *now),
+            Command::DeliveredLate { deliveries } => state.delivered_late(deliveries),
+            Command::DeliveryFailed { id, attempts, next_at, error } => {
+                state.outbox.failed(*id, *attempts, *next_at, error)
             }
-            forgotten.iter().for_each(|id| self.dispatcher.forget(&(topic.clone(), id.clone())));
-            self.mark_forgotten(&topic, &forgotten);
-        }
-        Outcome::Done
-    }
+            Command::DropDelivery { id, reason } => return dropped(state.drop_delivery(*id, *reason, None)),
+            Command::GiveUp { id, reason, error } => {
+                return dropped(state.drop_delivery(*id, *reason, Some(error)));
+            }
+            Command::MergeReports { member, fork, reports } => state.merge(*member, *fork, reports),
 
-    pub(crate) fn set_topic_handlers(
-        &mut self,
-        topic: &Name,
-        specs: &[HandlerSpec],
-    ) -> Result<Outcome, Rejection> {
-        let handlers = self.checked_handlers(topic, specs)?;
-        self.open_topic(topic, handlers);
+            Command::PutSilence { silence, now } => state.put_silence(silence, *now)?,
+            Command::PutZonedSilence { silence, zone, now } => {
+                state.put_silence(&SilenceSpec { zone: Some(zone.clone()), ..silence.clone() }, *now)?;
+            }
+            Command::EndSilence { id, now } => state.end_silence(id, *now),
+            Command::Acknowledge { alerts, author, comment, now } => {
+                state.acknowledge(&of_all_sources(alerts), author, comment, *now)?
+            }
+            Command::AcknowledgeSelected { alerts, author, comment, now } => {
+                state.acknowledge(alerts, author, comment, *now)?
+            }
+            Command::Unacknowledge { alerts } => state.unacknowledge(alerts),
+
+            // These were proposed just before the version rose. A rejoin starts again.
+            Command::FlushGroups { .. } => {}
+            _ => return Err(Rejection::Retired),
+        }
         Ok(Outcome::Done)
     }
 
-    /// Checks the handlers that a script wants to put on its topic.
-    pub(crate) fn checked_handlers(
-        &self,
-        topic: &str,
-        specs: &[HandlerSpec],
-    ) -> Result<Vec<Handler>, Rejection> {
-        check_topic_name(topic)?;
-        let mut handlers = Vec::with_capacity(specs.len());
-        let there = self.topics.get(topic).map(|topic| topic.handlers()).unwrap_or_default();
-        let defined = there.iter().filter(|handler| handler.defined);
-        let mut ids: BTreeSet<&Name> = defined.map(|handler| &handler.spec.id).collect();
-        for spec in specs {
-            spec.check()?;
-            if !ids.insert(&spec.id) {
-                return Err(Rejection::HandlerExists(spec.id.to_string()));
+    /// Each event has the revision of the run that made it. A later start may have renamed or removed its anonymous topic.
+    fn publish_of_runs(&mut self, order: Order, events: &[(Arc<Event>, u64)], terms: Terms) -> Published {
+        let with_present_name = |(event, revision): &(Arc<Event>, u64)| {
+            let mut event = event.clone();
+            if self.runs.get(&event.task).is_none_or(|run| run.revision != *revision)
+                && let Some(name) = event.topics.first()
+                && let present = self.alerting.scripts.renames.present_name(name, *revision)
+                && present != *name
+            {
+                Arc::make_mut(&mut event)
+                    .topics
+                    .splice(..1, (!present.starts_with(DELETED)).then_some(present));
             }
-            handlers.push(Handler::new(spec.clone())?);
-        }
-        Ok(handlers)
+            event
+        };
+        let events: Vec<_> = events.iter().map(with_present_name).collect();
+        self.alerting.publish(order, &events, terms)
     }
 
-    /// Replaces the script's handlers of a topic and opens it.
-    pub(crate) fn open_topic(&mut self, topic: &Name, mut handlers: Vec<Handler>) {
-        self.keep_handler_ids(topic, &mut handlers);
-        self.topics.entry(topic).set_handlers(handlers);
-        self.topics.unsettled.wake(&Wake::Opened(topic.clone()), Time::MIN);
-        self.dirty.insert(Key::Topic(topic.clone()));
+    /// The rejoins that need a deadline, and those of unavailable members, each with the time at which
+    /// [`Command::Reconcile`] is due for it. A live member ends its own rejoin, however long that takes or the clocks jump.
+    pub fn rejoin_timers(&self) -> impl Iterator<Item = (MemberId, Time)> {
+        let members = self
+            .alerting
+            .rejoins
+            .members
+            .iter()
+            .filter(|(id, until)| until.is_none() || !self.is_available(**id));
+        members.map(|(id, until)| (*id, until.unwrap_or(Time::MIN)))
     }
 
-    pub(crate) fn close_topic(&mut self, name: &Name) -> Outcome {
-        if let Some(topic) = self.topics.get_mut(name) {
-            let forgotten = topic.close();
-            self.dirty.insert(Key::Topic(name.clone()));
-            self.dirty.insert(Key::Collected(name.clone()));
-            self.mark_forgotten(name, &forgotten);
-        }
-        Outcome::Done
-    }
-
-    pub(crate) fn delete_topic(&mut self, name: &Name) -> Outcome {
-        let running = self.topics.get(name).filter(|topic| topic.is_open());
-        let handlers = running.map(|topic| topic.handlers().to_vec()).unwrap_or_default();
-        self.remove_topic(name);
-        let own: Vec<Handler> = handlers.into_iter().filter(|handler| !handler.defined).collect();
-        if !own.is_empty() {
-            // The task still runs, so its handlers must see the next events.
-            let topic = self.topics.entry(name);
-            topic.set_handlers(own);
-            topic.hide();
-            self.dirty.insert(Key::Topic(name.clone()));
-        }
-        Outcome::Done
-    }
-
-    pub(crate) fn set_event_state(&mut self, name: &Name, state: &EventState) -> Outcome {
-        let topic = self.topics.entry(name);
-        topic.open();
-        let forgotten = topic.remember(state).forgotten;
-        self.dirty.insert(Key::Topic(name.clone()));
-        let id: Name = state.id.as_str().into();
-        self.end_stale_marks(name, &id);
-        self.dirty.insert(Key::EventState(name.clone(), id));
-        self.mark_forgotten(name, &forgotten);
-        Outcome::Done
-    }
-
-    pub(crate) fn restore_event(&mut self, name: &Name, state: &EventState, now: Time) -> Outcome {
-        self.set_event_state(name, state);
-        if state.level != Level::Ok {
-            self.topics.note_imported(name, state, now);
-        }
-        Outcome::Done
-    }
-
-    /// Removes the inhibitors that the chosen groups of a task have set. The alerts that they held are sent at `due`.
-    pub(crate) fn release_inhibitors(&mut self, task: &Name, due: Time, is_chosen: impl Fn(&Source) -> bool) {
-        let sources = self.topics.inhibitors.of_task(task).filter(|source| is_chosen(source));
-        for source in sources.cloned().collect::<Vec<_>>() {
-            self.dirty.insert(Key::of_source(&source));
-            for released in self.topics.inhibitors.set(source, Vec::new()) {
-                self.topics.unsettled.wake(&Wake::Inhibitor(released), due);
+    fn time_rejoins(&mut self, terms: Terms) -> Published {
+        let mut published = Published::default();
+        for (member, _) in self.rejoin_timers().filter(|(_, due)| *due <= terms.now).collect::<Vec<_>>() {
+            match self.alerting.rejoins.members[&member] {
+                None => {
+                    self.alerting.rejoins.set_deadline(member, Some(terms.now.saturating_add(REJOIN_MAX)))
+                }
+                Some(_) => published.append(self.alerting.end_rejoin(member, terms)),
             }
         }
+        published
     }
 
-    /// Removes a topic and all that is stored of it. Its pending deliveries stay, and so do the handlers that
-    /// users defined on it: they see the next event.
-    pub(crate) fn remove_topic(&mut self, name: &Name) {
-        self.mark_topic(name);
-        for id in self.unsettled().of_topic(name) {
-            self.topics.unsettled.remove(name, &id);
-        }
-        for id in self.resets_of(name) {
-            self.take_reset(name, &id);
-        }
-        let removed = self.topics.remove(name);
-        self.outbox.forget_counts(name, &mut self.dirty);
-        if let Some(mut topic) = removed {
-            self.put_defined(name, topic.take_defined());
-        }
+    pub fn alerting(&self) -> &Alerting {
+        &self.alerting
     }
 
-    /// Marks all that is stored of a topic as changed.
-    pub(crate) fn mark_topic(&mut self, name: &Name) {
-        if let Some(topic) = self.topics.get(name) {
-            self.dirty.extend(of_topic(name, topic));
-        }
+    /// For the changes of a catalog that no other member shares, and for the crate `frozen`.
+    pub fn alerting_mut(&mut self) -> &mut Alerting {
+        &mut self.alerting
+    }
+
+    /// What the planner must know of the commands since the last call.
+    pub fn take_plan_inputs(&mut self) -> Changes {
+        self.alerting.take_changes()
+    }
+
+    /// The open topics, sorted by name.
+    pub fn topics(&self) -> impl Iterator<Item = (&Name, &Topic)> {
+        self.alerting.topics.iter().filter(|(_, topic)| topic.is_open())
+    }
+
+    /// One topic, even when it is closed.
+    pub fn topic(&self, name: &str) -> Option<&Topic> {
+        self.alerting.topics.get(name)
+    }
+
+    pub fn history(&self) -> &History {
+        &self.alerting.history
+    }
+
+    pub fn silences(&self) -> &Silences {
+        &self.alerting.holds.silences
+    }
+
+    pub fn inhibitors(&self) -> &Inhibitors {
+        &self.alerting.holds.inhibitors
+    }
+
+    pub fn routes(&self) -> Option<&Arc<Routes>> {
+        Some(&self.alerting.tree.as_ref()?.routes)
+    }
+
+    pub fn resets(&self) -> &Arc<Resets> {
+        self.alerting.resets.all()
+    }
+
+    /// When a received alert ends unless it is renewed.
+    pub fn deadline(&self, id: &str) -> Option<Time> {
+        self.alerting.deadlines.get(&id.into())
+    }
+
+    pub fn is_rejoining(&self, member: MemberId) -> bool {
+        self.alerting.rejoins.members.contains_key(&member)
+    }
+
+    /// The identity for the next event that does not come from a shard.
+    pub fn next_identity(&self) -> Identity {
+        self.alerting.marks.next_identity(self.applied)
+    }
+
+    /// The queued events in order, each with the current definition of its handler, or the last one if the handler is gone.
+    /// Those that wait for an aggregate are left out.
+    pub fn deliveries(&self) -> impl Iterator<Item = Delivery> {
+        let outbox = &self.alerting.outbox;
+        let deliveries = outbox.deliveries.keys().filter_map(|id| outbox.delivery(*id));
+        deliveries.filter(|delivery| !alert::waits(&delivery.handler.kind)).map(|mut delivery| {
+            let current = self.alerting.handler(&delivery.topic, &delivery.handler.id);
+            if let Some(current) = current.filter(|handler| matches!(handler.role, Role::Deliver)) {
+                delivery.handler = current.spec.clone();
+            }
+            delivery
+        })
+    }
+
+    /// The topic of a delivery, while it is queued.
+    pub fn pending_in(&self, id: DeliveryId) -> Option<&Name> {
+        self.alerting.outbox.deliveries.get(&id.0).map(|stored| &stored.topic)
     }
 }

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 /// The format that this version writes, and the only one so far.
 const FORMAT: u8 = 1;
 
-pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(128);
     bytes.push(FORMAT);
     // Writing into a growing buffer fails only for types that the format cannot hold, and no record
@@ -15,7 +15,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::to_io(value, bytes).expect("every record can be encoded")
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
+pub fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
     let (&format, rest) = bytes.split_first().ok_or_else(|| Error::damaged(what, "it is empty"))?;
     if format != FORMAT {
         return Err(Error::Version { what, found: format, known: FORMAT });

@@ -1,7 +1,6 @@
 //! The commands that change the catalog. The order of the variants is part of the encoding: new ones go to the end.
 
-use crate::rejoin::Merged;
-use crate::retired::Heard;
+use crate::retired::{Heard, Merged};
 use crate::version::SUPPORTED;
 use crate::{
     Dbrp, Error, FluxRun, FluxStatus, FluxTask, FoundRecording, JobEnd, LoadedFile, Member, MemberId,
@@ -9,6 +8,10 @@ use crate::{
     UserPatch, Var, codec,
 };
 use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
+use alerting::Orphan;
+use alerting::record::Selected;
+use alerting::rejoin::Report;
+use alerting::results::PlanResult;
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -250,7 +253,7 @@ pub enum Command {
         id: Name,
         now: Time,
     },
-    /// Queues the current level of the unsettled alerts that are due, for the receivers that lack it.
+    /// Runs the [timers of rejoins](crate::Catalog::rejoin_timers).
     Reconcile {
         now: Time,
         limits: OutboxLimits,
@@ -421,7 +424,7 @@ pub enum Command {
         json: Option<String>,
         now: Time,
     },
-    /// Notifies the receivers of the routed groups that are due.
+    /// Notifies the receivers of the routed groups that are due, in cluster version 3.
     FlushGroups {
         /// The time intervals that contain `now`. The proposer decides, because members may have different zone data.
         intervals: Vec<Name>,
@@ -445,6 +448,40 @@ pub enum Command {
         silence: SilenceSpec,
         zone: Arc<alert::silence::Zone>,
         now: Time,
+    },
+    /// Enters the results of a member's plans in the notification log. Needs cluster version 4, like the commands below.
+    RecordPlans {
+        member: MemberId,
+        results: Vec<PlanResult>,
+        now: Time,
+        limits: OutboxLimits,
+    },
+    /// Replaces [`Command::Merge`].
+    MergeReports {
+        member: MemberId,
+        fork: u64,
+        reports: Vec<Report>,
+    },
+    /// Resolves alerts whose sources are gone.
+    EndOrphans {
+        orphans: Vec<Orphan>,
+        now: Time,
+        limits: OutboxLimits,
+    },
+    /// [`Command::Acknowledge`] for the alerts of certain sources.
+    AcknowledgeSelected {
+        alerts: Vec<Selected>,
+        author: String,
+        comment: String,
+        now: Time,
+    },
+    /// [`Command::Resolve`] for the alerts of certain sources.
+    ResolveSelected {
+        alerts: Vec<Selected>,
+        author: String,
+        comment: String,
+        now: Time,
+        limits: OutboxLimits,
     },
 }
 
@@ -499,6 +536,8 @@ impl Command {
                     | DropDelivery { .. }
                     | GiveUp { .. }
                     | Merge { .. }
+                    | MergeReports { .. }
+                    | RecordPlans { .. }
             )
     }
 

@@ -60,17 +60,10 @@ pub enum Rejection {
     /// A task, topic or handler has a name that is not allowed, or a match expression is wrong.
     #[error(transparent)]
     Invalid(#[from] alert::Error),
-    #[error("cannot register handler, handler with ID {0:?} already exists")]
-    HandlerExists(String),
-    #[error("unknown handler: {0:?}")]
-    NoHandler(String),
-    #[error("more than {max} alerts would be acknowledged: silence them", max = crate::silences::ACKS_MAX)]
-    TooManyAcks,
-    #[error(
-        "{max} received alerts are firing: send fewer alerts, such as one per service instead of one per request",
-        max = crate::received::RECEIVED_MAX
-    )]
-    TooManyAlerts,
+    #[error(transparent)]
+    Alerting(#[from] alerting::Error),
+    #[error("the cluster version has just risen: try again")]
+    Retired,
     #[error(
         "there can be {} tables of {} bytes each: delete some tables or rows",
         crate::tables::TABLES_MAX,

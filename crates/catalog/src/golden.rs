@@ -1,13 +1,13 @@
 //! Golden bytes of the commands, and of the keys and values of the stored catalog.
 
 use crate::key::Key;
-use crate::load::{Meta, StoredTopic};
-use crate::outbox::Stored;
+use crate::load::Meta;
 use crate::sessions::EndedSessions;
 use crate::{Catalog, Command, codec};
-use alert::{DropReason, HandlerSpec};
+use alert::DropReason;
+use alerting::outbox::Stored;
 use golden::{Hint, Samples};
-use model::{Event, EventState, Identity, Inhibitor, TagSet, Time};
+use model::{Event, Identity, Inhibitor, Time};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,11 +25,12 @@ fn formats_are_unchanged() {
         samples.hint("Stored.event", Hint::Number(EVENT));
         samples.generated("command", Command::encode, Command::decode);
         samples.generated("key", Key::encode, Key::decode);
-        for key in golden::values::<Key>() {
+        for key in golden::values::<Key>().into_iter().filter(|key| !key.is_retired()) {
             value_type(&key)(samples, &key);
         }
         samples.require_types("catalog", &[]);
         samples.require_types("alert", &[]);
+        samples.require_types("alerting", &[]);
         samples.require_types("routing", &[]);
     });
 }
@@ -39,8 +40,6 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
     match key {
         Key::Meta => value::<Meta>,
         Key::Task(_) => value::<crate::Task>,
-        Key::Topic(_) => value::<StoredTopic>,
-        Key::EventState(..) => value::<EventState>,
         Key::Taken(_) => value::<Identity>,
         Key::OutboxEvent(_) => value::<Event>,
         Key::Delivery(_) => value::<Stored>,
@@ -50,8 +49,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Removed(_) => value::<crate::Removed>,
         Key::Place(_) => value::<crate::ShardPlace>,
         Key::Run(_) => value::<crate::Run>,
-        Key::Ending(_) | Key::Collected(_) | Key::Pruned(_) | Key::Fork => value::<u64>,
-        Key::Handler(..) => value::<HandlerSpec>,
+        Key::Ending(_) | Key::Fork | Key::TopicCount(_) | Key::Variant(_) => value::<u64>,
         Key::Inhibitor(..) => value::<Vec<Inhibitor>>,
         Key::Template(_) => value::<crate::Template>,
         Key::Recording(_) => value::<crate::Recording>,
@@ -59,33 +57,34 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::LoadDir => value::<crate::LoadDir>,
         Key::Silence(_) => value::<alert::SilenceSpec>,
         Key::ZonedSilence(_) => value::<(alert::SilenceSpec, alert::silence::Zone)>,
-        Key::Suppressed(..) => value::<crate::retired::Suppressed>,
-        Key::EventTags(..) => value::<TagSet>,
-        Key::Ack(..) => value::<alert::Ack>,
         Key::Change(_) => value::<alert::Change>,
         Key::WindowClosed(..) | Key::Deadline(_) => value::<Time>,
         Key::Lost(_) => value::<Vec<alert::Lost>>,
         Key::Cause(_) => value::<alert::Cause>,
-        Key::Heard(..) => value::<crate::retired::Heard>,
         Key::User(_) => value::<crate::User>,
         Key::SubscriptionKey => value::<Vec<u8>>,
         Key::ConfigOverrides => value::<crate::ConfigOverrides>,
         Key::FluxTask(_) => value::<crate::FluxTask>,
         Key::FluxRuns(_) => value::<crate::FluxRuns>,
         Key::EndedSessions => value::<EndedSessions>,
-        Key::FormerHandlers(_) => value::<Vec<HandlerSpec>>,
         Key::Version => version,
-        Key::Sent(..) => value::<Vec<alert::Sent>>,
-        Key::Unsettled(..) => value::<alert::Unsettled>,
+        Key::Clock => value::<Time>,
+        Key::Tree => value::<(String, bool)>,
+        Key::TopicDefinition(_) => value::<alerting::TopicDefinition>,
+        Key::Alerts(..) => value::<Vec<alerting::Alert>>,
+        Key::LabelSilence(_) => value::<(alert::SilenceSpec, Option<alert::silence::Zone>)>,
+        Key::Fading => value::<Vec<(Inhibitor, Time)>>,
+        Key::Receiver(_) => value::<alerting::log::Receiver>,
+        Key::LogEntry(..) => value::<alerting::log::LogEntry>,
+        Key::TaskState(_) => value::<alerting::scripts::TaskState>,
+        Key::Unconfirmed(..) => value::<alerting::rejoin::Unconfirmed>,
         Key::Reset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
         Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
-        Key::Routes | Key::Table(_) => value::<String>,
-        Key::Routed(..) => value::<Vec<routing::Tracked>>,
-        Key::Group(_) => value::<routing::Group>,
-        Key::Journal(..) => value::<(u64, Event)>,
+        Key::Table(_) => value::<String>,
+        _ => panic!("declare the value of {key:?}"),
     }
 }
 

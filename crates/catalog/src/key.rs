@@ -100,6 +100,25 @@ pub enum Key {
     Table(Name),
     /// A silence that repeats in a time zone. It has no [`Key::Silence`].
     ZonedSilence(Name),
+    /// The time of the last command about alerts. From cluster version 4 on, like the keys below.
+    Clock,
+    Tree,
+    TopicDefinition(Name),
+    TopicCount(Name),
+    /// The alerts of all sources: topic, alert ID.
+    Alerts(Name, Name),
+    /// A silence that also matches derived labels.
+    LabelSilence(Name),
+    /// The inhibitors that have just ended.
+    Fading,
+    Receiver(u64),
+    /// Receiver and group.
+    LogEntry(u64, Name),
+    /// What extends the idempotency key of a delivery.
+    Variant(u64),
+    TaskState(Name),
+    /// Topic and alert ID.
+    Unconfirmed(Name, Name),
 }
 
 impl Key {
@@ -160,12 +179,26 @@ impl Key {
             Key::Routed(topic, id) => put(&mut out, b'I', &[topic, id]),
             Key::Group(id) => put_number(&mut out, b'0', *id),
             Key::Pruned(topic) => put(&mut out, b'Q', &[topic]),
+            Key::Clock => out.push(b'2'),
+            Key::Tree => out.push(b'3'),
+            Key::TopicDefinition(name) => put(&mut out, b'4', &[name]),
+            Key::TopicCount(name) => put(&mut out, b'5', &[name]),
+            Key::Alerts(topic, id) => put(&mut out, b'6', &[topic, id]),
+            Key::LabelSilence(name) => put(&mut out, b'8', &[name]),
+            Key::Fading => out.push(b'9'),
+            Key::Receiver(number) => put_number(&mut out, b'z', *number),
+            Key::LogEntry(receiver, group) => {
+                put(&mut out, b'+', &[group]);
+                out.extend_from_slice(&receiver.to_be_bytes());
+            }
+            Key::Variant(number) => put_number(&mut out, b'-', *number),
+            Key::TaskState(name) => put(&mut out, b'=', &[name]),
+            Key::Unconfirmed(topic, id) => put(&mut out, b'?', &[topic, id]),
         }
         out
     }
 
-    /// True if the value means the same in another cluster. What was on its way to handlers stays behind: it would arrive
-    /// again, and maybe days late.
+    /// True if the value means the same in another cluster. A restore empties the queues.
     pub fn outlives_cluster(&self) -> bool {
         !matches!(
             self,
@@ -175,8 +208,6 @@ impl Key {
                 | Key::Place(_)
                 | Key::Taken(_)
                 | Key::Ahead(_)
-                | Key::OutboxEvent(_)
-                | Key::Delivery(_)
                 | Key::Recording(_)
                 | Key::Replay(_)
                 | Key::Ending(_)
@@ -186,6 +217,7 @@ impl Key {
                 | Key::Stalled
                 | Key::Fork
                 | Key::Journal(..)
+                | Key::Unconfirmed(..)
         )
     }
 
@@ -271,6 +303,21 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'Y' => Key::Routes,
         b'I' => Key::Routed(text(&mut rest)?, text(&mut rest)?),
         b'0' => Key::Group(u64::from_be_bytes(take(&mut rest)?)),
+        b'2' => Key::Clock,
+        b'3' => Key::Tree,
+        b'4' => Key::TopicDefinition(text(&mut rest)?),
+        b'5' => Key::TopicCount(text(&mut rest)?),
+        b'6' => Key::Alerts(text(&mut rest)?, text(&mut rest)?),
+        b'8' => Key::LabelSilence(text(&mut rest)?),
+        b'9' => Key::Fading,
+        b'z' => Key::Receiver(u64::from_be_bytes(take(&mut rest)?)),
+        b'+' => {
+            let group = text(&mut rest)?;
+            Key::LogEntry(u64::from_be_bytes(take(&mut rest)?), group)
+        }
+        b'-' => Key::Variant(u64::from_be_bytes(take(&mut rest)?)),
+        b'=' => Key::TaskState(text(&mut rest)?),
+        b'?' => Key::Unconfirmed(text(&mut rest)?, text(&mut rest)?),
         _ => return None,
     };
     rest.is_empty().then_some(key)

@@ -209,7 +209,6 @@ impl Catalog {
         for other in self.members.keys().copied().filter(|other| *other != id).collect::<Vec<_>>() {
             self.bury(other, now);
         }
-        self.end_isolation();
         for shard in std::mem::take(&mut self.places).into_keys() {
             self.dirty.insert(Key::Place(shard));
         }
@@ -220,9 +219,8 @@ impl Catalog {
         if let Some(Member { id, uuid, name, .. }) = self.members.remove(&id) {
             self.lose_recordings(id, &name, now);
             self.lose_load_dir(id);
-            if let Some(until) = self.topics.rejoining.get_mut(&id) {
-                *until = Some(Time::MIN);
-                self.dirty.insert(Key::Rejoining);
+            if self.is_rejoining(id) {
+                self.alerting.rejoins.set_deadline(id, Some(Time::MIN));
             }
             self.removed.insert(id, Removed { id, uuid, name, when: now });
             self.dirty.extend([Key::Member(id), Key::Removed(id)]);

@@ -1,38 +1,51 @@
-//! What the crate `frozen` needs of the catalog: the records that only earlier cluster versions have, and the alert state. The
-//! catalog stores these records, but never reads them.
+//! What only earlier cluster versions have. The catalog stores their records and decodes their commands. The crate `frozen`
+//! gives them meaning.
 
-use crate::outbox::Outbox;
-use crate::received::Deadlines;
-use crate::rejoin::Journal;
-use crate::{Catalog, MemberId};
-use alert::{AlertKey, HandlerSpec, History, Topics};
-use model::{Event, Level, Name, Time};
+use crate::MemberId;
+use crate::key::Key;
+use alert::Table;
+use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::mem::replace;
+use std::any::Any;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
 pub struct Retired {
-    pub suppressed: BTreeMap<AlertKey, Suppressed>,
-    pub heard: BTreeMap<AlertKey, Heard>,
-    /// The handlers of stopped scripts, by anonymous topic.
-    pub former_handlers: BTreeMap<Name, Vec<Arc<HandlerSpec>>>,
+    pub records: Table<Key, Vec<u8>>,
+    /// The records as `frozen` has decoded them. While it is set, the alerts and the log of the catalog are only a view of it.
+    pub decoded: Option<Arc<dyn Any + Send + Sync>>,
 }
 
-/// What silences have withheld of an alert since its handlers were last notified.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Suppressed {
-    /// The ID of the silence that ends last.
-    pub silence: Name,
-    /// The end of its window.
-    pub until: Time,
-    /// The level that the handlers have.
-    pub known_level: Level,
-    /// The number of withheld deliveries for each handler.
-    pub deliveries: BTreeMap<Name, u64>,
-    /// The latest event. `None` if no notification is owed.
-    pub event: Option<Arc<Event>>,
+impl Retired {
+    /// Whether a key belongs to the view, and must not be stored.
+    pub(crate) fn hides(&self, key: &Key) -> bool {
+        self.decoded.is_some() && *key >= Key::Clock
+    }
+}
+
+impl Key {
+    pub fn is_retired(&self) -> bool {
+        use Key::*;
+        matches!(
+            self,
+            Topic(..)
+                | FormerHandlers(..)
+                | EventState(..)
+                | Sent(..)
+                | Unsettled(..)
+                | Pruned(..)
+                | Journal(..)
+                | Handler(..)
+                | Collected(..)
+                | Suppressed(..)
+                | Heard(..)
+                | EventTags(..)
+                | Ack(..)
+                | Routes
+                | Routed(..)
+                | Group(..)
+        )
+    }
 }
 
 /// The last notification of an alert that an isolated member has sent.
@@ -46,31 +59,52 @@ pub struct Heard {
     pub until: Time,
 }
 
-#[derive(Default)]
-pub struct AlertState {
-    pub topics: Topics,
-    pub history: History,
-    pub outbox: Outbox,
-    pub deadlines: Deadlines,
-    pub journal: Journal,
-    pub renamed: Vec<(u64, Name, Name)>,
-    pub retired: Retired,
+/// What an isolated member knows of one alert in one topic.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Merged {
+    pub topic: Name,
+    /// The latest event.
+    pub event: Arc<Event>,
+    /// What it has delivered.
+    pub sent: Vec<Sent>,
+    /// When a received alert ends unless it is renewed.
+    pub deadline: Option<Time>,
 }
 
-impl Catalog {
-    /// Returns the previous alert state, and marks the whole catalog as changed.
-    pub fn replace_alerts(&mut self, new: AlertState) -> AlertState {
-        self.dirty.extend(self.keys());
-        let previous = AlertState {
-            topics: replace(&mut self.topics, new.topics),
-            history: replace(&mut self.history, new.history),
-            outbox: replace(&mut self.outbox, new.outbox),
-            deadlines: replace(&mut self.deadlines, new.deadlines),
-            journal: replace(&mut self.journal, new.journal),
-            renamed: replace(&mut self.renamed, new.renamed),
-            retired: replace(&mut self.retired, new.retired),
-        };
-        self.dirty.extend(self.keys());
-        previous
+/// The last notification of an alert that a handler delivered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sent {
+    pub handler: Name,
+    pub level: Level,
+    /// The time of the event. If an isolated member has sent a newer event before, a time after that one.
+    pub time: Time,
+    /// When the delivery was reported. 0 if a build without this log made it.
+    pub at: Time,
+    /// The index of the command that recorded it. Unlike clocks, this tells whether it came after a member's isolation.
+    pub index: u64,
+    /// The member that delivered it, whose clock `at` is from.
+    pub member: u64,
+    /// That member was isolated.
+    pub isolated: bool,
+    /// A digest of the levels and times of all notifications so far. Two sides of a partition that have the same one have sent
+    /// the same sequence.
+    pub history: u64,
+}
+
+impl Sent {
+    /// A level that a receiver is taken to have, although no delivery is recorded.
+    pub fn assumed(handler: Name, level: Level, time: Time) -> Sent {
+        Sent { handler, level, time, at: 0, index: 0, member: 0, isolated: false, history: 0 }
+    }
+
+    /// When the entry is old enough for a reminder.
+    pub fn reminder_at(&self, interval: i64) -> Time {
+        self.at.saturating_add(interval)
+    }
+
+    /// The [`Sent::history`] after a notification with this state.
+    pub fn history_after(last: Option<&Sent>, state: &EventState) -> u64 {
+        let seed = last.map_or(0, |last| last.history).wrapping_add(state.level as u64);
+        xxhash_rust::xxh3::xxh3_64_with_seed(&state.time.to_le_bytes(), seed)
     }
 }

@@ -3,7 +3,8 @@
 use crate::key::Key;
 use crate::{Catalog, Outcome, Rejection, Status, Task};
 use alert::{Handler, HandlerSpec};
-use model::{Name, Time};
+use alerting::TaskChange;
+use model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ pub struct Run {
 }
 
 /// The anonymous topics of a task with their handlers, which were checked.
-type Handlers<'t> = Vec<(&'t Name, Vec<Handler>)>;
+type Handlers = Vec<(Name, Vec<Handler>)>;
 
 impl Catalog {
     /// Sorted by task id.
@@ -57,16 +58,19 @@ impl Catalog {
     }
 
     /// Checks everything about a start before the first change.
-    pub(crate) fn check_start<'t>(
+    pub(crate) fn check_start(
         &self,
         id: &Name,
-        topics: &'t [(Name, Vec<HandlerSpec>)],
-    ) -> Result<Handlers<'t>, Rejection> {
+        topics: &[(Name, Vec<HandlerSpec>)],
+    ) -> Result<Handlers, Rejection> {
         let task = self.tasks.get(id).ok_or_else(|| Rejection::NoTask(id.to_string()))?;
         if task.status == Status::Disabled {
             return Err(Rejection::Disabled(id.to_string()));
         }
-        topics.iter().map(|(topic, specs)| Ok((topic, self.checked_handlers(topic, specs)?))).collect()
+        topics
+            .iter()
+            .map(|(topic, specs)| Ok((topic.clone(), self.alerting.checked_handlers(topic, specs)?)))
+            .collect()
     }
 
     pub(crate) fn begin_run(
@@ -75,27 +79,20 @@ impl Catalog {
         id: &Name,
         continues: Option<&[(Name, Name)]>,
         definition: &[u8],
-        topics: Handlers<'_>,
+        topics: Handlers,
     ) {
         let since = self.runs.get(id).filter(|_| continues.is_some()).map_or(revision, |run| run.since);
-        if since == revision {
-            // The alerts that held others back are forgotten.
-            self.release_inhibitors(id, Time::MIN, |_| true);
-        }
-        let continues = continues.unwrap_or_default();
-        match self.runs.get(id) {
-            // Two members may propose the same reload.
-            Some(run) if *run.definition == *definition => {}
-            Some(_) => self.renumber(continues),
-            None => self.renumber(&self.successors(id, &topics)),
-        }
-        for (topic, handlers) in topics {
-            self.open_topic(topic, handlers);
-            // Nodes that begin with empty state take their levels from the topics.
-            for alert in self.resets_of(topic).into_iter().filter(|_| since == revision) {
-                self.take_reset(topic, &alert);
-            }
-        }
+        // Two members may propose the same reload.
+        let renumbered = self
+            .runs
+            .get(id)
+            .map(|run| continues.filter(|_| *run.definition != *definition).unwrap_or_default().to_vec());
+        self.task_changes.push(TaskChange::Started {
+            task: id.clone(),
+            is_from_scratch: since == revision,
+            renumbered,
+            topics,
+        });
         if let Some(failed) = self.tasks.get(id).filter(|task| !task.error.is_empty()) {
             self.put_task(Task { error: String::new(), ..Task::clone(failed) });
         }
@@ -106,7 +103,7 @@ impl Catalog {
 
     /// Removes the run of a task and its inhibitors. A task that does not run is no error.
     pub(crate) fn stop_task(&mut self, id: &Name) -> Outcome {
-        self.release_inhibitors(id, Time::MIN, |_| true);
+        self.task_changes.push(TaskChange::Stopped(id.clone()));
         if self.runs.remove(id).is_some() {
             self.ending.insert(id.clone(), self.applied);
             self.dirty.extend([Key::Run(id.clone()), Key::Ending(id.clone())]);

@@ -140,12 +140,12 @@ impl Task {
     /// The prefix of the names of all anonymous topics of a task. No id holds a colon, so no other
     /// task's topics start with it.
     pub fn topic_prefix(id: &str) -> String {
-        format!("main:{id}:")
+        alerting::scripts::topic_prefix(id)
     }
 
     /// The task that an anonymous topic belongs to.
     pub fn of_topic(name: &str) -> Option<&str> {
-        name.strip_prefix("main:")?.split_once(':').map(|(id, _)| id)
+        alerting::scripts::task_of_topic(name)
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::key::Key;
 use crate::{Catalog, Outcome, Rejection, Status, Task, TaskPatch};
 use alert::check_task_id;
+use alerting::TaskChange;
 use model::{Name, Time};
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ impl Catalog {
             return Err(Rejection::TaskExists(task.id.to_string()));
         }
         self.check_template(task)?;
-        self.free_topics(&task.id);
+        self.task_changes.push(TaskChange::Created(task.id.clone()));
         let mut task = task.clone();
         task.created = now;
         task.modified = now;
@@ -54,7 +55,7 @@ impl Catalog {
             // The run has the old id, so it ends.
             self.stop_task(id);
             self.forget_ending(id);
-            self.rename_topics(id, &task.id);
+            self.task_changes.push(TaskChange::Renamed { from: id.clone(), to: task.id.clone() });
         }
         if task.status == Status::Disabled {
             // Somebody else may have started it meanwhile.
@@ -75,21 +76,14 @@ impl Catalog {
             return Outcome::Done;
         }
         self.forget_ending(id);
-        // Its last events may have inhibited other alerts again.
-        self.release_inhibitors(id, Time::MIN, |_| true);
-        topics.iter().for_each(|topic| drop(self.close_topic(topic)));
+        self.task_changes.push(TaskChange::Ended(id.clone(), topics.to_vec()));
         if self.tasks.contains_key(id) { Outcome::Done } else { self.delete_task(id) }
     }
 
     pub(crate) fn delete_task(&mut self, id: &Name) -> Outcome {
         self.retire_task(id);
         self.forget_ending(id);
-        for topic in self.topics_of(id) {
-            if !self.awaits_resolution(&topic) {
-                self.remove_topic(&topic);
-            }
-        }
-        self.remove_left_topics();
+        self.task_changes.push(TaskChange::Deleted(id.clone()));
         Outcome::Done
     }
 
@@ -121,20 +115,6 @@ impl Catalog {
     /// The sum of [`Task::bytes`] of all tasks.
     pub fn task_bytes(&self) -> usize {
         self.task_bytes
-    }
-
-    /// The anonymous topics of a task, closed ones included.
-    pub fn topics_of(&self, task: &str) -> Vec<Name> {
-        self.topics.names_with_prefix(&Task::topic_prefix(task)).cloned().collect()
-    }
-
-    /// Moves the topics of a task to its new id, with the levels of their events.
-    fn rename_topics(&mut self, before: &str, after: &str) {
-        self.free_topics(after);
-        for name in self.topics_of(before) {
-            let node = &name[Task::topic_prefix(before).len()..];
-            self.rename_topic(&name, &Task::anonymous_topic(after, node).into());
-        }
     }
 }
 

@@ -3,7 +3,8 @@
 
 use crate::common;
 use crate::common::{Member, event, handler};
-use alert::{Delivery, HandlerSpec, Reason, SilenceSpec, Verdict};
+use alert::{Delivery, HandlerSpec, SilenceSpec};
+use alerting::{Error, Reason, Verdict};
 use catalog::{Catalog, Command, OutboxLimits, Outcome, Published, Rejection};
 use model::{Event, Inhibitor, Level, Purpose, TagSet};
 use std::collections::BTreeSet;
@@ -36,6 +37,16 @@ impl Restarting {
 
     fn define(&mut self, topic: &str, handler: HandlerSpec) -> Result<Outcome, Rejection> {
         self.apply(Command::DefineHandler { topic: topic.into(), handler })
+    }
+
+    /// Plans, and makes all deliveries.
+    fn notify(&mut self, now: i64) -> Vec<Delivery> {
+        let mut owner = common::owner::Owner::new(1);
+        owner.plan(&mut self.0, now);
+        let deliveries = owner.deliveries(&self.0);
+        deliveries.iter().for_each(|delivery| owner.delivered(&mut self.0, delivery.id, now));
+        owner.plan(&mut self.0, now);
+        deliveries
     }
 
     fn catalog(&self) -> &Catalog {
@@ -119,8 +130,7 @@ fn events_are_published_once_to_each_topic() {
     let levels: Vec<Level> = made.deliveries.iter().map(|delivery| delivery.previous_level).collect();
     assert_eq!(levels, [Level::Ok, Level::Ok, Level::Warning], "each topic has its own level before");
     let again = made.decisions[0].topics.iter().map(|topic| {
-        let publish =
-            topic.offer.handlers.iter().find(|(spec, _)| &*spec.id == "p").map(|(_, verdict)| verdict);
+        let publish = topic.handlers.iter().find(|(spec, _)| &*spec.id == "p").map(|(_, verdict)| verdict);
         matches!(publish, Some(Verdict::Published { again, .. }) if !again.is_empty())
     });
     assert_eq!(again.collect::<Vec<_>>(), [true, true, true], "it would have gone round");
@@ -144,7 +154,7 @@ fn a_publisher_publishes_what_matches() {
     member.define("b", broken).expect("valid");
     let made = member.publish(at(3, &["b"], Level::Critical));
     let why = Verdict::MatchFailed("no tag exists for rack".into());
-    assert_eq!((made.deliveries.len(), &made.decisions[0].topics[0].offer.handlers[0].1), (0, &why));
+    assert_eq!((made.deliveries.len(), &made.decisions[0].topics[0].handlers[0].1), (0, &why));
 }
 
 fn aggregate_into(id: &str, topic: &str) -> HandlerSpec {
@@ -161,14 +171,14 @@ fn many_events_become_one() {
     let mut member = Restarting::default();
     member.define("a", aggregate_into("g", "sum")).expect("valid");
     member.define("sum", handler("h")).expect("valid");
-    assert_eq!(member.catalog().windows().count(), 0);
+    assert_eq!(member.catalog().alerting().windows().count(), 0);
     for (index, level) in [(1, Level::Info), (2, Level::Critical), (3, Level::Ok)] {
         assert_eq!(member.publish(at(index, &["a"], level)).deliveries.len(), 0, "it waits");
     }
     assert_eq!(member.catalog().deliveries().count(), 0, "nothing is to be handed out");
-    let due: Vec<i64> = member.catalog().windows().map(|window| window.due).collect();
+    let due: Vec<i64> = member.catalog().alerting().windows().map(|window| window.due).collect();
     assert_eq!(due, [150], "an interval after the first of them");
-    assert!(matches!(member.apply(close("a", "g", 149)), Ok(Outcome::Done)), "not before its time");
+    assert!(published(member.apply(close("a", "g", 149))).decisions.is_empty(), "not before its time");
     let made = published(member.apply(close("a", "g", 150)));
     let [delivery] = &made.deliveries[..] else { panic!("one event: {made:?}") };
     let Event { state, recoverable, data, .. } = &*delivery.event;
@@ -177,10 +187,13 @@ fn many_events_become_one() {
     assert_eq!(state.details, "e is INFO\ne is CRITICAL\ne is OK");
     assert_eq!((*recoverable, data.len()), (false, 3));
     assert!(
-        matches!(member.apply(close("a", "g", 150)), Ok(Outcome::Done)),
+        published(member.apply(close("a", "g", 150))).decisions.is_empty(),
         "whoever asks twice gets nothing"
     );
-    assert_eq!((member.catalog().windows().count(), member.catalog().deliveries().count()), (0, 1));
+    assert_eq!(
+        (member.catalog().alerting().windows().count(), member.catalog().deliveries().count()),
+        (0, 1)
+    );
     let topic = member.catalog().topic("sum").expect("it has an event");
     assert_eq!((topic.level(), topic.collected()), (Level::Critical, 1));
 
@@ -200,9 +213,9 @@ fn an_aggregate_does_not_take_its_own_events() {
     member.publish(at(1, &["a"], Level::Critical));
     published(member.apply(close("a", "g", 1000)));
     let last = published(member.apply(close("b", "g2", 2000)));
-    let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.offer.handlers);
+    let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.handlers);
     assert!(circle.into_iter().any(|(spec, verdict)| &*spec.id == "g" && *verdict == Verdict::Circle));
-    assert_eq!(member.catalog().windows().count(), 0, "it ends here");
+    assert_eq!(member.catalog().alerting().windows().count(), 0, "it ends here");
 }
 
 #[test]
@@ -220,15 +233,19 @@ fn what_waits_for_an_aggregate_is_not_lost_with_it() {
         member.publish(at(1, &["a"], Level::Critical));
         let made = published(member.apply(command));
         assert_eq!(made.deliveries.len(), 1);
-        assert_eq!(member.catalog().windows().count(), 0);
+        assert_eq!(member.catalog().alerting().windows().count(), 0);
     }
     let mut member = Restarting::default();
     member.define("a", aggregate_into("g", "sum")).expect("valid");
     member.publish(at(1, &["a"], Level::Critical));
     let longer = with("g", "aggregate", serde_json::json!({"interval": 900, "topic": "sum"}));
     let replace = Command::ReplaceHandler { topic: "a".into(), id: "g".into(), handler: longer, now, limits };
-    assert!(matches!(member.apply(replace), Ok(Outcome::Done)));
-    assert_eq!(member.catalog().windows().map(|w| w.due).collect::<Vec<_>>(), [1000], "it waits on");
+    assert!(published(member.apply(replace)).decisions.is_empty());
+    assert_eq!(
+        member.catalog().alerting().windows().map(|w| w.due).collect::<Vec<_>>(),
+        [1000],
+        "it waits on"
+    );
 }
 
 #[test]
@@ -236,7 +253,10 @@ fn handlers_have_their_rules() {
     let mut member = Restarting::default();
     let limits = OutboxLimits::default();
     member.define("t", handler("h")).expect("valid");
-    assert_eq!(member.define("t", handler("h")).unwrap_err(), Rejection::HandlerExists("h".into()));
+    assert_eq!(
+        member.define("t", handler("h")).unwrap_err(),
+        Rejection::Alerting(Error::HandlerExists("h".into()))
+    );
     let replace = |id: &str, new: &str| Command::ReplaceHandler {
         topic: "t".into(),
         id: id.into(),
@@ -244,14 +264,20 @@ fn handlers_have_their_rules() {
         now: 1,
         limits,
     };
-    assert_eq!(member.apply(replace("x", "x")).unwrap_err(), Rejection::NoHandler("x".into()));
+    assert_eq!(
+        member.apply(replace("x", "x")).unwrap_err(),
+        Rejection::Alerting(Error::NoHandler("x".into()))
+    );
     member.apply(replace("h", "h2")).expect("it is there");
     member.define("t", handler("a")).expect("valid");
-    assert_eq!(member.apply(replace("a", "h2")).unwrap_err(), Rejection::HandlerExists("h2".into()));
+    assert_eq!(
+        member.apply(replace("a", "h2")).unwrap_err(),
+        Rejection::Alerting(Error::HandlerExists("h2".into()))
+    );
     for (topic, spec) in
         [("a b", handler("h")), ("t", handler("a b")), ("t", with("x", "", serde_json::json!({})))]
     {
-        assert!(matches!(member.define(topic, spec), Err(Rejection::Invalid(_))));
+        assert!(matches!(member.define(topic, spec), Err(Rejection::Alerting(Error::Invalid(_)))));
     }
     let ids = |member: &Restarting, topic: &str| -> Vec<String> {
         let handlers = member.catalog().topic(topic).map(|topic| topic.handlers()).unwrap_or_default();
@@ -278,9 +304,15 @@ fn handlers_beside_those_of_a_script() {
         handlers: ids.iter().map(|id| handler(id)).collect(),
     };
     member.apply(set(&["log0"])).expect("valid");
-    assert_eq!(member.define(ANON, handler("log0")).unwrap_err(), Rejection::HandlerExists("log0".into()));
+    assert_eq!(
+        member.define(ANON, handler("log0")).unwrap_err(),
+        Rejection::Alerting(Error::HandlerExists("log0".into()))
+    );
     member.define(ANON, handler("extra")).expect("valid");
-    assert_eq!(member.apply(set(&["extra"])).unwrap_err(), Rejection::HandlerExists("extra".into()));
+    assert_eq!(
+        member.apply(set(&["extra"])).unwrap_err(),
+        Rejection::Alerting(Error::HandlerExists("extra".into()))
+    );
     let to = |member: &mut Restarting, index| -> BTreeSet<String> {
         let made = member.publish(at(index, &[ANON], Level::Info));
         made.deliveries.iter().map(|delivery| delivery.handler.id.to_string()).collect()
@@ -288,8 +320,14 @@ fn handlers_beside_those_of_a_script() {
     assert_eq!(to(&mut member, 1), ["extra".into(), "log0".into()].into());
     member.apply(Command::CloseTopic { topic: ANON.into() }).expect("never refused");
     assert_eq!(to(&mut member, 2), ["extra".into(), "log0".into()].into(), "both stay when the task stops");
+    member.publish(at(3, &[ANON], Level::Ok));
+    member.notify(100);
     member.apply(Command::DeleteTask { id: "a".into() }).expect("never refused");
-    assert_eq!(to(&mut member, 3), ["extra".into()].into(), "only one when it is deleted");
+    assert_eq!(
+        to(&mut member, 4),
+        ["extra".into()].into(),
+        "only one when it is deleted and owes no recovery"
+    );
 }
 
 #[test]
@@ -317,10 +355,6 @@ fn the_topics_of_an_alert_are_brought_to_one_level() {
     }
 }
 
-fn tell_suppressed(member: &mut Restarting, now: i64) -> Published {
-    published(member.apply(Command::Reconcile { now, limits: OutboxLimits::default() }))
-}
-
 #[test]
 fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     let mut member = Restarting::default();
@@ -329,8 +363,8 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     member.apply(Command::PutSilence { silence: silence(1000), now: 0 }).expect("valid");
     let made = member.publish(at(1, &["t"], Level::Critical));
     assert_eq!((made.deliveries.len(), member.catalog().deliveries().count()), (0, 0));
-    assert_eq!(made.decisions[0].topics[0].offer.handlers[0].1, Verdict::Suppressed);
-    assert_eq!(tell_suppressed(&mut member, 999).deliveries.len(), 0);
+    assert_eq!(made.decisions[0].topics[0].handlers[0].1, Verdict::Suppressed);
+    assert_eq!(member.notify(999).len(), 0);
     let notified = |member: &Restarting| {
         let history = member.catalog().history();
         let last = history.last("e", "t", i64::MAX).expect("a change");
@@ -339,23 +373,20 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
     assert_eq!(notified(&member), []);
     // A shorter silence counts at once.
     member.apply(Command::PutSilence { silence: silence(200), now: 150 }).expect("valid");
-    assert_eq!(
-        (tell_suppressed(&mut member, 199).deliveries.len(), member.catalog().next_reconciliation()),
-        (0, Some(200))
-    );
-    let told = tell_suppressed(&mut member, 200).deliveries;
-    assert_eq!((keys(&told), told[0].previous_level), (vec!["0-1-0/t/h".to_owned()], Level::Ok));
+    assert_eq!(member.notify(199), []);
+    let told = member.notify(200);
+    assert_eq!((told.len(), told[0].previous_level, told[0].event.data.len()), (1, Level::Ok, 1));
     assert_eq!(notified(&member), [("t".into(), "h".into())]);
-    assert_eq!(tell_suppressed(&mut member, 300).deliveries.len(), 0, "once");
+    assert_eq!(member.notify(300).len(), 0, "once");
 
     member.apply(Command::PutSilence { silence: silence(1000), now: 0 }).expect("valid");
     member.publish(at(2, &["t"], Level::Warning));
     member.apply(Command::EndSilence { id: "s".into(), now: 500 }).expect("never refused");
-    assert_eq!(tell_suppressed(&mut member, 500).deliveries[0].previous_level, Level::Critical);
+    assert_eq!(member.notify(500)[0].previous_level, Level::Critical);
     let broken = SilenceSpec { matchers: vec![], ..silence(1) };
     assert!(matches!(
         member.apply(Command::PutSilence { silence: broken, now: 0 }),
-        Err(Rejection::Invalid(_))
+        Err(Rejection::Alerting(Error::Invalid(_)))
     ));
 }
 
@@ -400,7 +431,7 @@ fn alerts_become_one_message_for_each_group() {
     for (index, id, host) in [(1, "disk", "y"), (2, "cpu", "x"), (3, "cpu y", "y"), (4, "disk", "y")] {
         member.publish(on(index, id, host, Level::Critical));
     }
-    let due = |member: &Restarting| member.catalog().windows().next().map(|window| window.due);
+    let due = |member: &Restarting| member.catalog().alerting().windows().next().map(|window| window.due);
     assert_eq!(due(&member), Some(150), "the first message comes soon");
     let told = |member: &mut Restarting, now| -> Vec<String> {
         let made = published(member.apply(close("a", "g", now))).deliveries;
@@ -431,7 +462,7 @@ fn what_does_not_fit_into_one_event_comes_in_the_next() {
     let options = serde_json::json!({"id": "agg", "interval": 1000, "topic": "sum"});
     member.define("a", with("g", "aggregate", options)).expect("valid");
     member.define("sum", handler("h")).expect("valid");
-    let due = |member: &Restarting| member.catalog().windows().next().map(|window| window.due);
+    let due = |member: &Restarting| member.catalog().alerting().windows().next().map(|window| window.due);
     let details = "x".repeat(7 << 20);
     for (index, expected) in [(1, 1100), (2, 1100), (3, 100)] {
         let mut event = at(index, &["a"], Level::Critical);
@@ -466,18 +497,18 @@ fn alerts_that_nobody_acknowledges_come_to_another_topic() {
     let escalate = HandlerSpec { matching: "level() == CRITICAL".into(), ..with("e", "escalate", options) };
     member.define("a", escalate).expect("valid");
     member.define("boss", handler("h")).expect("valid");
-    let levels = |outcome: Result<Outcome, Rejection>| match outcome {
-        Ok(Outcome::Published(made)) => made.deliveries.iter().map(|one| one.event.state.level).collect(),
-        _ => Vec::new(),
+    let levels = |made: Vec<Delivery>| Vec::from_iter(made.iter().map(|one| one.event.state.level));
+    let timers = |member: &Restarting| {
+        member.catalog().alerting().explain("e", 100)[0].receivers[0].due.iter().count()
     };
     let critical = |index| at(index, &["a"], Level::Critical);
     assert_eq!(member.publish(critical(1)).deliveries.len(), 0);
     member.publish(critical(2));
-    assert_eq!(member.catalog().lanes().map(|(_, _, lane)| lane.pending.len()).sum::<usize>(), 1);
-    assert_eq!(levels(member.apply(close("a", "e", 149))), []);
-    assert_eq!(levels(member.apply(close("a", "e", 150))), [Level::Critical]);
+    assert_eq!(timers(&member), 1);
+    assert_eq!(levels(member.notify(149)), []);
+    assert_eq!(levels(member.notify(150)), [Level::Critical]);
     member.publish(critical(3));
-    assert_eq!(levels(member.apply(close("a", "e", 150))), [], "the topic knows it");
+    assert_eq!(levels(member.notify(150)), [], "the topic knows it");
     let recovered = member.publish(at(4, &["a"], Level::Ok));
     assert_eq!(keys(&recovered.deliveries), ["0-4-0/boss/h"], "and hears of the end at once");
     assert_eq!(member.publish(at(5, &["a"], Level::Ok)).deliveries.len(), 0);
@@ -486,17 +517,17 @@ fn alerts_that_nobody_acknowledges_come_to_another_topic() {
     let alerts = vec![("a".into(), "e".into(), Level::Critical)];
     let ack = Command::Acknowledge { alerts, author: "ann".into(), comment: String::new(), now: 1 };
     member.apply(ack).expect("valid");
-    assert_eq!(member.catalog().windows().count(), 0, "somebody takes care");
+    assert_eq!(timers(&member), 0, "somebody takes care");
     member.publish(critical(7));
-    assert_eq!(member.catalog().windows().count(), 0);
+    assert_eq!(timers(&member), 0);
     let ack = member.catalog().topic("a").and_then(|topic| topic.ack("e")).expect("it lasts");
     assert_eq!(ack.deliveries, [("e".into(), 1)].into());
     member.publish(at(8, &["a"], Level::Warning));
     member.publish(critical(9));
-    assert_eq!(member.catalog().windows().count(), 1, "another level needs another acknowledgement");
+    assert_eq!(timers(&member), 1, "another level needs another acknowledgement");
     let quiet = Event { purpose: Purpose::Recover, ..at(10, &["a"], Level::Ok) };
     member.publish(quiet);
-    assert_eq!(member.catalog().windows().count(), 0, "it is over");
+    assert_eq!(timers(&member), 0, "it is over");
 }
 
 #[test]
@@ -515,10 +546,7 @@ fn the_time_of_an_escalation_begins_anew_after_a_silence() {
         member.publish(at(1, &["a"], Level::Critical));
         let silence = SilenceSpec { start, ..common::silence("topic=a", 0, end) };
         member.apply(Command::PutSilence { silence, now: start }).expect("valid");
-        let escalated = |member: &mut Restarting, now| match member.apply(close("a", "e", now)) {
-            Ok(Outcome::Published(made)) => made.deliveries.len(),
-            _ => 0,
-        };
+        let escalated = |member: &mut Restarting, now| member.notify(now).len();
         for now in not_yet {
             assert_eq!(escalated(&mut member, now), 0, "{start} {end} {now}");
             if let Some(now) = ended_at.filter(|at| now < *at) {
@@ -570,12 +598,12 @@ fn received_alerts_end_when_nobody_renews_them() {
             .map(|one| (one.previous_level, one.event.state.level, one.event.tags.len()))
             .collect::<Vec<_>>()
     };
-    assert_eq!((end(&mut member, 19), member.catalog().first_deadline()), (vec![], Some(20)));
+    assert_eq!((end(&mut member, 19), member.catalog().deadline("e")), (vec![], Some(20)));
     assert_eq!(end(&mut member, 20), [(Level::Critical, Level::Ok, 1)]);
-    assert_eq!((end(&mut member, 30), member.catalog().first_deadline()), (vec![], None));
+    assert_eq!((end(&mut member, 30), member.catalog().deadline("e")), (vec![], None));
     receive(&mut member, Level::Warning, 40);
     assert_eq!(receive(&mut member, Level::Ok, 40).deliveries.len(), 1, "its sender ends it");
-    assert_eq!(member.catalog().first_deadline(), None);
+    assert_eq!(member.catalog().deadline("e"), None);
 }
 
 #[test]
@@ -584,12 +612,11 @@ fn a_lost_delivery_is_kept_with_its_alert() {
     member.define("t", handler("h")).expect("valid");
     let id = member.publish(at(1, &["t"], Level::Critical)).deliveries[0].id;
     let topic: model::Name = "t".into();
-    let lost = |member: &Restarting| member.catalog().lost(&topic, "e").count();
+    let lost = |member: &Restarting| member.catalog().alerting().lost(&topic, "e").count();
     let error = "timeout".to_owned();
     member.apply(Command::DeliveryFailed { id, attempts: 1, next_at: 5, error }).expect("never refused");
     let failing = |member: &Restarting| {
-        let failing = member.catalog().failing();
-        failing.get(&("t", "e")).map(|handlers| handlers["h"].error.clone())
+        member.catalog().alerting().retrying("t", &"e".into()).first().map(|(.., error)| error.to_string())
     };
     assert_eq!((failing(&member).as_deref(), lost(&member)), (Some("timeout"), 0));
     // It is given up when the alert is over.
@@ -649,6 +676,7 @@ fn handlers_of_deleted_tasks_are_told_of_the_end() {
             published(member.apply(Command::Resolve { alerts, author, comment, now: 5, limits })).deliveries;
         let told =
             told.iter().map(|one| format!("{}/{} {}", one.topic, one.handler.id, one.event.state.level));
+        member.notify(5);
         (told.collect::<Vec<_>>(), member.catalog().topic(ANON).is_some())
     };
     assert_eq!(resolve("e"), (vec!["t/h OK".to_owned(), format!("{ANON}/log0 OK")], true));
@@ -683,6 +711,7 @@ fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
         let made = published(member.apply(resolve)).deliveries;
         let topics: Vec<&str> = made.iter().map(|one| &*one.topic).collect();
         assert_eq!(topics, [told], "{runs} {has_found}");
+        member.notify(5);
         assert!(member.catalog().topic(&deleted).is_none(), "nothing is left of the deleted task");
     }
 }

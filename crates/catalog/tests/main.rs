@@ -11,6 +11,8 @@ mod random;
 mod reconciler;
 mod recordings;
 mod routes;
+mod specification;
 mod story;
 mod templates;
+mod topics;
 mod users;

@@ -1,7 +1,7 @@
 //! Events that are published ahead of those of other tasks.
 
 use crate::common::{Member, event};
-use alert::{Order, Reason};
+use alerting::{Order, Reason};
 use catalog::key::Key;
 use catalog::{Command, OutboxLimits, Outcome};
 use model::{Event, Level};
@@ -33,7 +33,10 @@ fn publish(member: &mut Member, order: Order, events: &[(u64, &str)]) -> Vec<u64
 fn each_event_counts_once() {
     let member = &mut Member::current();
     let marks = |member: &Member| {
-        (member.catalog.last_taken_index(0), member.store.contains_key(&Key::Ahead(0).encode()))
+        (
+            member.catalog.alerting().marks.last_taken_index(0),
+            member.store.contains_key(&Key::Ahead(0).encode()),
+        )
     };
     assert_eq!(publish(member, Order::Shard, &[(1, "other"), (2, "storm")]), [1, 2]);
     assert_eq!(publish(member, Order::Task, &[(1, "other"), (4, "other")]), [4]);

@@ -296,12 +296,10 @@ proptest! {
         let entries = other.catalog.entries();
         let mut damaged = entries.clone();
         damaged.push((b"?".to_vec(), Vec::new()));
-        let before = one.catalog.digest();
-        prop_assert!(one.catalog.replace(damaged).is_err());
-        prop_assert_eq!(one.catalog.digest(), before);
+prop_assert!(Catalog::load(damaged).is_err());
         // A change that the store has not seen yet must not survive there either.
         let _ = one.catalog.apply(one.index + 1, &late);
-        one.catalog.replace(entries).expect("entries load");
+        one.catalog.replace(Catalog::load(entries).expect("entries load"));
         one.save();
         prop_assert_eq!(one.store.into_iter().collect::<Vec<_>>(), other.catalog.entries());
         prop_assert_eq!(one.catalog.digest(), other.catalog.digest());

@@ -1,11 +1,11 @@
 //! When routed receivers are notified, and reminders. The clock counts seconds, and the catalog is reloaded at every step.
 
+use crate::common::owner::Owner;
 use crate::common::{Member, event, silence};
 use alert::HandlerSpec;
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
-use model::{Event, Name, TagSet};
-use routing::Notification;
+use model::{Event, TagSet};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ struct Story {
     member: Member,
     now: i64,
     levels: BTreeMap<&'static str, Level>,
-    intervals: Vec<Name>,
+    owner: Owner,
     /// Such as `30 webhook0 +a -b`: the time, the integration, and the firing and resolved hosts.
     got: Vec<String>,
 }
@@ -29,7 +29,7 @@ fn tree(route: Value) -> Value {
         "route": root,
         "receivers": [{ "name": "ops", "webhook_configs": [{}] }, { "name": "chat", "slack_configs": [{}] }],
         "inhibit_rules": [{ "source_matchers": ["host=gateway"], "target_matchers": ["severity=warning"], "equal": ["dc"] }],
-        "time_intervals": [{ "name": "night", "time_intervals": [] }],
+        "time_intervals": [{ "name": "night", "time_intervals": [{ "times": [{ "start_time": "00:01", "end_time": "00:07" }] }] }],
     })
 }
 
@@ -76,25 +76,20 @@ impl Story {
     fn until(&mut self, seconds: i64) -> &mut Story {
         while self.now < seconds * SECOND {
             self.now += 10 * SECOND;
-            let (now, limits) = (self.now, OutboxLimits::default());
-            self.apply(Command::Reconcile { now, limits });
-            self.apply(Command::FlushGroups { intervals: self.intervals.clone(), now, limits });
-            for delivery in self.member.catalog.deliveries().collect::<Vec<_>>() {
-                let alerts = Notification::of_event(&delivery.event).alerts.into_iter().map(|(_, alert)| {
-                    format!(
-                        "{}{}",
-                        if alert.ends.is_none() { '+' } else { '-' },
-                        alert.labels.get("host").unwrap()
-                    )
-                });
-                self.got.push(format!(
-                    "{} {} {}",
-                    now / SECOND,
-                    delivery.handler.id,
-                    Vec::from_iter(alerts).join(" ")
-                ));
-                self.apply(Command::DeliveredAt { ids: vec![delivery.id], member: 1, now });
+            let now = self.now;
+            self.owner.plan(&mut self.member, now);
+            for delivery in self.owner.deliveries(&self.member) {
+                let shown = |is_firing, id: &str| format!("{}{id}", if is_firing { '+' } else { '-' });
+                let alerts = match &delivery.group {
+                    Some(group) => {
+                        group.alerts.iter().map(|((_, id), alert)| shown(alert.ends.is_none(), id)).collect()
+                    }
+                    None => vec![shown(delivery.event.state.level != Ok, &delivery.event.state.id)],
+                };
+                self.got.push(format!("{} {} {}", now / SECOND, delivery.handler.id, alerts.join(" ")));
+                self.owner.delivered(&mut self.member, delivery.id, now);
             }
+            self.owner.plan(&mut self.member, now);
         }
         self
     }
@@ -113,8 +108,8 @@ fn a_group_waits_then_notifies_of_changes_and_reminds() {
         "510 webhook0 -b -c",
     ];
     assert_eq!(story.got, expected);
-    let dispatcher = story.member.catalog.dispatcher();
-    assert!(dispatcher.alerts().is_empty() && dispatcher.groups().is_empty());
+    let state = story.member.catalog.alerting();
+    assert!(state.log.entries().is_empty() && state.groups.all().is_empty());
 }
 
 #[test]
@@ -137,7 +132,7 @@ fn a_silence_holds_back_failures_and_reminders_but_not_recoveries() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(40).silence("dc=eu", 600).level("b", Critical).until(400);
     story.level("a", Ok).until(700);
-    assert_eq!(story.got, ["30 webhook0 +a", "450 webhook0 -a", "690 webhook0 +b"]);
+    assert_eq!(story.got, ["30 webhook0 +a", "450 webhook0 -a", "670 webhook0 +b"]);
 }
 
 #[test]
@@ -150,8 +145,8 @@ fn an_inhibited_alert_is_sent_when_its_source_ends() {
 #[test]
 fn a_muted_route_sends_its_recoveries_afterwards() {
     let mut story = Story::routed(json!({ "routes": [{ "mute_time_intervals": ["night"] }] }));
-    story.level("a", Critical).until(40).intervals.push("night".into());
-    story.level("a", Ok).level("b", Critical).until(400).intervals.clear();
+    story.level("a", Critical).until(60);
+    story.level("a", Ok).level("b", Critical).until(400);
     assert_eq!(story.until(500).got, ["30 webhook0 +a", "450 webhook0 -a +b"]);
 }
 
@@ -160,7 +155,7 @@ fn a_new_tree_repeats_nothing_and_the_former_receiver_gets_its_recovery() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(40).set_route(json!({ "group_wait": "10s" })).until(100);
     story.set_route(json!({ "receiver": "chat" })).until(200).level("a", Ok).until(900);
-    assert_eq!(story.got, ["30 webhook0 +a", "130 slack0 +a", "210 webhook0 -a"]);
+    assert_eq!(story.got, ["30 webhook0 +a", "110 slack0 +a", "210 webhook0 -a"]);
 }
 
 #[test]
@@ -174,7 +169,7 @@ fn a_topic_handler_is_reminded_except_during_a_silence() {
     let mut story = Story::with("post", json!({ "url": "x", "repeat-interval": "100s" }));
     story.level("a", Critical).until(220).silence("host=a", 200).until(450).level("a", Ok).until(900);
     assert_eq!(story.got, ["10 h +a", "110 h +a", "210 h +a", "420 h +a", "460 h -a"]);
-    assert_eq!(story.member.catalog.unsettled().keys().count(), 0);
+    assert_eq!(story.member.catalog.alerting().unsettled(story.now), []);
 }
 
 #[test]
@@ -188,7 +183,7 @@ fn a_silenced_new_level_does_not_look_like_a_recovery() {
 fn routes_that_differ_only_in_timing_have_their_own_groups() {
     let routes = json!([{ "continue": true, "active_time_intervals": ["night"] }, { "group_wait": "50s" }]);
     assert_eq!(
-        Story::routed(json!({ "routes": routes })).level("a", Critical).until(100).got,
+        Story::routed(json!({ "routes": routes })).level("a", Critical).until(50).got,
         ["50 webhook0 +a"]
     );
 }
@@ -196,12 +191,11 @@ fn routes_that_differ_only_in_timing_have_their_own_groups() {
 #[test]
 fn a_deleted_time_interval_does_not_hold_back_a_recovery() {
     let mut story = Story::routed(json!({ "routes": [{ "active_time_intervals": ["night"] }] }));
-    story.intervals = vec!["night".into()];
-    story.level("a", Critical).until(40).level("a", Ok).intervals.clear();
+    story.until(370).level("a", Critical).until(430).level("a", Ok);
     let mut plain = tree(json!({}));
     plain["time_intervals"] = json!([]);
-    story.apply(Command::SetRoutes { json: Some(plain.to_string()), now: story.now }).until(200);
-    assert_eq!(story.got, ["30 webhook0 +a", "90 webhook0 -a"]);
+    story.apply(Command::SetRoutes { json: Some(plain.to_string()), now: story.now }).until(600);
+    assert_eq!(story.got, ["400 webhook0 +a", "460 webhook0 -a"]);
 }
 
 #[test]

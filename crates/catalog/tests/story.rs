@@ -1,7 +1,8 @@
 //! The catalog by example.
 
 use crate::common::{Member, event, handler, task};
-use alert::{DeliveryId, DropReason, Reason};
+use alert::{DeliveryId, DropReason};
+use alerting::Reason;
 use catalog::{Command, Error, OutboxLimits, Outcome, Rejection, Status, TaskPatch};
 use model::Level;
 
@@ -62,6 +63,7 @@ fn a_renamed_task_keeps_its_levels_and_a_deleted_one_does_not() {
     member.restart();
     assert_eq!(member.catalog.topic("main:b:alert2").expect("stored").level(), Level::Critical);
     member.apply(&Command::DeleteTask { id: "b".into() }).expect("deleted");
+    member.apply(&Command::CreateTask { task: task("b", Status::Enabled), now: 0 }).expect("free");
     assert!(member.catalog.topic("main:b:alert2").is_none());
     assert_eq!(member.catalog.deliveries().count(), 1, "what is on its way still arrives");
 }
@@ -114,7 +116,7 @@ fn deliveries_survive_until_they_arrive() {
             .expect("never refused");
     }
     assert_eq!(member.catalog.deliveries().count(), 0);
-    assert_eq!(member.catalog.lanes().count(), 0);
+    assert_eq!(member.catalog.alerting().outbox.lanes.len(), 0);
     let left = member.store.keys().filter(|key| matches!(key[0], b'o' | b'd' | b'l')).count();
     assert_eq!(left, 0, "nothing of them stays in the store");
 }
@@ -142,7 +144,8 @@ fn the_oldest_make_room_and_are_counted() {
         .apply(&Command::DropDelivery { id: DeliveryId(6), reason: DropReason::Refused })
         .expect("never refused");
     member.restart();
-    let (topic, id, lane) = member.catalog.lanes().next().expect("counts stay visible");
+    let ((topic, id), lane) =
+        member.catalog.alerting().outbox.lanes.iter().next().expect("counts stay visible");
     assert_eq!((&**topic, &**id, lane.pending.len(), lane.bytes), (ANON, "log0", 0, 0));
     let counts: Vec<_> = lane.dropped.iter().map(|(reason, count)| (reason.name(), *count)).collect();
     assert_eq!(counts, [("refused", 1), ("age", 1), ("overflow", 5)]);
@@ -223,6 +226,7 @@ fn the_last_events_of_a_deleted_task_reach_its_handlers() {
     assert_eq!(member.publish(vec![critical(1)], OutboxLimits::default()).deliveries.len(), 1);
     let end = Command::EndTask { id: "a".into(), topics: vec![ANON.into()] };
     member.apply(&end).expect("never refused");
+    member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("free");
     assert!(member.catalog.topic(ANON).is_none(), "a new task of this name begins anew");
     assert_eq!(member.catalog.deliveries().count(), 1);
 }
@@ -236,7 +240,7 @@ fn the_end_of_a_task_leaves_its_next_run_alone() {
     let start = Command::StartTask { id: "a".into(), continues: None, definition: vec![1], topics };
     member.apply(&start).expect("it is defined");
     member.apply(&end).expect("never refused");
-    assert!(member.catalog.topic(ANON).is_some_and(alert::Topic::is_open));
+    assert!(member.catalog.topic(ANON).is_some_and(alerting::Topic::is_open));
     member.apply(&Command::StopTask { id: "a".into() }).expect("never refused");
     member.publish(vec![critical(1)], OutboxLimits::default());
     member.apply(&end).expect("never refused");
@@ -250,11 +254,14 @@ fn what_waits_is_counted_once_however_many_handlers_it_waits_for() {
     let handlers = vec![handler("log0"), handler("log1")];
     member.apply(&Command::SetTopicHandlers { topic: ANON.into(), handlers }).expect("valid");
     let made = member.publish(vec![critical(1), critical(2)], OutboxLimits::default()).deliveries;
-    assert_eq!((made.len(), member.catalog.outbox_bytes()), (4, 2 * alert::event_bytes(&critical(1))));
+    assert_eq!(
+        (made.len(), member.catalog.alerting().outbox.bytes),
+        (4, 2 * alert::event_bytes(&critical(1)))
+    );
     member.restart();
-    assert_eq!(member.catalog.outbox_bytes(), 2 * alert::event_bytes(&critical(1)));
+    assert_eq!(member.catalog.alerting().outbox.bytes, 2 * alert::event_bytes(&critical(1)));
     for (delivery, left) in made.iter().zip([2, 1, 1, 0]) {
         member.apply(&Command::Delivered { ids: vec![delivery.id] }).expect("never refused");
-        assert_eq!(member.catalog.outbox_bytes(), left * alert::event_bytes(&critical(1)));
+        assert_eq!(member.catalog.alerting().outbox.bytes, left * alert::event_bytes(&critical(1)));
     }
 }

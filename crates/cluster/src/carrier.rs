@@ -64,6 +64,8 @@ pub mod kind {
     pub const CARDINALITY: u32 = 30;
     /// Asks for the recent values of an alert.
     pub const TRACE: u32 = 31;
+    /// Asks what the latest points of firing alerts would report. Needs cluster version 4.
+    pub const LATEST: u32 = 32;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

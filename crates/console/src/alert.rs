@@ -1,6 +1,6 @@
 //! The page of one alert: what is wrong, since when, how bad it is, what to do, and who was notified.
 
-use crate::alerts::{Alert, address, class};
+use crate::alerts::{Alert, class};
 use crate::chart::figure;
 use crate::history::{Change, table};
 use crate::text::{moment, short, shown, span};
@@ -67,6 +67,7 @@ pub fn alert(detail: &Detail) -> Markup {
         (facts(detail))
         div {
             @if detail.is_stopped { p.notice { "Its task is disabled, so this alert does not change." } }
+            @if alert.states.contains(&"Inhibited") { p.notice { "Inhibited by another alert." } }
             @if let Some((author, comment, time)) = &detail.acknowledged {
                 p.notice { "Acknowledged" (signed(author, comment)) " · " (moment(*time)) }
             }
@@ -95,7 +96,7 @@ pub fn alert(detail: &Detail) -> Markup {
             h2 { "Related alerts" }
             ul.plain data-keyed {
                 @for other in &detail.related {
-                    @let address = address(&other.topic, &other.id);
+                    @let address = other.address();
                     li data-key=(address) {
                         span class=(class(other.level)) { (other.level.name()) } " " a href=(address) { (short(&other.message, 150)) }
                     }
@@ -133,7 +134,7 @@ fn actions(detail: &Detail) -> Markup {
     html! {
         form.actions method="post" action="/console/alerts" data-keyed {
             input data-key="alert" type="hidden" name="alert" value=(alert.key);
-            input data-key="back" type="hidden" name="back" value=(address(&alert.topic, &alert.id));
+            input data-key="back" type="hidden" name="back" value=(alert.address());
             @let may_act = detail.may_act && alert.level != Level::Ok;
             @if may_act && detail.acknowledged.is_some() {
                 // Enter in the comment field presses the first button.

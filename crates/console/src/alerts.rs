@@ -41,6 +41,8 @@ pub struct Group {
 pub struct Alert {
     pub topic: String,
     pub id: String,
+    /// Set if another task uses the same ID in the topic.
+    pub task: Option<String>,
     /// Identifies it and its level in a form.
     pub key: String,
     pub level: Level,
@@ -55,6 +57,15 @@ pub struct Alert {
     /// One of those states holds in each of its topics.
     pub is_handled: bool,
     pub has_failed_delivery: bool,
+}
+
+impl Alert {
+    pub fn address(&self) -> String {
+        match &self.task {
+            Some(task) => page(&["alert"], &[("topic", &self.topic), ("id", &self.id), ("task", task)]),
+            None => address(&self.topic, &self.id),
+        }
+    }
 }
 
 /// The address of an alert's page.
@@ -148,7 +159,7 @@ fn group(group: &Group, alerts: &Alerts) -> Markup {
 
 fn row(alert: &Alert, may_act: bool) -> Markup {
     let title = short(if alert.message.is_empty() { &alert.id } else { &alert.message }, 300);
-    let address = address(&alert.topic, &alert.id);
+    let address = alert.address();
     html! {
         li.alert.quiet[alert.is_handled] data-key=(address) {
             @if may_act { input type="checkbox" name="alert" value=(alert.key) aria-label={ "Select " (title) }; } @else { span {} }

@@ -68,7 +68,8 @@ pub struct Receivers {
 
 /// What the user has just done with a receiver.
 pub enum Outcome {
-    Added,
+    /// With a remark on the alerts that were already firing.
+    Added(Option<String>),
     Delivered,
     TestFailed(String),
     NotDeleted(String),
@@ -197,9 +198,10 @@ pub fn receiver(receiver: &Receiver, outcome: Option<&Outcome>) -> Markup {
         }
         @match outcome {
             None => {},
-            Some(Outcome::Added) => {
+            Some(Outcome::Added(firing)) => {
                 p.notice role="status" {
                     "Added."
+                    @if let Some(firing) = firing { " Note that " (firing) "." }
                     @if is_service {
                         " To send alerts to it, "
                         a href=(page(&["receivers", "new-handler"], &[("kind", &receiver.kind)])) { "add a handler" } "."

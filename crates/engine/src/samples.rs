@@ -17,20 +17,6 @@ impl Engine {
         all
     }
 
-    /// The tasks that publish to each topic.
-    pub fn publishers(&self) -> BTreeMap<String, Vec<model::Name>> {
-        let mut publishers: BTreeMap<String, Vec<model::Name>> = BTreeMap::new();
-        for task in self.host.router.tasks().iter() {
-            for topic in task.alerts.iter().flat_map(|alert| [&alert.anonymous, &alert.named]).flatten() {
-                let tasks = publishers.entry(topic.clone()).or_default();
-                if tasks.last() != Some(&task.id) {
-                    tasks.push(task.id.clone());
-                }
-            }
-        }
-        publishers
-    }
-
     pub async fn alert_chart(&self, topic: &str, id: &str) -> Option<chart::Chart> {
         member::charts::alert_chart(&self.host, &*self.membership, topic, id).await
     }

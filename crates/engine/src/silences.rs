@@ -3,9 +3,10 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alert::SilenceSpec;
+use alerting::record::Selected;
 use catalog::{Catalog, Command};
 use member::batches::command_parts;
-use model::{Event, Level, Name, Time};
+use model::{Event, Name, Time};
 use shard::clock::wall;
 use std::sync::Arc;
 
@@ -29,25 +30,33 @@ impl Engine {
         self.propose(Command::EndSilence { id: id.into(), now: wall() }).await.map(|_| ())
     }
 
-    /// Acknowledges alerts: topic, event id, and the level that the user saw.
+    /// Acknowledges alerts.
     pub async fn acknowledge(
         &self,
-        alerts: Vec<(Name, Name, Level)>,
+        alerts: Vec<Selected>,
         author: String,
         comment: String,
     ) -> Result<(), TaskError> {
-        self.propose(Command::Acknowledge { alerts, author, comment, now: wall() }).await.map(|_| ())
+        let command = frozen::proposal(
+            &self.catalog(),
+            Command::AcknowledgeSelected { alerts, author, comment, now: wall() },
+        );
+        self.propose(command).await.map(|_| ())
     }
 
-    /// Resolves alerts and resets their nodes: topic, event id, and the level that the user saw.
+    /// Resolves alerts and resets their nodes.
     pub async fn resolve(
         &self,
-        alerts: Vec<(Name, Name, Level)>,
+        alerts: Vec<Selected>,
         author: String,
         comment: String,
     ) -> Result<(), TaskError> {
         let limits = self.host.replicated.outbox_limits();
-        self.enforce(Command::Resolve { alerts, author, comment, now: wall(), limits }).await.map(drop)
+        let command = frozen::proposal(
+            &self.catalog(),
+            Command::ResolveSelected { alerts, author, comment, now: wall(), limits },
+        );
+        self.enforce(command).await.map(drop)
     }
 
     /// Accepts alerts from another program. Each fires until its expiry time, unless it is renewed. If there is no capacity

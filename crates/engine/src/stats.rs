@@ -105,7 +105,7 @@ impl Engine {
         Waiting {
             points: self.host.backlog.entry_bytes(),
             events: self.host.backlog.event_bytes(),
-            deliveries: usize::try_from(self.catalog().outbox_bytes()).unwrap_or(usize::MAX),
+            deliveries: usize::try_from(self.catalog().alerting().outbox.bytes).unwrap_or(usize::MAX),
             loopback: self.host.effects.loopback_bytes(),
         }
     }
@@ -138,7 +138,7 @@ impl Engine {
     /// The lanes of handlers that alerts wait for, such as aggregates. The deliverer does not know them.
     fn waiting_lanes(&self) -> Vec<handler::LaneStats> {
         let catalog = self.catalog();
-        let lanes = catalog.lanes().filter_map(|(topic, id, lane)| {
+        let lanes = catalog.alerting().outbox.lanes.iter().filter_map(|((topic, id), lane)| {
             let kind = &catalog.topic(topic)?.handler(id)?.spec.kind;
             let is_ours = alert::waits(kind) && self.host.replicated.owns(&catalog, Duty::Topic(topic));
             is_ours.then(|| handler::LaneStats {

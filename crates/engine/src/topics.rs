@@ -3,7 +3,7 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alert::{HandlerSpec, Role};
-use catalog::{Command, OutboxLimits};
+use catalog::Command;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::EventState;
 use shard::clock::wall;
@@ -53,18 +53,18 @@ impl Engine {
     ) -> Result<(), TaskError> {
         self.check_handler(topic, &handler)?;
         let _guard = self.defining.lock().await;
-        let bytes = |topic: &alert::Topic| Some(topic.handler(id)?.spec.bytes());
+        let bytes = |topic: &alerting::Topic| Some(topic.handler(id)?.spec.bytes());
         let before = self.catalog().topic(topic).and_then(bytes);
         self.check_handler_memory(before.unwrap_or_default(), &handler)?;
         let (topic, id) = (topic.into(), id.into());
-        let (now, limits) = (wall(), OutboxLimits::default());
+        let (now, limits) = (wall(), self.host.replicated.outbox_limits());
         self.propose(Command::ReplaceHandler { topic, id, handler, now, limits }).await.map(|_| ())
     }
 
     /// Removes a handler from a topic; a missing one is no error. Its queued deliveries are still sent.
     pub async fn delete_handler(&self, topic: &str, id: &str) -> Result<(), TaskError> {
         let (topic, id) = (topic.into(), id.into());
-        let (now, limits) = (wall(), OutboxLimits::default());
+        let (now, limits) = (wall(), self.host.replicated.outbox_limits());
         self.propose(Command::DeleteHandler { topic, id, now, limits }).await.map(|_| ())
     }
 

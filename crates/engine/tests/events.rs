@@ -40,7 +40,8 @@ async fn a_replayed_event_is_taken_once() {
     write_events(&member, 0, 40).await;
     member.delivered().await;
     assert_eq!(lines(&file).len(), 40);
-    let taken: Vec<_> = (0..4).map(|shard| member.engine.catalog().taken_of(shard)).collect();
+    let taken: Vec<_> =
+        (0..4).map(|shard| member.engine.catalog().alerting().marks.taken_of(shard)).collect();
     // No checkpoint was made: all of the log is replayed.
     member.crash().await;
     let member = Member::open(&data).await;
@@ -48,7 +49,7 @@ async fn a_replayed_event_is_taken_once() {
     assert_eq!(lines(&file).len(), 40, "nothing is told twice");
     {
         let catalog = member.engine.catalog();
-        assert_eq!((0..4).map(|shard| catalog.taken_of(shard)).collect::<Vec<_>>(), taken);
+        assert_eq!((0..4).map(|shard| catalog.alerting().marks.taken_of(shard)).collect::<Vec<_>>(), taken);
         for topic in ["named", "main:t:alert2"] {
             let topic = catalog.topic(topic).expect("it has events that are not OK");
             assert_eq!(
@@ -137,7 +138,7 @@ async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
     let points: String = (0..5000).map(|at| format!("m,host=h{at} v=11 {at}\n")).collect();
     member.write(&points).await;
     member.delivered().await;
-    until("the topics to be small", || member.engine.catalog().alert_bytes() <= 1 << 20).await;
+    until("the topics to be small", || frozen::alert_bytes(&member.engine.catalog()) <= 1 << 20).await;
     {
         let catalog = member.engine.catalog();
         let is_known = |id| catalog.topic("named").is_some_and(|topic| topic.event(id).is_some());

@@ -11,6 +11,7 @@ mod flux;
 mod gather_calls;
 mod group_commit;
 mod influxdb;
+mod orphans;
 mod outside;
 mod overrides;
 mod pressure;

@@ -6,6 +6,7 @@ use crate::support::receivers::{
 };
 use crate::support::{Member, until};
 use alert::HandlerSpec;
+use alerting::record::Selected;
 use catalog::Status;
 use catalog::received::RECEIVED;
 use engine::TaskChange;
@@ -83,13 +84,19 @@ impl Server {
     /// Waits until no notification is held back or pending.
     async fn reconciled(&self) {
         self.member.engine.settle().await;
-        until("the reconciler", || self.member.engine.catalog().unsettled().keys().next().is_none()).await;
+        until("the planner", || {
+            self.member.engine.catalog().alerting().unsettled(engine::clock::wall()).pop().is_none()
+        })
+        .await;
         self.delivered().await;
     }
 
     /// Waits until no group, escalation or delivery is pending.
     async fn delivered(&self) {
-        until("groups and escalations", || self.member.engine.catalog().windows().next().is_none()).await;
+        until("groups and escalations", || {
+            self.member.engine.catalog().alerting().windows().next().is_none()
+        })
+        .await;
         self.member.delivered().await;
     }
 
@@ -123,7 +130,7 @@ async fn a_resolved_inhibitor_releases_its_alerts_until_it_fires_again() {
     for (measurement, host) in [("up", "a"), ("up", "ab"), ("m", "a"), ("m", "ab")] {
         server.write_to(measurement, host, CRITICAL).await;
     }
-    let alerts = vec![("hosts".into(), "a".into(), Level::Critical)];
+    let alerts = vec![Selected { topic: "hosts".into(), id: "a".into(), task: None, level: Level::Critical }];
     server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
     server.receivers.wait_for("script", "a", CRITICAL).await;
     server.write_to("up", "a", CRITICAL).await;
@@ -216,7 +223,8 @@ async fn an_alert_keeps_its_receiver_when_another_alert_node_takes_its_number() 
             server.disable_and_enable().await;
         }
         server.write(OK).await;
-        let alerts = vec![(TOPIC.into(), "b".into(), Level::Critical)];
+        let alerts =
+            vec![Selected { topic: TOPIC.into(), id: "b".into(), task: None, level: Level::Critical }];
         server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
         server.reconciled().await;
         assert_eq!(server.receivers.levels("script", "b"), [CRITICAL, OK], "{is_inserted} {is_reloaded}");
@@ -268,7 +276,8 @@ async fn pending_notifications_keep_their_receiver_when_a_handler_is_inserted() 
 async fn a_resolved_alert_fires_again_with_its_next_bad_point() {
     let mut server = Server::with_task("").await;
     server.write(CRITICAL).await;
-    let alerts = vec![("main:t:alert2".into(), "a".into(), Level::Critical)];
+    let alerts =
+        vec![Selected { topic: "main:t:alert2".into(), id: "a".into(), task: None, level: Level::Critical }];
     server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
     assert_eq!(server.levels().await, [CRITICAL, OK]);
     server.write(CRITICAL).await;
@@ -306,7 +315,8 @@ async fn only_an_alert_that_stays_critical_and_unacknowledged_is_escalated() {
     for host in ["acknowledged", "recovered", "warning", "a"] {
         server.write_to("m", host, CRITICAL).await;
     }
-    let alerts = vec![(TOPIC.into(), "acknowledged".into(), Level::Critical)];
+    let alerts =
+        vec![Selected { topic: TOPIC.into(), id: "acknowledged".into(), task: None, level: Level::Critical }];
     server.member.engine.acknowledge(alerts, "ann".into(), String::new()).await.expect("it is firing");
     server.write_to("m", "recovered", OK).await;
     server.write_to("m", "warning", WARNING).await;

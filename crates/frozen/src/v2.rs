@@ -10,6 +10,7 @@ mod history;
 pub(crate) mod isolation;
 mod publish;
 mod received;
+pub(crate) mod records;
 mod rejoin;
 mod resolve;
 mod silences;
@@ -19,14 +20,16 @@ mod topics;
 mod upgrade;
 mod windows;
 
-use alert::{AlertKey, HandlerSpec, History, Topics};
-use catalog::key::Key;
-use catalog::outbox::Outbox;
+use crate::v3::Topics;
+use alert::{AlertKey, HandlerSpec, History};
+use alerting::outbox::Outbox;
 use catalog::received::Deadlines;
-use catalog::retired::{AlertState, Heard, Retired};
+use catalog::retired::Heard;
 use catalog::{Catalog, Command, OutboxLimits, Rejection};
 use model::{Name, Time};
-use std::collections::{BTreeMap, BTreeSet};
+use records::Retired;
+use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use suppressed::SuppressedEvents;
 
@@ -44,7 +47,8 @@ struct Terms {
 }
 
 struct Machine<'c> {
-    catalog: &'c mut Catalog,
+    /// Version 3 has the same stored types.
+    base: crate::v3::Machine<'c>,
     topics: Topics,
     history: History,
     outbox: Outbox,
@@ -52,48 +56,48 @@ struct Machine<'c> {
     suppressed: SuppressedEvents,
     heard: BTreeMap<AlertKey, Heard>,
     former_handlers: BTreeMap<Name, Vec<Arc<HandlerSpec>>>,
-    /// Where the outbox records its changes. Nothing reads them, because everything is stored again.
-    dirty: BTreeSet<Key>,
 }
 
 pub(crate) fn apply(catalog: &mut Catalog, commands: &[(u64, Command)]) -> Vec<Result<(), Rejection>> {
     let mut machine = Machine::open(catalog);
     let mut results = Vec::new();
     for (index, command) in commands {
-        let is_new = machine.catalog.advance(*index);
+        let is_new = machine.base.catalog.advance(*index);
         results.push(if is_new { machine.execute(command) } else { Ok(()) });
-        if !machine.catalog.is_outdated() {
+        if !machine.base.catalog.is_outdated() {
             machine.upgrade();
             return results;
         }
     }
-    machine.close();
+    machine.into_base().close();
     results
 }
 
 impl<'c> Machine<'c> {
     fn open(catalog: &'c mut Catalog) -> Machine<'c> {
-        let AlertState { topics, history, outbox, deadlines, retired, .. } =
-            catalog.replace_alerts(AlertState::default());
-        let Retired { suppressed, heard, former_handlers } = retired;
-        let (suppressed, dirty) = (SuppressedEvents::new(suppressed), BTreeSet::new());
-        Machine { catalog, topics, history, outbox, deadlines, suppressed, heard, former_handlers, dirty }
+        let mut base = crate::v3::Machine::open(catalog);
+        base.mark_all();
+        let Retired { suppressed, heard, former_handlers } = take(&mut base.retired);
+        Machine {
+            topics: take(&mut base.topics),
+            history: take(&mut base.history),
+            outbox: take(&mut base.outbox),
+            deadlines: take(&mut base.deadlines),
+            suppressed: SuppressedEvents::new(suppressed),
+            heard,
+            former_handlers,
+            base,
+        }
     }
 
-    fn close(self) -> &'c mut Catalog {
-        let Machine {
-            catalog, topics, history, outbox, deadlines, suppressed, heard, former_handlers, ..
-        } = self;
-        let retired = Retired { suppressed: suppressed.into_map(), heard, former_handlers };
-        catalog.replace_alerts(AlertState {
-            topics,
-            history,
-            outbox,
-            deadlines,
-            retired,
-            ..AlertState::default()
-        });
-        catalog
+    fn into_base(self) -> crate::v3::Machine<'c> {
+        let Machine { mut base, topics, history, outbox, deadlines, suppressed, heard, former_handlers } =
+            self;
+        (base.topics, base.history, base.outbox, base.deadlines) = (topics, history, outbox, deadlines);
+        base.retired = Retired { suppressed: suppressed.into_map(), heard, former_handlers };
+        base.applied = base.catalog.applied();
+        base.mark_all();
+        base
     }
 
     fn execute(&mut self, command: &Command) -> Result<(), Rejection> {
@@ -102,7 +106,7 @@ impl<'c> Machine<'c> {
             Command::PublishEvents { events, now, limits } => drop(self.publish(events, terms(now, limits))),
             Command::Delivered { ids } => ids.iter().for_each(|id| self.remove_delivery(*id)),
             Command::DeliveryFailed { id, attempts, next_at, error } => {
-                self.outbox.failed(*id, *attempts, *next_at, error, &mut self.dirty);
+                self.outbox.failed(*id, *attempts, *next_at, error);
             }
             Command::DropDelivery { id, reason } => self.drop_delivery(*id, *reason, None),
             Command::GiveUp { id, reason, error } => self.drop_delivery(*id, *reason, Some(error)),

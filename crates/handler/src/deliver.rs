@@ -60,10 +60,10 @@ impl Default for Settings {
 /// The result of a delivery or of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// The deliverer keeps it until [`Deliverer::forget`].
+    /// Unless it is planned, the deliverer keeps it until [`Deliverer::forget`].
     Delivered { id: DeliveryId },
     /// An attempt failed; another one follows.
-    Failed { id: DeliveryId, attempts: u32, next_at: Time, error: String },
+    Failed { id: DeliveryId, attempts: u32, next_at: Time, error: String, may_have_arrived: bool },
     Dropped {
         id: DeliveryId,
         reason: DropReason,
@@ -254,6 +254,11 @@ impl Deliverer {
                 lane.cancel(id);
             }
         }
+    }
+
+    /// Takes back a planned delivery. Returns false if it has more attempts than the caller knows of, so that a report follows.
+    pub fn withdraw(&self, delivery: &Delivery) -> bool {
+        self.lane(&delivery.topic, &delivery.handler.id).is_some_and(|lane| lane.withdraw(delivery))
     }
 
     /// Removes a delivery that had to make room in the outbox. Counts and logs it, unless that has happened.

@@ -52,6 +52,8 @@ pub enum Cause {
     Content,
     /// The receiver gets too many requests.
     RateLimit,
+    /// No response came, so the notification may have arrived.
+    NoResponse,
 }
 
 /// A delivery that did not arrive.

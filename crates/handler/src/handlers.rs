@@ -289,13 +289,16 @@ impl Handlers {
         let kind = find(&spec.kind)?;
         let invalid = |error: alert::Error| Error::Invalid(error.to_string());
         let mut own = spec.options.clone();
-        // The reconciler sends the reminders.
+        // These concern the planner.
         if kind.method.is_some() {
-            own.retain(|name, _| !name.eq_ignore_ascii_case(alert::REPEAT_INTERVAL));
+            own.retain(|name, _| {
+                ![alert::REPEAT_INTERVAL, alert::CATCH_UP].iter().any(|own| name.eq_ignore_ascii_case(own))
+            });
         }
         let options = Options::check(kind.name, kind.config, kind.options, &own)?;
         alert::Role::of(spec).map_err(invalid)?;
         alert::role::repeat_interval(spec).map_err(invalid)?;
+        alert::catches_up(spec).map_err(invalid)?;
         let handler = (kind.build)(&options, &self.services)?;
         if self.is_disabled(kind.name) {
             return Err(Error::Disabled(kind.name.to_owned()));

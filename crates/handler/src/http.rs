@@ -52,8 +52,10 @@ impl Clients {
 pub fn no_answer(error: reqwest::Error) -> DeliveryError {
     // An invalid URL stays invalid.
     let retryable = !error.is_builder();
+    let cause = if retryable && !error.is_connect() { Cause::NoResponse } else { Cause::Other };
     DeliveryError {
         retryable,
+        cause,
         ..DeliveryError::retryable("failed to POST alert data", without_secrets(error))
     }
 }
@@ -79,10 +81,11 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// The error for a status other than 2xx. 408, 429 and 5xx may be retried; all others are final.
+/// The error for a status other than 2xx. 408, 429 and 5xx may be retried; all others are refusals.
 pub(crate) fn rejected(status: StatusCode, what: &'static str, body: String) -> DeliveryError {
     let (retryable, cause) = match status.as_u16() {
         400 | 413 | 422 => (false, Cause::Content),
+        504 => (true, Cause::NoResponse),
         429 => (true, Cause::RateLimit),
         code => (code == 408 || status.is_server_error(), Cause::Other),
     };

@@ -55,8 +55,7 @@ impl Links {
         if let Some((topic, id)) = notification.only_alert() {
             return self.alert(topic, id);
         }
-        // Alerts of tasks have `severity` only within the routing tree.
-        self.list(None, &TagSet::new(notification.labels.iter().filter(|(name, _)| *name != "severity")))
+        self.list(None, &notification.labels)
     }
 
     pub fn alert(&self, topic: &str, id: &str) -> Option<String> {

@@ -162,11 +162,17 @@ impl Sender {
     /// The handler for a delivery, and the delivery with the rendered texts.
     fn prepare(&self, delivery: &Delivery, retry: &Retry) -> Result<(Arc<dyn Handler>, Delivery), Error> {
         let event = &*delivery.event;
-        // A receiver may have refused the size of the list.
-        let mut notification = match retry.is_plain() {
-            true => Notification::of_event(&alert::without_data(event)),
-            false => Notification::of_event(event),
-        };
+        let group = delivery
+            .group
+            .as_deref()
+            .ok_or_else(|| Error::Invalid("the notification has no group".to_owned()))?;
+        let mut notification = group.clone();
+        if retry.is_plain() {
+            // A receiver may have refused the size of the list. Templates of channels and keys still need the labels.
+            let summary =
+                Alert::new(event, group.common_labels(), TagSet::new([("summary", &event.state.message)]));
+            notification.alerts = vec![(AlertKey::default(), summary)];
+        }
         notification.alerts.retain(|(_, alert)| self.integration.send_resolved || alert.ends.is_none());
         notification.add_generator_urls(|(topic, id)| self.links.alert(topic, id));
         let (mut plan, findings) = self.plan(&notification);
@@ -214,7 +220,7 @@ impl Handler for Routed {
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
-            // The reconciler may queue a correction for every integration.
+            // Cluster version 3 may queue a correction for every integration.
             if delivery.event.state.level == Level::Ok && !self.sender.integration.send_resolved {
                 return Ok(());
             }

@@ -121,6 +121,8 @@ fn with(event: Event, handler: HandlerSpec) -> Delivery {
         attempts: 0,
         next_at: 0,
         provisional: false,
+        variant: 0,
+        group: None,
     }
 }
 

@@ -191,8 +191,13 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
         Notification { receiver: "ops".into(), key: "k".into(), labels, alerts: alerts.collect(), time: 1 };
     let id = &routes.receivers["ops"][0].id;
     let handler = spec(id, alert::RECEIVER, json!({ "receiver": "ops", "integration": &**id }));
-    let event = Arc::new(group.event(Identity::default(), Level::Ok));
-    Delivery { event, topic: group.topic(), ..delivery(1, "", Level::Critical, &handler) }
+    let event = Arc::new(group.summary(Identity::default(), Level::Ok));
+    Delivery {
+        event,
+        topic: group.topic(),
+        group: Some(group.into()),
+        ..delivery(1, "", Level::Critical, &handler)
+    }
 }
 
 async fn routed_body(external_url: &str, integration: &str, hosts: &[&str]) -> Value {

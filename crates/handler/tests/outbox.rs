@@ -43,7 +43,7 @@ impl Member {
     fn note(&mut self, report: Report) {
         self.apply(&match report {
             Report::Delivered { id } => Command::Delivered { ids: vec![id] },
-            Report::Failed { id, attempts, next_at, error } => {
+            Report::Failed { id, attempts, next_at, error, .. } => {
                 Command::DeliveryFailed { id, attempts, next_at, error }
             }
             Report::Dropped { id, reason, .. } => Command::DropDelivery { id, reason },
@@ -92,7 +92,7 @@ async fn what_did_not_arrive_before_a_restart_arrives_after_it() {
         member.note(report);
     }
     assert_eq!(member.catalog.deliveries().count(), 0);
-    assert_eq!(member.catalog.lanes().count(), 0);
+    assert_eq!(member.catalog.alerting().outbox.lanes.len(), 0);
 
     let requests = receiver.requests(4).await;
     let levels: Vec<&str> = requests

@@ -14,7 +14,7 @@ use crate::recordings::queries::{Queries, check_query};
 use crate::recordings::{PROGRESS_TIMEOUT, file_failure, new_id, task_kind, unavailable};
 use crate::registry::{Job, Progress, Running};
 use crate::requests::{NewReplay, ReplayData};
-use alert::Topics;
+use alerting::Alerting;
 use catalog::{Command, Dbrp, JobEnd, JobStatus, Recording, Replay, TaskKind};
 use engine::TaskError;
 use engine::tasks::TaskView;
@@ -55,7 +55,7 @@ struct Prepared {
     task: Arc<Task>,
     definition: Definition,
     sources: Sources,
-    topics: Topics,
+    topics: Alerting,
     data: Data,
     /// Collects the alerts, if requested.
     timeline: Option<Timeline>,
@@ -262,16 +262,17 @@ impl Jobs {
 
     /// The topics of a replay. They have the handlers of all topics and of the task, and no events: neither the state
     /// of a live alert nor that of an earlier replay matters.
-    fn topics_of_replay(&self, task: &Task) -> Topics {
-        let mut topics = Topics::default();
+    fn topics_of_replay(&self, task: &Task) -> Alerting {
+        let mut topics = Alerting::default();
         for (name, topic) in self.engine.catalog().topics() {
-            for handler in topic.handlers().iter().filter(|handler| handler.defined) {
-                topics.entry(name).define(handler.clone());
-            }
+            topics.set_handlers(
+                name,
+                topic.handlers().iter().filter(|handler| handler.defined).cloned().collect(),
+            );
         }
         for (name, handlers) in replay::topics(task) {
             let handlers = handlers.into_iter().map(alert::Handler::load).collect();
-            topics.entry(&name.into()).set_handlers(handlers);
+            topics.open_topic(&name.into(), handlers);
         }
         topics
     }

@@ -7,10 +7,14 @@ use model::Event;
 const COMMAND_BYTES_MAX: u64 = 8 << 20;
 
 pub fn command_parts<T>(list: Vec<T>, event: impl Fn(&T) -> &Event) -> Vec<Vec<T>> {
+    sized_parts(list, |item| alert::event_bytes(event(item)))
+}
+
+pub fn sized_parts<T>(list: Vec<T>, size: impl Fn(&T) -> u64) -> Vec<Vec<T>> {
     let mut parts: Vec<Vec<T>> = Vec::new();
     let mut bytes = 0;
     for item in list {
-        let more = alert::event_bytes(event(&item));
+        let more = size(&item);
         bytes += more;
         match parts.last_mut() {
             Some(part) if part.len() < EVENTS_MAX && bytes <= COMMAND_BYTES_MAX => part.push(item),

@@ -1,7 +1,8 @@
 //! Side effects of catalog commands other than deliveries: updates handlers in the deliverer, corrects the counts of
 //! inhibited alerts, and warns about failing match expressions and cycles between topics.
 
-use alert::{Decision, Reason, Role, Verdict};
+use alert::Role;
+use alerting::{Decision, Reason, Verdict};
 use catalog::{Catalog, Command};
 use handler::Deliverer;
 use limits::LogThrottle;
@@ -58,7 +59,7 @@ impl ChangedHandlers {
         }
         let catalog = catalog.read_recursive();
         for name in &self.topics {
-            let handlers = catalog.topic(name).map(alert::Topic::handlers).unwrap_or_default();
+            let handlers = catalog.topic(name).map(alerting::Topic::handlers).unwrap_or_default();
             for handler in handlers.iter().filter(|handler| matches!(handler.role, Role::Deliver)) {
                 deliverer.redefine(name, &handler.spec);
             }
@@ -104,7 +105,7 @@ impl HandlerWarnings {
     /// Logs the problems in `decisions`, for the topics that this member owns.
     pub fn log(&self, decisions: &[Decision], mine: impl Fn(&Name) -> bool) {
         for topic in decisions.iter().flat_map(|decision| &decision.topics) {
-            for (handler, verdict) in &topic.offer.handlers {
+            for (handler, verdict) in &topic.handlers {
                 let is_problem = match verdict {
                     Verdict::Published { again, .. } => !again.is_empty(),
                     other => matches!(other, Verdict::MatchFailed(_) | Verdict::Circle),

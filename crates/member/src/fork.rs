@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::host::Host;
 use crate::replica::Replica;
 use crate::replicated::{changes, load_catalog};
-use catalog::{Catalog, Command, OutboxLimits};
+use catalog::{Catalog, Command};
 use cluster::raft::{
     Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
     read_committed,
@@ -75,12 +75,15 @@ fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
         first.push(match host.replica(shard) {
             Some(replica) => copy_log(host, &replica, &state, &log)?,
             // No local replica: start empty, after the shard's last known event.
-            None => begin_log(host, &state, &log, shard, catalog.last_taken_index(shard))?,
+            None => begin_log(host, &state, &log, shard, catalog.alerting().marks.last_taken_index(shard))?,
         });
     }
     for shard in 0..host.options.shards {
         // The local log may lack the last entries whose alerts are in the catalog. New entries reuse their indexes.
-        catalog.forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
+        catalog
+            .alerting_mut()
+            .marks
+            .forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
     let (member, now) = (host.replicated.me, wall());
     frozen::upgrade_copy(&mut catalog, now);
@@ -90,15 +93,15 @@ fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
         .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
     let delivered: Vec<_> =
         host.replicated.deliverer.unreported().iter().map(|delivery| delivery.id).collect();
-    let mut commands = vec![
-        Command::Isolate { member: name, now, limits: OutboxLimits::default() },
-        Command::DeliveredAt { ids: delivered.clone(), member, now },
-    ];
+    let (limits, results) = (host.replicated.outbox_limits(), host.replicated.notifier.results());
+    let mut commands = vec![Command::Isolate { member: name, now, limits }];
+    commands.extend((!results.is_empty()).then_some(Command::RecordPlans { member, results, now, limits }));
+    commands.push(Command::DeliveredAt { ids: delivered.clone(), member, now });
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);
     commands.extend(others.map(|id| Command::RemoveMember { id, now }));
-    for command in commands {
+    for (index, command) in (catalog.applied() + 1..).zip(commands) {
         // These cannot be rejected: the others are members, and this one remains.
-        let _ = catalog.apply(catalog.applied() + 1, &command);
+        let _ = frozen::apply(&mut catalog, index, &command);
     }
     let mut batch = Batch::new();
     // Raft's keys would identify the copy as a cluster member's data.

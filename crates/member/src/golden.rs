@@ -56,6 +56,7 @@ fn calls(samples: &mut Samples) {
     call::<GetArrivals>(samples, "GetArrivals");
     call::<GetCardinality>(samples, "GetCardinality");
     call::<GetTrace>(samples, "GetTrace");
+    call::<GetLatest>(samples, "GetLatest");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");

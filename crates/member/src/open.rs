@@ -88,8 +88,14 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let scalers = std::mem::take(&mut options.scalers);
     let agents = Agents::new(std::mem::take(&mut options.functions));
     let options = Arc::new(options);
-    let replicated =
-        Arc::new(ReplicatedState::new(me, catalog, state.clone(), data_dir.format(), deliverer.clone()));
+    let replicated = Arc::new(ReplicatedState::new(
+        me,
+        catalog,
+        state.clone(),
+        data_dir.format(),
+        deliverer.clone(),
+        options.clock.clone(),
+    ));
     let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::cluster)).transpose()?;
     let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
     let for_resharding = tasks(&options, &replicated, &configuration, Vec::new());
@@ -172,6 +178,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
     host.spawn(publisher::run_timers(host.clone(), membership.clone()));
     if !is_witness {
+        host.spawn(publisher::run_planner(host.clone(), membership.clone()));
+        host.spawn(crate::orphans::run(host.clone(), membership.clone()));
         host.spawn(publisher::bound_alerts(host.clone(), membership.clone()));
     }
     host.spawn(crate::reports::report(host.clone(), membership.clone(), reports, flush_requests));

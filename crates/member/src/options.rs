@@ -64,6 +64,8 @@ pub struct Options {
     pub events_per_turn: usize,
     /// Points further in the future reach no task; zero for no limit.
     pub future_limit: Duration,
+    /// Time before an alert whose source is gone is resolved; zero for never.
+    pub orphan_grace: Duration,
     /// Retention policy of writes that name none.
     pub default_retention_policy: String,
     /// The `deadman` section of the configuration.
@@ -213,6 +215,7 @@ impl Options {
             locality_tag: "auto".to_owned(),
             events_per_turn: 250,
             future_limit: FUTURE_LIMIT,
+            orphan_grace: Duration::from_secs(5 * 60),
             default_retention_policy: String::new(),
             deadman: Default::default(),
             time_zone: shard::zone::local(),

@@ -8,7 +8,7 @@ use crate::commits::count_inhibited;
 use crate::host::Host;
 use crate::membership::Membership;
 use crate::wire::Applied;
-use alert::Order;
+use alerting::Order;
 use catalog::Command;
 use effects::outlet::Published;
 use limits::Failure;
@@ -62,7 +62,7 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     {
         // After a restart the log is replayed from the last checkpoint, and most of its events are known.
         let catalog = host.catalog();
-        events.retain(|(event, _)| !catalog.is_taken(event));
+        events.retain(|(event, _)| !catalog.alerting().marks.is_taken(event));
     }
     let alerts = events.iter().filter(|(event, _)| event.purpose == Purpose::Alert);
     alerts.for_each(|(event, _)| log_triggered(event));
@@ -115,13 +115,32 @@ pub async fn run_timers(host: Arc<Host>, membership: Arc<dyn Membership>) {
     }
 }
 
+/// Plans the groups that are due: see [`crate::notifier`].
+pub async fn run_planner(host: Arc<Host>, membership: Arc<dyn Membership>) {
+    let notifier = &host.replicated.notifier;
+    loop {
+        let now = notifier.clock.wall();
+        let reminded = notifier.reminded(&host.catalog(), now);
+        let latest = if reminded.is_empty() {
+            Default::default()
+        } else {
+            crate::latest::fetch(&host, &*membership, reminded).await
+        };
+        let next = notifier.run(&host.catalog(), now, &latest);
+        match next.map(|due| crate::timers::sleep_before(due, notifier.clock.wall())) {
+            Some(sleep) => drop(tokio::time::timeout(sleep, notifier.due.notified()).await),
+            None => notifier.due.notified().await,
+        }
+    }
+}
+
 /// Evicts the oldest alerts when the topics exceed their memory share. In a cluster, the non-witness member with the least
 /// memory sets the limit.
 pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     let max = host.options.memory.max(limits::Share::Alerts);
     loop {
         limits::pulse(ALERTS_CHECK_INTERVAL).await;
-        let bytes = host.catalog().alert_bytes();
+        let bytes = frozen::alert_bytes(&host.catalog());
         if bytes > max {
             tracing::warn!(
                 bytes,

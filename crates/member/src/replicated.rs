@@ -2,15 +2,18 @@
 
 use crate::annotations::Annotations;
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
+use crate::notifier::Notifier;
 use crate::timers::{self, Timers};
 use crate::wire::Applied;
-use alert::{Delivery, DeliveryId, DropReason, Topic};
+use alert::{Delivery, DeliveryId, DropReason};
+use alerting::Topic;
 use catalog::{Catalog, Command, Dropped, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
 use handler::Deliverer;
 use limits::Failure;
 use model::{Name, Time};
 use parking_lot::{Mutex, RwLock};
+use shard::clock::Clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -32,6 +35,7 @@ pub struct ReplicatedState {
     /// Why this build cannot apply the catalog's log any further. The member must stop.
     pub unreadable: OnceLock<String>,
     pub deliverer: Deliverer,
+    pub notifier: Notifier,
     /// The last entry of the catalog's log that was applied.
     pub applied: watch::Sender<u64>,
     /// Like `applied`, but it skips alert traffic, unless that changes the resets of alert nodes.
@@ -73,7 +77,7 @@ struct FollowUps {
 pub fn load_catalog(state: &State) -> Result<Catalog, crate::error::Error> {
     let mut entries = Vec::new();
     state.scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
-    Ok(Catalog::load(entries)?)
+    Ok(frozen::load(entries)?)
 }
 
 /// Drains the catalog's unsaved changes into a batch.
@@ -95,6 +99,7 @@ impl ReplicatedState {
         state: Arc<State>,
         format: Format,
         deliverer: Deliverer,
+        clock: Arc<Clock>,
     ) -> ReplicatedState {
         ReplicatedState {
             me,
@@ -106,6 +111,7 @@ impl ReplicatedState {
             format,
             recorded_format: AtomicU32::new(0),
             unreadable: OnceLock::new(),
+            notifier: Notifier::new(me, deliverer.clone(), clock),
             deliverer,
             delivering: AtomicBool::new(false),
             owning: Mutex::default(),
@@ -130,9 +136,9 @@ impl ReplicatedState {
     ) -> Vec<Result<Applied, Failure>> {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
         let mut catalog = self.catalog.write();
-        let resets = catalog.resets().clone();
+        let (resets, version) = (catalog.resets().clone(), catalog.version());
         // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
-        for (result, (index, _)) in frozen::apply(&mut catalog, commands).into_iter().zip(commands) {
+        for (result, (index, _)) in frozen::apply_outdated(&mut catalog, commands).into_iter().zip(commands) {
             responses.push(
                 result.map(|()| Applied { index: *index, ..Applied::default() }).map_err(Failure::permanent),
             );
@@ -143,7 +149,9 @@ impl ReplicatedState {
         let is_traffic =
             !commands.is_empty() && commands.iter().all(|(_, command)| command.is_alert_traffic());
         let defines = !is_traffic || !Arc::ptr_eq(&resets, catalog.resets());
-        follow_ups.withdrawn = catalog.take_withdrawn();
+        follow_ups.withdrawn = std::mem::take(&mut catalog.alerting_mut().outbox.withdrawn);
+        follow_ups.owners |= catalog.version() != version;
+        self.notifier.collect(&mut catalog);
         locked(&mut catalog);
         let mut batch = self.take_changes(&mut catalog);
         drop(catalog);
@@ -172,7 +180,7 @@ impl ReplicatedState {
     ) -> Result<(), catalog::Error> {
         let mut catalog = self.catalog.write();
         let before: Vec<Delivery> = catalog.deliveries().collect();
-        catalog.replace(entries)?;
+        catalog.replace(frozen::load(entries)?);
         let pending: BTreeSet<(Name, DeliveryId)> =
             catalog.deliveries().map(|one| (one.topic, one.id)).collect();
         let gone: Vec<&Delivery> =
@@ -189,7 +197,6 @@ impl ReplicatedState {
         Ok(())
     }
 
-    /// The limits for one queue, which a command carries so that all members drop the same deliveries.
     pub fn outbox_limits(&self) -> OutboxLimits {
         timers::outbox_limits(&self.catalog.read_recursive())
     }
@@ -226,7 +233,10 @@ impl ReplicatedState {
     pub async fn released(&self) {
         let is_own =
             |delivery: &Delivery| self.owns(&self.catalog.read_recursive(), Duty::Topic(&delivery.topic));
-        while self.deliverer.has_cancelled() || !self.deliverer.unreported().iter().all(is_own) {
+        while self.deliverer.has_cancelled()
+            || !self.notifier.has_handed_over()
+            || !self.deliverer.unreported().iter().all(is_own)
+        {
             tokio::time::sleep(FINISH_POLL_INTERVAL).await;
         }
     }
@@ -240,13 +250,13 @@ impl ReplicatedState {
     fn sync_ownership(&self) {
         let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
-        self.deliverer.set_routes(catalog.routes());
+        self.notifier.reassign(&catalog, self.delivering.load(Relaxed));
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
         self.deliverer.cancel(others.iter().map(|d| (&d.topic, &d.handler.id, d.id)));
         for delivery in mine {
-            self.deliverer.submit(delivery);
+            self.deliverer.submit(frozen::with_group(delivery));
         }
         self.timers_changed.notify_one();
         self.flux_changed.notify_one();
@@ -255,14 +265,12 @@ impl ReplicatedState {
     /// Finds the due timers. A topic's owner closes the windows of its handlers.
     pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
         let catalog = self.catalog.read_recursive();
-        let mine = |window: &catalog::Window| self.owns(&catalog, Duty::Topic(&window.topic));
-        let mut due = timers::check_windows(now, catalog.windows(), mine);
-        due.add_reconciler(&catalog, now, self.owns(&catalog, Duty::Reconciler));
-        due.add_groups(&catalog, now, self.owns(&catalog, Duty::Reconciler));
         // While this member is isolated, clients may be renewing their alerts on the others.
-        let expires = !is_isolated && self.owns(&catalog, Duty::Topic(catalog::received::RECEIVED));
-        due.add_received(&catalog, now, expires, self.resumed.lock().elapsed());
-        due
+        let may_expire = !is_isolated && self.resumed.lock().elapsed() >= timers::RENEWAL_GRACE_PERIOD;
+        timers::check(timers::pending(&catalog, now), now, |command| {
+            self.owns(&catalog, timers::duty(command))
+                && (may_expire || !matches!(command, Command::EndReceived { .. }))
+        })
     }
 
     pub fn forget_reported(&self, ids: Vec<DeliveryId>) {
@@ -304,6 +312,7 @@ impl ReplicatedState {
         if follow_ups.owners || !follow_ups.withdrawn.is_empty() {
             self.sync_ownership();
         }
+        self.notifier.follow(&self.catalog.read_recursive());
         if follow_ups.flux {
             self.flux_changed.notify_one();
         }
@@ -326,9 +335,7 @@ impl ReplicatedState {
             self.deliverer.retire(&topic);
         }
         let catalog = self.catalog.read_recursive();
-        let has_timer = catalog.next_reconciliation().or(catalog.first_deadline()).is_some()
-            || !catalog.dispatcher().groups().is_empty();
-        if has_timer || catalog.windows().next().is_some() || catalog.unsettled().keys().next().is_some() {
+        if !timers::pending(&catalog, self.notifier.clock.wall()).is_empty() {
             self.timers_changed.notify_one();
         }
     }
@@ -362,7 +369,7 @@ impl ReplicatedState {
         });
         drop(catalog);
         for delivery in deliveries {
-            self.deliverer.submit(delivery);
+            self.deliverer.submit(frozen::with_group(delivery));
         }
     }
 }
@@ -382,7 +389,6 @@ impl FollowUps {
                 | Command::SetMemberStatus { .. }
                 | Command::SetStalled { .. }
                 | Command::RemoveMember { .. }
-                | Command::SetRoutes { .. }
         );
         self.flux |= matches!(
             command,
@@ -399,12 +405,15 @@ impl FollowUps {
             _ => {}
         }
         self.changed_handlers.note(command);
-        let outcome = catalog.apply(index, command).map_err(Failure::permanent)?;
+        let outcome = frozen::apply(catalog, index, command).map_err(Failure::permanent)?;
         let mut applied = Applied { index, ..Applied::default() };
         match &outcome {
             Outcome::Published(published) => {
                 applied.inhibited = inhibited(&published.decisions);
-                if matches!(command, Command::Resolve { .. } | Command::Reconcile { .. }) {
+                if matches!(
+                    command,
+                    Command::Resolve { .. } | Command::ResolveSelected { .. } | Command::EndOrphans { .. }
+                ) {
                     // The handlers of a stopped task receive nothing after the alert resolves.
                     let topics = published.deliveries.iter().map(|delivery| &delivery.topic);
                     let closed = topics.filter(|name| !catalog.topic(name).is_some_and(Topic::is_open));

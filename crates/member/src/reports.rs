@@ -1,12 +1,14 @@
 //! Commits delivery results to the catalog. They are read immediately, even without quorum, so that this member never
 //! repeats a delivery.
 
-use crate::batches::command_parts;
+use crate::batches::{command_parts, sized_parts};
 use crate::host::Host;
 use crate::membership::Membership;
 use crate::publisher::retry_until_applied;
 use crate::replicated::ReplicatedState;
 use alert::DeliveryId;
+use alerting::planner::Attempt;
+use alerting::results::PlanResult;
 use catalog::Command;
 use futures::FutureExt;
 use futures::future::{Fuse, join};
@@ -31,6 +33,7 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(20);
 struct Results {
     delivered: Vec<DeliveryId>,
     others: BTreeMap<DeliveryId, Command>,
+    planned: Vec<PlanResult>,
 }
 
 impl Results {
@@ -40,7 +43,7 @@ impl Results {
                 self.others.remove(&id);
                 return self.delivered.push(id);
             }
-            Report::Failed { id, attempts, next_at, error } => {
+            Report::Failed { id, attempts, next_at, error, .. } => {
                 (id, Command::DeliveryFailed { id, attempts, next_at, error })
             }
             Report::Dropped { id, reason, error } if error.is_empty() => {
@@ -52,7 +55,7 @@ impl Results {
     }
 
     fn is_empty(&self) -> bool {
-        self.delivered.is_empty() && self.others.is_empty()
+        self.delivered.is_empty() && self.others.is_empty() && self.planned.is_empty()
     }
 
     /// Successes come first, in one command: a dead receiver must not delay them.
@@ -60,6 +63,16 @@ impl Results {
         let done =
             (!self.delivered.is_empty()).then_some(Command::DeliveredAt { ids: self.delivered, member, now });
         done.into_iter().chain(self.others.into_values()).collect()
+    }
+}
+
+fn attempt_of(report: &Report) -> (DeliveryId, Attempt) {
+    match report.clone() {
+        Report::Delivered { id } => (id, Attempt::Delivered),
+        Report::Failed { id, attempts, next_at, error, may_have_arrived } => {
+            (id, Attempt::Failed { attempts, next_at, error, may_have_arrived })
+        }
+        Report::Dropped { id, reason, error } => (id, Attempt::Dropped(reason, error)),
     }
 }
 
@@ -82,13 +95,24 @@ pub async fn report(
                     if matches!(report, Report::Delivered { .. }) {
                         read_at = wall();
                     }
-                    results.add(report);
+                    match attempt_of(&report) {
+                        (id, attempt) if id.is_planned() => replicated.notifier.attempted(id, attempt),
+                        _ => results.add(report),
+                    }
                 }
             }
+            () = replicated.notifier.has_results.notified(), if !is_proposing => {}
             Some(done) = flush_requests.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
         }
+        if !is_proposing {
+            results.planned = replicated.notifier.results();
+        }
         if !is_proposing && !results.is_empty() {
-            let pause = if results.delivered.len() > 1 { BUSY_INTERVAL } else { Duration::ZERO };
+            let pause = if results.delivered.len() + results.planned.len() > 1 {
+                BUSY_INTERVAL
+            } else {
+                Duration::ZERO
+            };
             let proposed = propose(replicated, &*membership, take(&mut results), read_at);
             proposing.set(join(proposed, tokio::time::sleep(pause)).map(drop).fuse());
             is_proposing = true;
@@ -97,8 +121,22 @@ pub async fn report(
 }
 
 /// Commits results that were complete at `now`. Deliveries that had already left the outbox are reported as late.
-async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, results: Results, now: Time) {
-    let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
+async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut results: Results, now: Time) {
+    let commit = |command| {
+        let command = frozen::proposal(&replicated.catalog.read_recursive(), command);
+        retry_until_applied(membership, command, "reports of deliveries")
+    };
+    // These come first: a planned notification precedes the queued events of its alert.
+    for results in sized_parts(take(&mut results.planned), PlanResult::bytes) {
+        let (count, now, limits) =
+            (results.len(), replicated.notifier.clock.wall(), replicated.outbox_limits());
+        if let Some(applied) =
+            commit(Command::RecordPlans { member: replicated.me, results, now, limits }).await
+        {
+            replicated.wait_applied(applied.index).await;
+        }
+        replicated.notifier.committed(count);
+    }
     let mut made = results.delivered.clone();
     let commands = results.commands(replicated.me, now);
     let applied = stream::iter(commands).map(commit).buffer_unordered(CONCURRENT_COMMANDS_MAX);
@@ -121,7 +159,13 @@ mod tests {
 
     #[test]
     fn one_command_per_delivery_with_successes_first() {
-        let failed = |id, attempts| Report::Failed { id, attempts, next_at: 0, error: String::new() };
+        let failed = |id, attempts| Report::Failed {
+            may_have_arrived: false,
+            id,
+            attempts,
+            next_at: 0,
+            error: String::new(),
+        };
         let [one, two, three] = [1, 2, 3].map(DeliveryId);
         let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };
         let reports = vec![failed(one, 1), failed(two, 1), failed(three, 1), failed(one, 2), dropped];

@@ -9,7 +9,6 @@ use catalog::tables::Tables;
 use cluster::raft::ProposeError;
 use futures::future::join_all;
 use limits::{Failure, transient};
-use model::Level;
 use pipeline::task::{Restored, Task};
 use shard::definition::Run;
 use shard::entry::TaskEntry;
@@ -144,7 +143,7 @@ async fn log_tables(host: &Host, replica: &Replica) -> bool {
 /// Pads the log up to the last entry whose events were published. A power failure may have truncated it, and events of new
 /// entries at those indexes would count as duplicates. Returns false if leadership was lost.
 async fn pad_log(host: &Host, replica: &Replica) -> bool {
-    let published = host.catalog().last_taken_index(replica.shard);
+    let published = host.catalog().alerting().marks.last_taken_index(replica.shard);
     let no_op = TaskEntry::Stop { task: String::new() };
     loop {
         let missing = published.saturating_sub(replica.feed.committed());
@@ -228,11 +227,20 @@ async fn start(
 /// The firing alerts in the task's topics. The anonymous topic takes precedence over the named one.
 fn restored(catalog: &Catalog, task: &Task) -> Restored {
     let mut restored = Restored::default();
+    // A task continues the alerts that another has left in its topic, but not those of one that runs beside it.
+    let is_own = |(_, alert): &(_, &alerting::Alert)| {
+        alert.source.task == task.id
+            || catalog.run(&alert.source.task).is_none()
+            || frozen::is_active(catalog)
+    };
     for alert in &task.alerts {
         let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
         let topics = topics.into_iter().flatten().filter_map(|name| catalog.topic(name));
-        let firing: BTreeMap<_, _> =
-            topics.flat_map(|topic| topic.events(Level::Info)).map(|state| (&state.id, state)).collect();
+        let firing: BTreeMap<_, _> = topics
+            .flat_map(|topic| topic.firing())
+            .filter(is_own)
+            .map(|(_, alert)| (&alert.state.id, &alert.state))
+            .collect();
         for (id, state) in firing {
             restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
             // An alert that began while flapping has no known start.

@@ -1,19 +1,21 @@
-//! Timed catalog commands, driven by the local clock: closing aggregate windows, flushing routed groups, reconciling unsettled
-//! alerts, and expiring received alerts.
+//! Catalog commands that the local clock causes: closing aggregate windows, ending abandoned rejoins, and expiring received
+//! alerts.
 
-use catalog::{Catalog, Command, OutboxLimits, Window};
+use catalog::received::RECEIVED;
+use catalog::{Catalog, Command, Duty, OutboxLimits, Window};
 use limits::{MemoryPlan, Share};
 use model::Time;
 use std::time::Duration;
 
-/// Longest sleep while timers are pending, because a window's owner can change without notice.
+/// Longest sleep while timers are pending, because their owner can change without notice, and the clock can jump.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// Time that clients get to renew their alerts after a restart or a loss of quorum.
-const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(150);
+pub const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(150);
 
+/// The limits for one queue, which a command carries so that all members drop the same deliveries.
 pub fn outbox_limits(catalog: &Catalog) -> OutboxLimits {
-    catalog.outbox_limits(MemoryPlan::of_process().max(Share::Outbox))
+    catalog.alerting().outbox.limits(MemoryPlan::of_process().max(Share::Outbox))
 }
 
 pub struct Timers {
@@ -23,65 +25,40 @@ pub struct Timers {
     pub next_check: Option<Duration>,
 }
 
-impl Timers {
-    /// Schedules the reconciler. It only runs here if `mine` is set.
-    pub fn add_reconciler(&mut self, catalog: &Catalog, now: Time, mine: bool) {
-        let limits = outbox_limits(catalog);
-        if mine && catalog.needs_reconciling(now, &limits) {
-            self.commands.push(Command::Reconcile { now, limits });
-        }
-        if let Some(due) = catalog.next_reconciliation() {
-            self.schedule_check(due, now);
-        }
-    }
+/// The pending commands, each with the time at which it is due.
+pub fn pending(catalog: &Catalog, now: Time) -> Vec<(Time, Command)> {
+    let (alerting, limits) = (catalog.alerting(), outbox_limits(catalog));
+    let close = |Window { topic, handler, due }| (due, Command::CloseWindow { topic, handler, now, limits });
+    let mut timers =
+        frozen::timers(catalog, now, limits).unwrap_or_else(|| alerting.windows().map(close).collect());
+    timers.extend(catalog.rejoin_timers().map(|(_, due)| (due, Command::Reconcile { now, limits })));
+    timers.extend(
+        alerting.deadlines.due(Time::MAX).next().map(|(due, _)| (*due, Command::EndReceived { now, limits })),
+    );
+    timers
+}
 
-    /// Schedules the groups of the routing tree. They are only flushed here if `mine` is set.
-    pub fn add_groups(&mut self, catalog: &Catalog, now: Time, mine: bool) {
-        let Some(((due, _), routes)) = catalog.dispatcher().next(now).zip(catalog.routes()) else { return };
-        if mine && due <= now {
-            let (intervals, limits) = (routes.intervals_at(now), outbox_limits(catalog));
-            self.commands.push(Command::FlushGroups { intervals, now, limits });
-        }
-        self.schedule_check(due, now);
-    }
-
-    /// Schedules the expiry of received alerts. They only expire here if `mine` is set.
-    pub fn add_received(&mut self, catalog: &Catalog, now: Time, mine: bool, uptime: Duration) {
-        let Some(deadline) = catalog.first_deadline() else { return };
-        if mine && deadline <= now && uptime >= RENEWAL_GRACE_PERIOD {
-            self.commands.push(Command::EndReceived { now, limits: OutboxLimits::default() });
-        }
-        self.schedule_check(deadline, now);
-    }
-
-    /// An overdue timer is blocked on something else, such as its task's start, so it is polled.
-    fn schedule_check(&mut self, due: Time, now: Time) {
-        let wait = Duration::from_nanos(u64::try_from(due.saturating_sub(now)).unwrap_or(0));
-        let wait = if wait.is_zero() { CHECK_INTERVAL_MAX } else { wait.min(CHECK_INTERVAL_MAX) };
-        self.next_check = Some(self.next_check.map_or(wait, |other| other.min(wait)));
+/// Who proposes a timed command.
+pub fn duty(command: &Command) -> Duty<'_> {
+    match command {
+        Command::CloseWindow { topic, .. } => Duty::Topic(topic),
+        Command::EndReceived { .. } => Duty::Topic(RECEIVED),
+        _ => Duty::Reconciler,
     }
 }
 
-/// Checks all windows; `mine` selects those that this member closes.
-pub fn check_windows(
-    now: Time,
-    windows: impl Iterator<Item = Window>,
-    mine: impl Fn(&Window) -> bool,
-) -> Timers {
-    let mut timers = Timers { commands: Vec::new(), next_check: None };
-    for window in windows {
-        let wait = Duration::from_nanos(u64::try_from(window.due.saturating_sub(now)).unwrap_or(0));
-        let mine = mine(&window);
-        if mine && wait.is_zero() {
-            let limits = OutboxLimits::default();
-            let Window { topic, handler, .. } = window;
-            timers.commands.push(Command::CloseWindow { topic, handler, now, limits });
-            continue;
-        }
-        let next_check = if mine { wait.min(CHECK_INTERVAL_MAX) } else { CHECK_INTERVAL_MAX };
-        timers.next_check = Some(timers.next_check.map_or(next_check, |other| other.min(next_check)));
-    }
-    timers
+pub fn sleep_before(due: Time, now: Time) -> Duration {
+    Duration::from_nanos(u64::try_from(due.saturating_sub(now)).unwrap_or(0)).min(CHECK_INTERVAL_MAX)
+}
+
+/// `is_mine` selects the commands that this member proposes.
+pub fn check(pending: Vec<(Time, Command)>, now: Time, is_mine: impl Fn(&Command) -> bool) -> Timers {
+    let sleep = |(due, command): &(Time, Command)| {
+        if *due > now && is_mine(command) { sleep_before(*due, now) } else { CHECK_INTERVAL_MAX }
+    };
+    let next_check = pending.iter().map(sleep).min();
+    let due = pending.into_iter().filter(|(due, command)| *due <= now && is_mine(command));
+    Timers { commands: due.map(|(_, command)| command).collect(), next_check }
 }
 
 #[cfg(test)]
@@ -89,16 +66,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn closes_due_windows_and_schedules_the_rest() {
-        let window = |topic: &str, due| Window { topic: topic.into(), handler: "h".into(), due };
-        let windows = [window("over", 10), window("soon", 15), window("late", i64::MAX), window("other", 0)];
-        let found = check_windows(10, windows.into_iter(), |window| &*window.topic != "other");
-        assert!(
-            matches!(&found.commands[..], [Command::CloseWindow { topic, now: 10, .. }] if &**topic == "over")
+    fn a_member_proposes_its_own_due_commands_and_sleeps_until_the_next() {
+        let close = |topic: &str| Command::CloseTopic { topic: topic.into() };
+        let pending =
+            vec![(5, close("due")), (5, close("foreign")), (12, close("foreign")), (30, close("later"))];
+        let timers = check(pending, 10, |command| *command != close("foreign"));
+        assert_eq!(
+            (timers.commands, timers.next_check),
+            (vec![close("due")], Some(Duration::from_nanos(20)))
         );
-        assert_eq!(found.next_check, Some(Duration::from_nanos(5)));
-        let found = check_windows(10, [window("other", 0)].into_iter(), |_| false);
-        assert_eq!((found.commands.len(), found.next_check), (0, Some(CHECK_INTERVAL_MAX)));
-        assert_eq!(check_windows(10, std::iter::empty(), |_| true).next_check, None);
+        assert_eq!(check(Vec::new(), 10, |_| true).next_check, None);
     }
 }

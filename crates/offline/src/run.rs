@@ -7,7 +7,8 @@ use crate::notation::Clock;
 use crate::table::{self, Columns, Defaults};
 use crate::world::{Sink, Watch};
 use crate::{Error, Prepared};
-use alert::{HandlerSpec, Topics};
+use alert::HandlerSpec;
+use alerting::Alerting;
 use jiff::tz::TimeZone;
 use line::Precision;
 use model::{Name, Time};
@@ -265,15 +266,15 @@ fn content(node: &Sideload, places: &Places) -> Result<Content, String> {
 }
 
 /// The topics of the run, with the handlers of the script and those of the setup.
-fn topics(task: &Task, setup: &Setup) -> Result<Topics, Error> {
-    let mut topics = Topics::default();
+fn topics(task: &Task, setup: &Setup) -> Result<Alerting, Error> {
+    let mut topics = Alerting::default();
     for (topic, spec) in &setup.handlers {
         let handler = alert::Handler::new(spec.clone());
         let handler = handler.map_err(|error| Error::Data(format!("handler {}: {error}", spec.id)))?;
-        topics.entry(topic).define(handler);
+        topics.swap_handler(topic, &spec.id, Some(handler.defined()));
     }
     for (name, handlers) in replay::topics(task) {
-        topics.entry(&name.into()).set_handlers(handlers.into_iter().map(alert::Handler::load).collect());
+        topics.open_topic(&name.into(), handlers.into_iter().map(alert::Handler::load).collect());
     }
     Ok(topics)
 }

@@ -145,7 +145,11 @@ impl World for Watch<'_> {
     fn deliver(&mut self, delivery: Delivery) -> Result<(), String> {
         // Events that have waited for a handler come later than those that they are made of.
         let event = &delivery.event;
-        let time = if event.identity.shard == alert::NO_SHARD { delivery.created } else { event.state.time };
+        let time = if event.identity.shard == alert::NO_SHARD || delivery.id.is_planned() {
+            delivery.created
+        } else {
+            event.state.time
+        };
         let node = event.node.clone();
         self.happened(time, &node, What::Delivery(Box::new(delivery)));
         Ok(())

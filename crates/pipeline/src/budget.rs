@@ -34,7 +34,7 @@ impl Budget {
         }
     }
 
-    /// Allows `bytes` more for the traces of alert nodes. Without this there are none.
+    /// Allows `bytes` more for the traces and suppressed points of alert nodes. Without this there are none.
     pub fn with_traces(self, bytes: u64) -> Budget {
         Budget { traces_max: (bytes / Trace::BYTES as u64) as i64, ..self }
     }
@@ -62,6 +62,36 @@ impl Budget {
     /// Must be called when a task was ended.
     pub(crate) fn release(&self) {
         (self.release)();
+    }
+}
+
+/// A part of the memory for traces that holds something else. Dropping it gives the part back.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    budget: Arc<Budget>,
+    traces: i64,
+}
+
+impl Reservation {
+    pub fn new(budget: Arc<Budget>) -> Reservation {
+        Reservation { budget, traces: 0 }
+    }
+
+    /// Returns false if `bytes` do not fit.
+    pub fn resize(&mut self, bytes: usize) -> bool {
+        let added = bytes.div_ceil(Trace::BYTES) as i64 - self.traces;
+        let fits = added <= 0 || self.budget.traces.load(Relaxed) + added <= self.budget.traces_max;
+        if fits && added != 0 {
+            self.budget.count_traces(added);
+            self.traces += added;
+        }
+        fits
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.budget.count_traces(-self.traces);
     }
 }
 

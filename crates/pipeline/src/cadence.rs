@@ -72,6 +72,11 @@ impl Cadence {
         self.shift.max(0)
     }
 
+    /// How long the script can delay the first message of a group.
+    pub(crate) fn latency(self) -> i64 {
+        self.interval.saturating_add(self.delay_max)
+    }
+
     fn assumed_interval(self) -> i64 {
         if self.interval == 0 { SOURCE_INTERVAL } else { self.interval }
     }

@@ -27,6 +27,12 @@ pub struct GraphNode {
 }
 
 impl GraphNode {
+    /// The definition, if it has this type.
+    pub(crate) fn downcast<D: Definition>(&self) -> Option<&D> {
+        let definition: &dyn std::any::Any = &*self.definition;
+        definition.downcast_ref()
+    }
+
     /// True for a `stats` node. It counts what its parent sends to others, and begins a stream of its own.
     pub fn is_tap(&self) -> bool {
         std::ptr::eq(self.kind, &nodes::stats::KIND)
@@ -72,6 +78,14 @@ pub enum DotView {
 const WAYS_MAX: u64 = 64;
 
 impl Graph {
+    /// Whether an alert has `.resolveOnExpiry()`, whose state needs cluster version 4.
+    pub fn resolves_on_expiry(&self) -> bool {
+        self.nodes
+            .iter()
+            .filter_map(GraphNode::downcast::<nodes::alert::Alert>)
+            .any(|alert| alert.resolve_on_expiry)
+    }
+
     /// False if a few points may keep a shard busy for long: each union of a node with itself doubles its points, and a
     /// forecast fits a model.
     pub fn is_light(&self) -> bool {

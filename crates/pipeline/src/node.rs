@@ -15,9 +15,10 @@ use crate::reshard::{AnyTargets, Targets};
 use crate::state::{AnyStates, GroupState, States};
 use crate::stats::NodeStats;
 use handlers::InlineKind;
-use model::{Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
+use model::{Event, Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
 use needs::Need;
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use effects::{
@@ -261,6 +262,14 @@ pub trait Node: Send + Sync + 'static {
         states.forget(group);
     }
 
+    /// Called before groups are dropped because their TTL is over, if the task [asks](crate::graph::Graph::resolves_on_expiry).
+    fn expire(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>, _groups: &[u32]) {}
+
+    /// The events that the latest points of firing alerts would have given, if they were suppressed.
+    fn latest(&self, _states: &States<Self::State>, _request: &LatestRequest<'_>) -> Vec<Event> {
+        Vec::new()
+    }
+
     /// Called before the shard frees its series. A state that keeps rows must replace their series numbers with tags.
     fn release_series(&self, _states: &mut States<Self::State>, _series: &SeriesTable) {}
 
@@ -294,12 +303,23 @@ pub trait Node: Send + Sync + 'static {
     }
 }
 
+/// The input of [`Node::latest`].
+pub struct LatestRequest<'a> {
+    pub ids: &'a BTreeSet<String>,
+    pub task: &'a Name,
+    pub node: &'a Name,
+    /// The groups of the node's input.
+    pub groups: &'a GroupTable,
+    pub zone: &'a jiff::tz::TimeZone,
+}
+
 /// A call to a node when no points came, named after the method of [`Node`].
 #[derive(Clone, Debug)]
 pub enum Turn<'a> {
     Mark(usize, Vec<Mark>),
     Tick,
     Answer(&'a Answer),
+    Expire(&'a [u32]),
     Finish,
 }
 
@@ -319,6 +339,8 @@ pub trait AnyNode: Send + Sync {
     fn reshard(&self, states: &mut dyn AnyStates, to: AnyTargets<'_>);
 
     fn by_group(&self) -> bool;
+
+    fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event>;
 
     fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::Shown>;
 
@@ -358,6 +380,10 @@ impl<N: Node> AnyNode for N {
                 flows
             }
             Turn::Answer(answer) => self.answer(cx, states, answer),
+            Turn::Expire(groups) => {
+                self.expire(cx, states, groups);
+                Vec::new()
+            }
             Turn::Finish => self.finish(cx, states),
         }
     }
@@ -383,6 +409,11 @@ impl<N: Node> AnyNode for N {
             None => to.each(|target| target.wake_by(states.due())),
         }
         Node::reshard(self, states, &mut to);
+    }
+
+    fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event> {
+        let states: &dyn Any = states;
+        Node::latest(self, states.downcast_ref().expect("states that this node made"), request)
     }
 
     fn by_group(&self) -> bool {
@@ -428,6 +459,8 @@ pub struct Cx<'a> {
     pub seen: &'a mut crate::seen::Seen,
     /// Present if the node [traces a value](Definition::traced) and the shard has memory for that.
     pub traces: Option<&'a mut crate::traces::Traces>,
+    /// Present if the shard has memory for values that are not state.
+    pub(crate) budget: Option<&'a Arc<crate::budget::Budget>>,
     /// Errors are counted, not logged.
     pub quiet: bool,
     /// Memory that the task may still take.

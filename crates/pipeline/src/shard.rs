@@ -3,6 +3,7 @@
 
 pub mod checkpoint;
 mod feed;
+mod latest;
 mod lifetime;
 mod moving;
 mod series;
@@ -10,6 +11,7 @@ mod tasks;
 mod traces;
 mod walk;
 
+pub use latest::AlertIds;
 pub use series::SeriesUse;
 pub(crate) use tasks::Running;
 
@@ -154,6 +156,7 @@ impl Shard {
             views,
             seen,
             traces,
+            budget: self.share.for_traces().cloned(),
             timed,
             failed: None,
             account,

@@ -10,6 +10,8 @@ use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
 use crate::nodes::alert::Alert;
+use crate::nodes::query::Query;
+use crate::nodes::window::Window;
 use crate::partition::Placement;
 use crate::stats::NodeStats;
 use jiff::tz::TimeZone;
@@ -214,6 +216,20 @@ impl Task {
             Some(tag) => placement.preferring(tag),
             None => placement,
         }
+    }
+
+    /// About how long its slowest alert needs to fire after a start: the window and the pending period.
+    pub fn time_to_fire(&self) -> std::time::Duration {
+        let (mut window, mut pending) = (0, 0);
+        for (node, parents) in self.graph.nodes.iter().zip(cadences(&self.graph)) {
+            window = window.max(node.downcast::<Window>().map_or(0, |node| node.period));
+            window = window.max(node.downcast::<Query>().map_or(0, |node| node.period));
+            if let Some(alert) = node.downcast::<Alert>() {
+                window = window.max(Cadence::of(&parents).latency());
+                pending = pending.max(alert.pending_period());
+            }
+        }
+        std::time::Duration::from_nanos(window as u64 + pending as u64)
     }
 
     /// The memory limit of the task in a shard with the limit `of_shard`.

@@ -1,7 +1,10 @@
 //! Takes what a task wants to send, in place of the world.
 
 use crate::report::{Effect, EffectKind, Report};
-use alert::{Delivery, Reason, Topics, Verdict};
+use alert::Delivery;
+use alerting::plan::Latest;
+use alerting::planner::{Attempt, Sender};
+use alerting::{Alerting, Planner, Reason, Verdict};
 use catalog::{Catalog, Command, OutboxLimits, Outcome, Published, Window};
 use flate2::read::GzDecoder;
 use model::{Event, Name, Time};
@@ -57,17 +60,37 @@ pub struct Recorder<W> {
     executes: bool,
     /// The topics of the replay alone, with the handlers that get its events.
     catalog: Catalog,
+    planner: Planner,
     /// The number of replicas that each resource has in the replay.
     replicas: BTreeMap<String, i64>,
 }
 
+/// A replay owns every receiver, and delivers before it plans again.
+#[derive(Default)]
+struct Planned(Vec<Delivery>);
+
+impl Sender for Planned {
+    fn owns(&self, _: &str) -> bool {
+        true
+    }
+
+    fn submit(&mut self, delivery: Delivery) {
+        self.0.push(delivery);
+    }
+
+    fn withdraw(&mut self, _: &Delivery) -> bool {
+        false
+    }
+}
+
 impl<W: World> Recorder<W> {
-    pub fn new(world: W, topics: Topics, executes: bool) -> Recorder<W> {
+    pub fn new(world: W, topics: Alerting, executes: bool) -> Recorder<W> {
         Recorder {
             world,
             report: Report::default(),
             executes,
-            catalog: Catalog::of_topics(topics),
+            catalog: Catalog::of_alerting(topics),
+            planner: Planner::default(),
             replicas: BTreeMap::new(),
         }
     }
@@ -88,6 +111,7 @@ impl<W: World> Recorder<W> {
         for write in &effects.writes {
             self.write(write, now);
         }
+        self.plan(now);
         effects.calls.into_iter().filter_map(|call| self.call(call, now)).collect()
     }
 
@@ -121,7 +145,7 @@ impl<W: World> Recorder<W> {
         }
         self.world.event(&event);
         let mut handlers = Vec::new();
-        for (handler, verdict) in decision.topics.iter().flat_map(|topic| &topic.offer.handlers) {
+        for (handler, verdict) in decision.topics.iter().flat_map(|topic| &topic.handlers) {
             match verdict {
                 Verdict::Notify => handlers.push(handler.kind.to_string()),
                 Verdict::MatchFailed(why) => {
@@ -138,6 +162,8 @@ impl<W: World> Recorder<W> {
     fn apply(&mut self, command: &Command) -> Published {
         let outcome = self.catalog.apply(self.catalog.applied() + 1, command);
         self.catalog.forget_changes();
+        let (changes, state) = (self.catalog.take_plan_inputs(), self.catalog.alerting());
+        self.planner.note(state, changes, state.clock, &mut Planned::default());
         match outcome {
             Ok(Outcome::Published(published)) => published,
             _ => Published::default(),
@@ -149,6 +175,7 @@ impl<W: World> Recorder<W> {
         let ids = deliveries.iter().map(|delivery| delivery.id).collect();
         for delivery in deliveries {
             let kind = delivery.handler.kind.clone();
+            self.planner.attempted(delivery.id, Attempt::Delivered, now);
             // Kapacitor's guides have people look at the file of a `log` handler after a replay.
             if (self.executes || *kind == *"log")
                 && let Err(why) = self.world.deliver(delivery)
@@ -173,47 +200,49 @@ impl<W: World> Recorder<W> {
 
     /// The time at which an `aggregate` or `escalate` handler, a routed group, a reminder or an inhibited alert is due. `Time::MAX` means never.
     pub(crate) fn due(&self) -> Time {
-        let windows = self.catalog.windows().map(|window| window.due);
-        windows.chain(self.catalog.next_reconciliation()).chain(self.next_flush()).min().unwrap_or(Time::MAX)
+        let state = self.catalog.alerting();
+        let planned = self.planner.next().map(|due| due.max(state.clock));
+        state.windows().map(|window| window.due).chain(planned).min().unwrap_or(Time::MAX)
     }
 
-    fn next_flush(&self) -> Option<Time> {
-        self.catalog.dispatcher().next(Time::MAX).map(|(due, _)| due)
-    }
-
-    /// Passes on the events that have waited long enough for `aggregate` and `escalate` handlers, and the alerts that have
-    /// outlasted their inhibitors.
+    /// Does what is [due](Self::due).
     pub(crate) fn close_windows(&mut self, now: Time) {
-        let limits = OutboxLimits::default();
-        while self.catalog.needs_reconciling(now, &limits) {
-            let published = self.apply(&Command::Reconcile { now, limits });
-            for same in published.deliveries.chunk_by(|one, other| Arc::ptr_eq(&one.event, &other.event)) {
-                self.report_alert(
-                    &same[0].event,
-                    same.iter().map(|one| one.handler.kind.to_string()).collect(),
-                );
-            }
-            self.deliver(published.deliveries);
-        }
-        while let Some(routes) =
-            self.catalog.routes().filter(|_| self.next_flush().is_some_and(|due| due <= now))
-        {
-            let published =
-                self.apply(&Command::FlushGroups { intervals: routes.intervals_at(now), now, limits });
-            self.deliver(published.deliveries);
-        }
-        let due: Vec<Window> = self.catalog.windows().filter(|window| window.due <= now).collect();
+        self.plan(now);
+        let due: Vec<Window> = self.catalog.alerting().windows().filter(|window| window.due <= now).collect();
         for Window { topic, handler, .. } in due {
-            let published = self.apply(&Command::CloseWindow { topic, handler, now, limits });
-            for decision in &published.decisions {
-                let own = published.deliveries.iter().filter(|one| one.event.identity == decision.identity);
-                let kinds = own.clone().map(|one| one.handler.kind.to_string()).collect();
-                if let Some(first) = own.clone().next() {
-                    self.report_alert(&first.event, kinds);
-                }
-            }
-            self.deliver(published.deliveries);
+            let published =
+                self.apply(&Command::CloseWindow { topic, handler, now, limits: OutboxLimits::default() });
+            self.deliver_delayed(published.deliveries);
         }
+        self.plan(now);
+    }
+
+    fn plan(&mut self, now: Time) {
+        while self.planner.next().is_some_and(|due| due <= now) {
+            let mut planned = Planned::default();
+            self.planner.run(self.catalog.alerting(), now, &Latest::new(), &mut planned);
+            planned
+                .0
+                .sort_by_key(|one| (one.topic.clone(), one.event.state.id.clone(), one.handler.id.clone()));
+            self.deliver_delayed(planned.0);
+            let results = self.planner.results().to_vec();
+            self.planner.committed(results.len());
+            let published = self.apply(&Command::RecordPlans {
+                member: 0,
+                results,
+                now,
+                limits: OutboxLimits::default(),
+            });
+            self.deliver_delayed(published.deliveries);
+        }
+    }
+
+    fn deliver_delayed(&mut self, deliveries: Vec<Delivery>) {
+        let alerts = deliveries.chunk_by(|one, other| one.event.state == other.event.state);
+        for same in alerts.filter(|same| same[0].group.is_none()) {
+            self.report_alert(&same[0].event, same.iter().map(|one| one.handler.kind.to_string()).collect());
+        }
+        self.deliver(deliveries);
     }
 
     fn write(&mut self, write: &Write, now: Time) {

@@ -1,6 +1,7 @@
 //! Tasks over recordings: the results, the clock, and what is sent.
 
-use alert::{Delivery, Topics};
+use alert::Delivery;
+use alerting::Alerting;
 use jiff::tz::TimeZone;
 use model::{Name, Time, Value};
 use pipeline::compile::compile_with;
@@ -137,14 +138,14 @@ fn task(script: &str) -> Arc<Task> {
 fn player(task: &Arc<Task>, world: Remembering, executes: bool, times: Times) -> Player<Remembering> {
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::default(), Restored::default());
-    let mut topics = Topics::default();
+    let mut topics = Alerting::default();
     for alert in &task.alerts {
         let handlers = alert.handlers.iter().enumerate().map(|(number, handler)| {
             let id = format!("{}{number}", handler.kind);
             alert::Handler::load(alert::HandlerSpec::new(&id, handler.kind, handler.options.clone()))
         });
         if let Some(topic) = &alert.anonymous {
-            topics.entry(&topic.as_str().into()).set_handlers(handlers.collect());
+            topics.open_topic(&topic.as_str().into(), handlers.collect());
         }
     }
     Player::new(shard, task.clone(), Recorder::new(world, topics, executes), times)

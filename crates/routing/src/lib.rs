@@ -1,11 +1,8 @@
-//! The routing tree in Alertmanager's format, and the groups of alerts that it makes. Each notification of a group is one
-//! event in the topic of its receiver, so the outbox and the notification log treat it like any other.
+//! Reads a routing file in Alertmanager's format: routes, receivers, inhibition rules, time intervals and templates.
 
-mod dispatcher;
 mod inhibition;
 mod intervals;
 mod matchers;
-mod notification;
 mod routes;
 pub mod secrets;
 mod section;
@@ -13,10 +10,10 @@ mod severities;
 pub mod templates;
 mod tree;
 
-pub use dispatcher::{Changed, Dispatcher, Flush, Group, Standing, Tracked};
+pub use alert::notification::{Alert, Notification};
+pub use inhibition::Rule;
 pub use matchers::parse_label;
-pub use notification::{Alert, Notification};
 pub use routes::{Integration, Routes};
 pub use section::{Problem, Problems, Section};
 pub use severities::Severities;
-pub use tree::Route;
+pub use tree::{Route, Timing};

@@ -86,7 +86,7 @@ impl Routes {
         self.root.route(labels).into_iter().map(|route| &*route.receiver).collect()
     }
 
-    pub(crate) fn has_interval(&self, name: &str) -> bool {
+    pub fn has_interval(&self, name: &str) -> bool {
         self.intervals.contains_key(name)
     }
 

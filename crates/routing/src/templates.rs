@@ -2,8 +2,8 @@
 
 mod functions;
 
-use crate::notification::go_time;
 use crate::{Alert, Notification};
+use alert::notification::go_time;
 use functions::Arenas;
 use model::{TagSet, Time};
 use std::sync::Arc;

@@ -200,7 +200,7 @@ impl Route {
     }
 
     /// The labels of an alert's group in this route, and Alertmanager's key of that group.
-    pub(crate) fn group(&self, labels: &TagSet) -> (TagSet, String) {
+    pub fn group(&self, labels: &TagSet) -> (TagSet, String) {
         let is_shared = |name: &str| self.group_by.as_ref().is_none_or(|by| by.iter().any(|one| one == name));
         let shared = TagSet::new(labels.iter().filter(|(name, _)| is_shared(name)));
         let pairs = shared.iter().map(|(name, value)| format!("{name}={}", gofmt::quote(value)));

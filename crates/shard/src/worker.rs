@@ -161,6 +161,11 @@ impl Core {
             Job::Trace { topic, id, reply } => {
                 let _ = reply.send(self.shards.values().find_map(|running| running.shard.trace(&topic, &id)));
             }
+            Job::Latest { alerts, reply } => {
+                let shards = self.shards.values().take_while(|_| !reply.is_closed());
+                let events = shards.flat_map(|running| running.shard.latest(&alerts)).collect();
+                let _ = reply.send(events);
+            }
             Job::Oldest { shard, part, reply } => {
                 let running = self.shards.get(&shard);
                 let _ =

@@ -5,7 +5,7 @@ use crate::observed::{Moment, NodeErrors, Observed, endpoint_json};
 use crate::routes::{DBRP, Routes};
 use crate::store::Store;
 use crate::{agent, influx};
-use alert::Topics;
+use alerting::Alerting;
 use jiff::tz::TimeZone;
 use line::{Builder, Limits, Parser, Precision, SeriesIndex};
 use model::codec::{self, Decoder};
@@ -140,7 +140,7 @@ pub struct Server {
     clock: Time,
     /// Ordinal of the next point. Counts on from write to write, as if they were one.
     ordinal: u32,
-    topics: Topics,
+    topics: Alerting,
     seen: Seen,
     memory: Option<Limit>,
 }
@@ -203,7 +203,7 @@ impl Server {
             entry: 0,
             clock: CLOCK,
             ordinal: 0,
-            topics: Topics::default(),
+            topics: Alerting::default(),
             seen: Seen { before: vec![[0; 3]; task.names.len()], ..Seen::default() },
             task,
             memory,
@@ -449,7 +449,8 @@ impl Server {
     fn restored(&self, task: &Task) -> Restored {
         let of_alert = |alert: &AlertTopics| {
             let topics = [&alert.named, &alert.anonymous].into_iter().flatten();
-            let events = topics.filter_map(|name| self.topics.get(name)).flat_map(|t| t.events(Level::Info));
+            let events =
+                topics.filter_map(|name| self.topics.topics.get(name)).flat_map(|t| t.events(Level::Info));
             let events = events.map(|state| (state.id.clone(), (state.level, state.time)));
             (alert.node.clone(), events.collect())
         };
@@ -581,13 +582,25 @@ fn call_lines(call: &Call) -> Vec<String> {
 
 /// The JSON that a handler of the event's first topic would get. `None` if the event is inhibited
 /// or is no alert.
-fn event_json(topics: &mut Topics, event: &Event, now: Time) -> Option<String> {
-    let decision = alert::decide(topics, &Arc::new(event.clone()), now);
-    if !matches!(decision.reason, alert::Reason::Taken | alert::Reason::NoTopic) {
+fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String> {
+    if let Some(topic) = event.topics.first().filter(|topic| topics.handlers(topic).is_empty()) {
+        topics.open_topic(
+            topic,
+            vec![alert::Handler::load(alert::HandlerSpec::new("observer", "log", Default::default()))],
+        );
+    }
+    let mut published = topics.publish(
+        alerting::Order::Shard,
+        &[Arc::new(event.clone())],
+        alerting::Terms { now, limits: Default::default() },
+    );
+    topics.delivered(&Vec::from_iter(published.deliveries.iter().map(|delivery| delivery.id)), 0, now);
+    let decision = published.decisions.remove(0);
+    if !matches!(decision.reason, alerting::Reason::Taken | alerting::Reason::NoTopic) {
         return None;
     }
     let previous =
-        decision.topics.first().map_or(event.previous_level, |topic| topic.offer.known.default_level());
+        published.deliveries.first().map_or(event.previous_level, |delivery| delivery.previous_level);
     Some(String::from_utf8(alert::event_json(event, previous)).expect("the JSON writer writes text"))
 }
 

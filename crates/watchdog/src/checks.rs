@@ -76,12 +76,12 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
             failures.insert((&lost.topic, &lost.handler), format!("notifications were dropped: {why}"));
         }
     }
-    for ((topic, _), handlers) in catalog.failing() {
-        failures.extend(handlers.into_iter().map(|(handler, failing)| ((topic, handler), failing.error)));
+    for ((topic, handler), health) in catalog.alerting().health(engine::clock::wall()) {
+        if let Some(error) = health.retrying {
+            failures.insert((topic, handler), error.to_owned());
+        }
     }
-    failures.retain(|(topic, handler), _| {
-        catalog.topic(topic).is_some_and(|topic| topic.handler(handler).is_some())
-    });
+    failures.retain(|(topic, handler), _| catalog.alerting().handler(topic, handler).is_some());
     let finding = |((topic, handler), why): ((&str, &str), String)| {
         let message = format!("handler {handler} of topic {topic} is failing: {why}");
         let advice =

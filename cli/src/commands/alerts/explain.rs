@@ -14,25 +14,38 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
         return session.print(&explanation);
     }
     let explanation = session.client.explain_alert(id)?;
-    let handlers = || explanation.topics.iter().flat_map(|topic| &topic.handlers);
-    let name = 1 + widest(7, handlers().map(|handler| handler.id.as_str()));
+    let handlers = || explanation.topics.iter().flat_map(receivers);
+    let names: Vec<String> = handlers().map(full_name).collect();
+    let name = 1 + widest(7, names.iter().map(String::as_str));
     let kind = 1 + widest(4, handlers().map(|handler| handler.kind.as_str()));
     let (out, zone) = (&mut session.out, &session.surroundings.zone);
     for topic in &explanation.topics {
         let held = topic.hold.as_ref().map(|hold| format!(", {}", describe_hold(hold, zone)));
-        writeln!(out, "Topic {}: {}{}", topic.topic, topic.level, held.unwrap_or_default())?;
-        if topic.handlers.is_empty() {
+        let is_shared =
+            explanation.topics.iter().any(|other| other.topic == topic.topic && other.task != topic.task);
+        let task = if is_shared && !topic.task.is_empty() {
+            format!(" (task {})", topic.task)
+        } else {
+            String::new()
+        };
+        writeln!(out, "Topic {}{task}: {}{}", topic.topic, topic.level, held.unwrap_or_default())?;
+        if receivers(topic).next().is_none() {
             writeln!(out, "  no handlers")?;
         } else {
             writeln!(out, "  {:<name$}{:<kind$}{:<10}{:<23}Status", "Handler", "Kind", "Last sent", "Date")?;
         }
-        for handler in &topic.handlers {
+        for handler in receivers(topic) {
             let (level, date) = handler.sent.as_ref().map_or(("-", "-".to_owned()), |sent| {
                 let date = sent.delivered.as_ref().map(|time| go::rfc822_in(time, zone));
                 (sent.level.as_str(), date.unwrap_or_else(|| "unknown".to_owned()))
             });
             let status = status(topic, handler, zone);
-            writeln!(out, "  {:<name$}{:<kind$}{level:<10}{date:<23}{status}", handler.id, handler.kind)?;
+            writeln!(
+                out,
+                "  {:<name$}{:<kind$}{level:<10}{date:<23}{status}",
+                full_name(handler),
+                handler.kind
+            )?;
         }
         for dropped in &topic.dropped {
             writeln!(out, "  {}", not_sent(dropped))?;
@@ -41,10 +54,24 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
     Ok(())
 }
 
+fn receivers(topic: &ExplainedTopic) -> impl Iterator<Item = &ExplainedHandler> {
+    topic.handlers.iter().chain(&topic.receivers)
+}
+
+fn full_name(handler: &ExplainedHandler) -> String {
+    if handler.receiver.is_empty() {
+        handler.id.clone()
+    } else {
+        format!("{}/{}", handler.receiver, handler.id)
+    }
+}
+
 fn describe_hold(hold: &Hold, zone: &TimeZone) -> String {
     let by = reason(text(&hold.author), text(&hold.comment));
     match hold.reason.as_str() {
         "silenced" => format!("silence {} until {}{by}", hold.silence, go::rfc822_in(&hold.until, zone)),
+        "muted" => format!("muted by {}", hold.intervals.join(", ")),
+        "inhibited" if hold.rule.is_some() => format!("inhibited in the routing tree by {}", hold.source),
         "inhibited" => {
             let tags = hold.tags.iter().flat_map(|tags| &tags.0);
             let tags: String = tags.map(|(name, value)| format!(", {name}={value}")).collect();
@@ -55,13 +82,35 @@ fn describe_hold(hold: &Hold, zone: &TimeZone) -> String {
     }
 }
 
+/// What the receiver has, followed by the plan for it.
 fn status(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -> String {
+    // The heading has the topic's hold.
+    let own_hold = handler.hold.as_ref().filter(|hold| topic.hold.is_none() && hold.reason != "rejoining");
+    let plan = own_hold.map(|hold| describe_hold(hold, zone)).or_else(|| describe_next(handler, zone));
+    let progress = describe_progress(topic, handler, zone);
+    plan.map_or_else(|| progress.clone(), |plan| format!("{progress}; {plan}"))
+}
+
+fn describe_next(handler: &ExplainedHandler, zone: &TimeZone) -> Option<String> {
+    let is_retrying = handler.pending.as_ref().is_some_and(|pending| pending.attempts > 0);
+    let due = handler.due.as_ref().filter(|_| !is_retrying)?;
+    let what = match handler.reason.as_str() {
+        "unwanted" => return None,
+        "firing" => "notification",
+        "resolved" => "recovery",
+        other => other,
+    };
+    Some(format!("{what} due {}", go::rfc822_in(due, zone)))
+}
+
+fn describe_progress(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -> String {
     let pending = handler.pending.as_ref().map(|pending| describe_pending(pending, zone));
     let withheld = handler.withheld.as_deref().map(|withheld| {
         let why = match withheld {
             "held" => "is held back",
             "rejoining" => "waits for a member to rejoin",
             "queue-full" => "waits for space in the queue",
+            "due" if !handler.group.is_empty() => "waits for its group",
             "due" => "is about to be queued",
             other => other,
         };
@@ -70,13 +119,18 @@ fn status(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &TimeZone) -
     let outstanding: Vec<String> = pending.into_iter().chain(withheld).collect();
     let condition =
         if handler.matching.is_empty() { String::new() } else { format!(" (match: {})", handler.matching) };
+    // The level of a group's notification is that of its worst alert.
+    let has_level = handler
+        .sent
+        .as_ref()
+        .map_or(topic.level == "OK", |sent| sent.level == topic.level || !handler.group.is_empty());
     if !outstanding.is_empty() {
         outstanding.join("; ")
     } else if !handler.targets.is_empty() {
         format!("forwards to {}{condition}", handler.targets.join(", "))
     } else if handler.kind == "route" {
         format!("forwards to the routing tree{condition}")
-    } else if handler.sent.as_ref().map_or("OK", |sent| sent.level.as_str()) == topic.level {
+    } else if has_level {
         "up to date".to_owned()
     } else if topic.dropped.iter().any(|dropped| dropped.handlers.contains_key(&handler.id)) {
         "dropped".to_owned()

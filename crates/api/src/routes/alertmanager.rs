@@ -1,21 +1,25 @@
 //! Alertmanager's API (version 2), so that its tools show our alerts and silence them, and Prometheus can send alerts.
-//! Topics are what Alertmanager calls receivers.
+//! Its receivers are those of the routing tree, followed by the topics.
 
 pub mod posted;
 pub mod silences;
 
-use super::alerts::{Alert, alert_bytes, find, is_inhibited, long_list, matchers, silences_of};
+use super::alerts::merged::{Merged, find, groups_of};
+use super::alerts::{alert_bytes, long_list, matchers, show_tags};
 use crate::call::Call;
 use crate::json::pieces::{Frame, pieces};
 use crate::json::{compact, time};
 use crate::query;
 use crate::reply::Reply;
+use alert::RECEIVER_PREFIX;
 use alert::labels::Matcher;
+use alerting::groups::{Group, GroupName};
+use alerting::{Alert, Alerting, Hold};
 use bytes::Bytes;
 use catalog::Catalog;
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{once, repeat_with};
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
@@ -49,52 +53,98 @@ pub async fn status(call: Call) -> Reply {
 /// GET /api/v2/receivers
 pub async fn receivers(call: Call) -> Reply {
     let catalog = call.server.engine.catalog_in_turn();
-    let receivers: Vec<Value> = catalog.topics().map(|(name, _)| json!({ "name": name })).collect();
-    Reply::compact(&json!(receivers))
+    let routed = catalog.routes().into_iter().flat_map(|routes| routes.receivers.keys());
+    Reply::compact(&receiver_list(routed.chain(catalog.topics().map(|(name, _)| name))))
+}
+
+/// A name that is repeated is listed once.
+fn receiver_list<'a>(names: impl Iterator<Item = &'a Name>) -> Value {
+    let mut seen = BTreeSet::new();
+    names.filter(|name| seen.insert(*name)).map(|name| json!({ "name": name })).collect()
 }
 
 /// GET /api/v2/alerts
 pub async fn alerts(call: Call) -> Reply {
-    let write = |alerts: Vec<Shown>| list_pieces(alerts, Shown::json);
+    let write = |alerts: Vec<Shown>| list_pieces(alerts, |alert| alert.json(&[]));
     long_list(call, selected, write).await.unwrap_or_else(refused)
 }
 
-/// GET /api/v2/alerts/groups: a group for each topic. An alert is in one group, of the topic that its script names or else of
-/// its anonymous one.
+/// GET /api/v2/alerts/groups: the groups of the routing tree, and one for each topic with other alerts.
 pub async fn groups(call: Call) -> Reply {
-    long_list(call, selected, grouped).await.unwrap_or_else(refused)
+    let with_muted = call.param("muted") != "false";
+    long_list(call, selected, |alerts| grouped(alerts, with_muted)).await.unwrap_or_else(refused)
 }
 
-fn grouped(alerts: Vec<Shown>) -> impl Iterator<Item = Bytes> + Send + 'static {
-    let mut groups: BTreeMap<Name, Vec<Shown>> = BTreeMap::new();
-    for alert in alerts {
-        let named = alert.topics.iter().find(|topic| !topic.contains(':'));
-        let Some(topic) = named.or(alert.topics.first()).cloned() else { continue };
-        groups.entry(topic).or_default().push(alert);
+fn grouped(alerts: Vec<Shown>, with_muted: bool) -> impl Iterator<Item = Bytes> + Send + 'static {
+    let mut groups: BTreeMap<ShownGroup, Vec<Arc<Shown>>> = BTreeMap::new();
+    for alert in alerts.into_iter().map(Arc::new) {
+        for group in alert.groups.iter().filter(|group| with_muted || group.muted_by.is_empty()) {
+            groups.entry(group.clone()).or_default().push(Arc::clone(&alert));
+        }
     }
     let end = if groups.is_empty() { "]" } else { "]}]" };
     // Each alert with the text before it.
     let mut last_group = "";
-    let alerts = groups.into_iter().flat_map(move |(topic, alerts)| {
-        let receiver = json!({ "name": topic }).to_string();
+    let alerts = groups.into_iter().flat_map(move |(group, alerts)| {
+        let (labels, receiver) = (json!(show_tags(&group.labels)), json!({ "name": group.receiver }));
         let begin =
-            format!(r#"{last_group}{{"labels":{{}},"routeLabels":{{}},"receiver":{receiver},"alerts":["#);
+            format!(r#"{last_group}{{"labels":{labels},"routeLabels":{{}},"receiver":{receiver},"alerts":["#);
         last_group = "]},";
+        let alerts = alerts.into_iter().map(move |alert| alert.json(&group.muted_by));
         once(begin).chain(repeat_with(|| ",".to_owned())).zip(alerts)
     });
     pieces(Frame { begin: b"[".to_vec(), separator: "", end }, alerts, |out, (before, alert)| {
         out.extend(before.as_bytes());
-        out.extend(compact(&alert.json()));
+        out.extend(compact(&alert));
     })
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct ShownGroup {
+    receiver: Name,
+    /// Empty for a topic.
+    key: Name,
+    labels: TagSet,
+    muted_by: Vec<Name>,
+}
+
+impl ShownGroup {
+    fn of_tree(alerting: &Alerting, ((topic, key), group): (GroupName, Group), now: Time) -> ShownGroup {
+        let muted_by = match alerting.tree.as_ref().and_then(|tree| tree.muted(&group.timing, now)) {
+            Some(Hold::Muted(intervals)) => intervals,
+            _ => Vec::new(),
+        };
+        ShownGroup { receiver: receiver_name(&topic).into(), key, labels: group.labels, muted_by }
+    }
+
+    /// That of the topic which an alert's script names, or else of its anonymous one.
+    fn of_topics(topics: &[Name]) -> ShownGroup {
+        let named = topics.iter().find(|topic| !topic.contains(':'));
+        let receiver = named.or(topics.first()).cloned().unwrap_or_default();
+        ShownGroup { receiver, key: Name::default(), labels: TagSet::empty(), muted_by: Vec::new() }
+    }
+
+    fn bytes(&self) -> usize {
+        size_of::<ShownGroup>() + self.key.len() + self.labels.as_bytes().len()
+    }
+}
+
+fn receiver_name(topic: &str) -> &str {
+    topic.strip_prefix(RECEIVER_PREFIX).unwrap_or(topic)
 }
 
 /// An alert for an answer that is made while it is sent. Its texts are those in the topics.
 struct Shown {
     state: Arc<EventState>,
-    topics: Vec<Name>,
+    fingerprint: String,
+    receivers: Vec<Name>,
+    /// Those that the request asks for.
+    groups: Vec<ShownGroup>,
     tags: TagSet,
     silences: Vec<Name>,
     inhibited: bool,
+    /// The fingerprint of an alert that inhibits it in the routing tree.
+    inhibited_by: Option<String>,
     /// Who has acknowledged it, and why.
     acknowledged: Option<String>,
     /// Those of a received alert, as a JSON object.
@@ -109,17 +159,22 @@ fn filters(call: &Call) -> Vec<String> {
 
 /// The alerts that the parameters of a request ask for, and their bytes.
 fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
-    let mut texts = filters(call);
-    let receiver = call.param("receiver");
-    if !receiver.is_empty() {
-        texts.push(alert::labels::write("topic", &receiver, true, false));
-    }
-    let matchers: Vec<Matcher> = matchers(&texts)?;
+    let receiver = match &*call.param("receiver") {
+        "" => None,
+        pattern => matchers(&[alert::labels::write("topic", pattern, true, false)])?.pop(),
+    };
+    let is_receiver = |name: &str| receiver.as_ref().is_none_or(|receiver| receiver.matches_value(name));
+    let matchers: Vec<Matcher> = matchers(&filters(call))?;
     let is_wanted = |name: &str| call.param(name) != "false";
     let [active, silenced, inhibited] = ["active", "silenced", "inhibited"].map(is_wanted);
     let (catalog, now) = (call.server.engine.catalog_in_turn(), engine::clock::wall());
-    let found = find(&catalog, Level::Info, |labels| matchers.iter().all(|one| one.matches(labels)));
-    let shown = found.iter().map(|alert| show(call, &catalog, alert, now));
+    let found = find(&catalog, Level::Info, |labels, alert| {
+        let groups = || groups_of(catalog.alerting(), labels.topic, alert);
+        matchers.iter().all(|one| one.matches(labels))
+            && (is_receiver(labels.topic)
+                || groups().iter().any(|((topic, _), _)| is_receiver(receiver_name(topic))))
+    });
+    let shown = found.iter().map(|alert| show(call, &catalog, alert, is_receiver, now));
     let shown = shown.filter(|alert| {
         (active || alert.is_suppressed())
             && (silenced || alert.silences.is_empty())
@@ -127,21 +182,41 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     });
     let shown: Vec<Shown> = shown.collect();
     let bytes = |alert: &Shown| {
-        alert_bytes(&alert.state, &alert.tags) + alert.annotations.as_ref().map_or(0, |json| json.len())
+        alert_bytes(&alert.state, &alert.tags)
+            + alert.annotations.as_ref().map_or(0, |json| json.len())
+            + alert.groups.iter().map(ShownGroup::bytes).sum::<usize>()
     };
     Ok((shown.iter().map(bytes).sum(), shown))
 }
 
-fn show(call: &Call, catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Shown {
-    let Alert { state, topics, tags } = alert;
-    let ack = topics.iter().find_map(|name| catalog.topic(name)?.ack(&state.id));
+fn show(
+    call: &Call,
+    catalog: &Catalog,
+    alert: &Merged<'_>,
+    is_receiver: impl Fn(&str) -> bool,
+    now: Time,
+) -> Shown {
+    let (Alert { state, tags, .. }, alerting, topics) = (alert.first(), alert.alerting, alert.topics());
+    let mut groups: Vec<_> =
+        alert.groups().into_iter().map(|group| ShownGroup::of_tree(alerting, group, now)).collect();
+    let receivers = groups.iter().map(|group| &group.receiver).chain(&topics).cloned().collect();
+    groups.retain(|group| is_receiver(&group.receiver));
+    if groups.is_empty() {
+        groups.push(ShownGroup::of_topics(&topics));
+    }
     Shown {
         state: Arc::clone(state),
-        topics: topics.iter().copied().cloned().collect(),
+        fingerprint: match alert.routed() {
+            Some((_, routed)) => routed_fingerprint(alerting, routed),
+            None => fingerprint(&state.id, tags.as_bytes()),
+        },
+        receivers,
+        groups,
         tags: tags.clone(),
-        silences: silences_of(catalog, alert, now).into_iter().cloned().collect(),
-        inhibited: is_inhibited(catalog, alert),
-        acknowledged: ack.map(|ack| format!("{}: {}", ack.author, ack.comment)),
+        silences: alert.silences(now),
+        inhibited: alert.is_inhibited(),
+        inhibited_by: alert.inhibited_by().map(|source| routed_fingerprint(alerting, source)),
+        acknowledged: alert.ack().map(|ack| format!("{}: {}", ack.author, ack.comment)),
         annotations: call.server.engine.annotations(catalog, &state.id, now),
         end: catalog.deadline(&state.id).unwrap_or(now.saturating_add(LASTS)),
     }
@@ -152,9 +227,10 @@ impl Shown {
         self.inhibited || !self.silences.is_empty()
     }
 
-    fn json(self) -> Value {
-        let status = if self.is_suppressed() { "suppressed" } else { "active" };
-        let Shown { state, topics, tags, silences, acknowledged, annotations: received, end, .. } = self;
+    /// As in Alertmanager, an alert is muted only as the member of a group.
+    fn json(&self, muted_by: &[Name]) -> Value {
+        let status = if self.is_suppressed() || !muted_by.is_empty() { "suppressed" } else { "active" };
+        let Shown { state, tags, silences, acknowledged, annotations: received, end, .. } = self;
         let mut labels: Map<String, Value> =
             tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect();
         labels.entry("alertname").or_insert(json!(state.id));
@@ -163,7 +239,7 @@ impl Shown {
             annotations["description"] = json!(state.details);
         }
         let mut received: Map<String, Value> =
-            received.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
+            received.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default();
         let generator_url = received.remove("generatorURL");
         for (name, value) in received {
             annotations[name] = value;
@@ -174,16 +250,16 @@ impl Shown {
         let mut alert = json!({
             "labels": labels,
             "annotations": annotations,
-            "receivers": topics.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
-            "fingerprint": fingerprint(&state.id, tags.as_bytes()),
+            "receivers": receiver_list(self.receivers.iter()),
+            "fingerprint": self.fingerprint,
             "startsAt": time(Some(state.time.saturating_sub(state.duration))),
             "updatedAt": time(Some(state.time)),
-            "endsAt": time(Some(end)),
+            "endsAt": time(Some(*end)),
             "status": {
                 "state": status,
                 "silencedBy": silences,
-                "inhibitedBy": [],
-                "mutedBy": [],
+                "inhibitedBy": self.inhibited_by.as_slice(),
+                "mutedBy": muted_by,
             },
         });
         if let Some(url) = generator_url {
@@ -193,7 +269,14 @@ impl Shown {
     }
 }
 
-/// Tools know an alert by it.
+/// The fingerprint that the alert has in notifications.
+fn routed_fingerprint(alerting: &Alerting, alert: &Alert) -> String {
+    let (labels, annotations) = (alert.routed_labels(alerting.severities()), TagSet::empty());
+    routing::Alert { labels, annotations, level: alert.level(), starts: alert.starts(), ends: None }
+        .fingerprint()
+}
+
+/// Identifies an alert outside of the routing tree.
 fn fingerprint(id: &str, tags: &[u8]) -> String {
     let mut hash = Xxh3::new();
     hash.update(id.as_bytes());
@@ -232,10 +315,15 @@ mod tests {
                 duration: 0,
                 level: Level::Critical,
             }),
-            topics: topics.iter().map(|topic| Name::from(*topic)).collect(),
+            fingerprint: String::new(),
+            receivers: Vec::new(),
+            groups: vec![ShownGroup::of_topics(
+                &topics.iter().map(|topic| Name::from(*topic)).collect::<Vec<_>>(),
+            )],
             tags: TagSet::empty(),
             silences: Vec::new(),
             inhibited: false,
+            inhibited_by: None,
             acknowledged: None,
             annotations: None,
             end: 0,
@@ -245,7 +333,7 @@ mod tests {
         for (alerts, expected) in
             [(Vec::new(), json!([])), (alerts, json!([["main:t:alert2", "b"], ["x", "a", "c"]]))]
         {
-            let text = grouped(alerts).collect::<Vec<Bytes>>().concat();
+            let text = grouped(alerts, true).collect::<Vec<Bytes>>().concat();
             let groups: Vec<Value> = serde_json::from_slice(&text).expect("JSON");
             let groups = groups.iter().map(|group| {
                 let alerts = group["alerts"].as_array().expect("a list").iter();

@@ -1,5 +1,7 @@
 //! Shows the alerts of all topics together, and acknowledges them.
 
+pub mod merged;
+
 use super::recordings::read;
 use super::tasks::failed;
 use crate::call::{Call, number};
@@ -8,15 +10,16 @@ use crate::json::{pretty_list, rfc3339, strings};
 use crate::query;
 use crate::reply::Reply;
 use crate::task_request::text;
+use alert::Ack;
 use alert::labels::Matcher;
-use alert::{Ack, Labels};
+use alerting::record::Selected;
 use api_types::{Acknowledged, Suppressed};
 use bytes::Bytes;
-use catalog::{Catalog, Failing};
+use catalog::Catalog;
 use http::StatusCode;
+use merged::{Merged, Retry, find};
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::{Value, json};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,15 +30,6 @@ const LIMIT_MAX: usize = 10_000;
 
 /// Matchers of a request.
 const MATCHERS_MAX: usize = 20;
-/// The result of [`Catalog::failing`].
-type FailingAlerts<'c> = BTreeMap<(&'c str, &'c str), BTreeMap<&'c str, Failing>>;
-
-/// An event in all topics that have it in the same state.
-pub struct Alert<'c> {
-    pub state: &'c Arc<EventState>,
-    pub topics: Vec<&'c Name>,
-    pub tags: TagSet,
-}
 
 /// Answers with a long list that is made while it is sent. `find` returns the bytes that the content of the list takes, and
 /// the content. It is called again when there is room for so much.
@@ -57,6 +51,7 @@ struct Shown {
     state: Arc<EventState>,
     /// Nanoseconds.
     lasts: i64,
+    task: Name,
     tags: TagSet,
     topics: Vec<Name>,
     silences: Vec<Name>,
@@ -84,9 +79,8 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     let limit = limit(call)?;
     let now = engine::clock::wall();
     let catalog = call.server.engine.catalog_in_turn();
-    let found = find(&catalog, min_level, |labels| matchers.iter().all(|matcher| matcher.matches(labels)));
-    let failing = catalog.failing();
-    let shown = found.iter().skip(offset).take(limit).map(|alert| show(&catalog, alert, &failing, now));
+    let found = find(&catalog, min_level, |labels, _| matchers.iter().all(|matcher| matcher.matches(labels)));
+    let shown = found.iter().skip(offset).take(limit).map(|alert| show(&catalog, alert, now));
     let shown: Vec<Shown> = shown.collect();
     Ok((shown.iter().map(Shown::bytes).sum(), (found.len(), shown)))
 }
@@ -110,82 +104,40 @@ pub fn matchers(texts: &[String]) -> Result<Vec<Matcher>, Reply> {
     matchers.collect::<Result<_, _>>().map_err(|error| Reply::bad_request(&error.to_string()))
 }
 
-/// The alerts of the open topics, the worst first, then by id.
-pub fn find(catalog: &Catalog, min_level: Level, matches: impl Fn(&Labels<'_>) -> bool) -> Vec<Alert<'_>> {
-    let none = TagSet::empty();
-    // Two tasks may name an alert alike, and have it at the same time.
-    let mut found: BTreeMap<(Reverse<Level>, &str, Time, &str), Alert<'_>> = BTreeMap::new();
-    for (name, topic) in catalog.topics() {
-        for state in topic.events(min_level) {
-            let tags = topic.tags(&state.id).unwrap_or(&none);
-            if matches(&Labels { topic: name, id: &state.id, level: state.level, tags }) {
-                let alert = found.entry((
-                    Reverse(state.level),
-                    state.id.as_str(),
-                    state.time,
-                    state.message.as_str(),
-                ));
-                alert
-                    .or_insert_with(|| Alert { state, topics: Vec::new(), tags: tags.clone() })
-                    .topics
-                    .push(name);
-            }
-        }
-    }
-    found.into_values().collect()
-}
-
 /// The number of alerts that a silence would cover now.
 pub fn count(catalog: &Catalog, silence: &alert::Silence) -> usize {
-    find(catalog, Level::Info, |labels| silence.matches(labels)).len()
+    find(catalog, Level::Info, |labels, _| silence.matches(labels)).len()
 }
 
-/// The ids of the silences that cover an alert in any of its topics.
-pub fn silences_of<'c>(catalog: &'c Catalog, alert: &Alert<'_>, now: Time) -> Vec<&'c Name> {
-    let Alert { state, topics, tags } = alert;
-    let covering = topics.iter().filter_map(|topic| {
-        let labels = Labels { topic, id: &state.id, level: state.level, tags };
-        Some(catalog.silences().covering(&labels, now)?.0)
-    });
-    let mut silences: Vec<&Name> = covering.collect();
-    silences.dedup();
-    silences
-}
-
-/// True if an inhibitor holds back a firing alert. Only its unsettled entries have its category.
-pub fn is_inhibited(catalog: &Catalog, alert: &Alert<'_>) -> bool {
-    let id: Name = alert.state.id.as_str().into();
-    let mut withheld =
-        alert.topics.iter().filter_map(|topic| catalog.unsettled().get(topic, &id)?.event.as_ref());
-    alert.state.level != Level::Ok
-        && withheld.any(|event| catalog.inhibitors().holding(&event.category, &event.tags).is_some())
-}
-
-fn show(catalog: &Catalog, alert: &Alert<'_>, failing: &FailingAlerts<'_>, now: Time) -> Shown {
-    let Alert { state, topics, tags } = alert;
-    let in_topics = || topics.iter().filter_map(|name| Some((*name, catalog.topic(name)?)));
-    let ack = in_topics().find_map(|(_, topic)| topic.ack(&state.id));
+fn show(catalog: &Catalog, alert: &Merged<'_>, now: Time) -> Shown {
+    let alerting::Alert { state, tags, source, .. } = alert.first();
     let id: Name = state.id.as_str().into();
-    let silenced = topics.iter().filter_map(|name| Some((*name, catalog.silenced(name, &id)?)));
-    let suppressed = silenced
-        .map(|(topic, one)| show_silenced(catalog, topic, one))
-        .chain(in_topics().filter_map(|(name, topic)| show_acknowledged(name, topic.ack(&id)?)))
-        .chain(in_topics().flat_map(|(name, _)| catalog.lost(name, &id)).map(show_lost))
+    let withheld = alert.records.iter().filter(|(_, record)| record.withheld.is_some());
+    let suppressed = withheld
+        .filter_map(|(topic, _)| {
+            Some(show_silenced(catalog, topic, &alert.alerting.silenced(topic, &id, now)?))
+        })
         .chain(
-            topics.iter().flat_map(|topic| show_failing(topic, failing.get(&(&***topic, state.id.as_str())))),
-        );
+            alert
+                .records
+                .iter()
+                .filter_map(|(topic, record)| show_acknowledged(topic, record.ack.as_deref()?)),
+        )
+        .chain(alert.lost().into_iter().map(show_lost))
+        .chain(alert.retries().into_iter().map(show_retry));
     Shown {
         state: Arc::clone(state),
         lasts: lasts(state, now),
+        task: source.task.clone(),
         tags: tags.clone(),
-        topics: topics.iter().copied().cloned().collect(),
-        silences: silences_of(catalog, alert, now).into_iter().cloned().collect(),
-        acknowledged: ack.map(|ack| Acknowledged {
+        topics: alert.topics(),
+        silences: alert.silences(now),
+        acknowledged: alert.ack().map(|ack| Acknowledged {
             author: ack.author.clone(),
             comment: ack.comment.clone(),
             time: rfc3339(ack.time),
         }),
-        inhibited: is_inhibited(catalog, alert),
+        inhibited: alert.is_inhibited(),
         suppressed: suppressed.collect(),
     }
 }
@@ -209,6 +161,7 @@ impl Shown {
             acknowledged: self.acknowledged,
             inhibited: self.inhibited,
             suppressed: self.suppressed,
+            task: self.task.to_string(),
         }
     }
 }
@@ -231,20 +184,12 @@ pub fn show_lost(lost: &alert::Lost) -> Suppressed {
 }
 
 /// Deliveries of an alert that have failed and are tried again.
-fn show_failing(topic: &str, handlers: Option<&BTreeMap<&str, Failing>>) -> Vec<Suppressed> {
-    let one = |(handler, failing): (&&str, &Failing)| Suppressed {
-        error: Some(failing.error.clone()),
-        ..suppressed(topic, "tried again", [(handler, &failing.count)])
-    };
-    handlers.into_iter().flatten().map(one).collect()
+fn show_retry(Retry { topic, handler, count, error }: Retry<'_>) -> Suppressed {
+    Suppressed { error: Some(error.to_owned()), ..suppressed(&topic, "tried again", [(handler, &count)]) }
 }
 
 /// Deliveries of an event that a silence kept from the handlers of a topic.
-fn show_silenced(
-    catalog: &Catalog,
-    topic: &str,
-    (id, withheld): (&Name, &BTreeMap<Name, u64>),
-) -> Suppressed {
+fn show_silenced(catalog: &Catalog, topic: &str, (id, withheld): &(Name, BTreeMap<Name, u64>)) -> Suppressed {
     let silence = catalog.silences().get(id).map(|silence| &silence.spec);
     Suppressed {
         silence: id.to_string(),
@@ -276,10 +221,10 @@ fn suppressed<'c, H: ToString>(
 /// POST /alerts/acknowledge
 pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
     let body = read(&mut call).await?;
-    let Selected { alerts, shown, author, comment } = select(&call, &body)?;
+    let Selection { alerts, shown, author, comment } = select(&call, &body)?;
     let engine = &call.server.engine;
     let changed = if matches!(member(&body, "undo"), Some(Value::Bool(true))) {
-        engine.unacknowledge(alerts.into_iter().map(|(topic, id, _)| (topic, id)).collect()).await
+        engine.unacknowledge(alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect()).await
     } else {
         engine.acknowledge(alerts, author, comment).await
     };
@@ -288,9 +233,8 @@ pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
 }
 
 /// The alerts that a request is about, and who makes it.
-pub struct Selected {
-    /// Topic, event id and level.
-    pub alerts: Vec<(Name, Name, Level)>,
+pub struct Selection {
+    pub alerts: Vec<Selected>,
     /// The same for the answer.
     pub shown: Vec<Value>,
     pub author: String,
@@ -298,7 +242,7 @@ pub struct Selected {
 }
 
 /// Finds the alerts that all `matchers` of a request match.
-pub fn select(call: &Call, body: &Value) -> Result<Selected, Reply> {
+pub fn select(call: &Call, body: &Value) -> Result<Selection, Reply> {
     let texts = texts(body, "matchers")?;
     if texts.is_empty() {
         return Err(Reply::bad_request("must provide matchers, such as [\"id=cpu db1\"]"));
@@ -306,19 +250,22 @@ pub fn select(call: &Call, body: &Value) -> Result<Selected, Reply> {
     let matchers = matchers(&texts)?;
     let (author, comment) = (text(body, "author")?, text(body, "comment")?);
     let catalog = call.server.engine.catalog_in_turn();
-    let found = find(&catalog, Level::Info, |labels| matchers.iter().all(|one| one.matches(labels)));
+    let found = find(&catalog, Level::Info, |labels, _| matchers.iter().all(|one| one.matches(labels)));
     if found.is_empty() {
         let text = "no alert matches; GET /kapacitor/v1/alerts or kapacitor alerts shows them";
         return Err(Reply::error(StatusCode::NOT_FOUND, text));
     }
-    let alerts = found.iter().flat_map(|alert| {
-        let id: Name = alert.state.id.as_str().into();
-        alert.topics.iter().map(move |topic| ((*topic).clone(), id.clone(), alert.state.level))
+    let alerts = found.iter().flat_map(|alert| &alert.records).map(|&(topic, record)| Selected {
+        topic: topic.clone(),
+        id: record.state.id.as_str().into(),
+        task: Some(record.source.task.clone()),
+        level: record.level(),
     });
-    let shown = found.iter().map(
-        |alert| json!({"id": alert.state.id, "level": alert.state.level.name(), "topics": alert.topics}),
-    );
-    Ok(Selected { alerts: alerts.collect(), shown: shown.collect(), author, comment })
+    let shown = found.iter().map(|alert| {
+        let state = &alert.first().state;
+        json!({"id": state.id, "level": state.level.name(), "topics": alert.topics()})
+    });
+    Ok(Selection { alerts: alerts.collect(), shown: shown.collect(), author, comment })
 }
 
 /// A list of texts; empty when it is missing.

@@ -1,16 +1,20 @@
 //! Explains an alert: what each receiver last got, what is pending, and why anything is held back.
 
-use super::alerts::show_lost;
+use super::alerts::{show_lost, show_tags};
 use crate::call::Call;
 use crate::json::{rfc3339, strings};
 use crate::reply::Reply;
-use alert::{Delivery, Hold, Role, Sent};
+use alert::{RECEIVER_PREFIX, Role};
+use alerting::explain::{Explained, Pending, Receiver};
+use alerting::log::Sent;
+use alerting::plan::Reason;
+use alerting::{Alerting, Hold};
 use api_types::{
     Entries, ExplainedHandler, ExplainedTopic, Explanation, PendingNotifications, SentNotification,
 };
 use catalog::Catalog;
-use catalog::explain::{Explained, Receiver, Withheld};
 use http::StatusCode;
+use model::Time;
 
 /// GET /alerts/explain
 pub async fn show(call: Call) -> Reply {
@@ -27,54 +31,88 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
         let text = "the notification log needs cluster version 3; see kapacitorctl status";
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text);
     }
-    let explained = catalog.explain(id, engine::clock::wall());
+    let (alerting, now) = (catalog.alerting(), engine::clock::wall());
+    let explained = alerting.explain(id, now);
     if explained.is_empty() {
         return Reply::error(StatusCode::NOT_FOUND, &format!("no topic has the alert {id:?}"));
     }
-    let topics = explained.iter().map(|one| show_topic(catalog, id, one)).collect();
+    let topics = explained.iter().map(|one| show_topic(alerting, one, now)).collect();
     Reply::object(Explanation { id: id.into(), topics })
 }
 
-fn show_topic(catalog: &Catalog, id: &str, explained: &Explained<'_>) -> ExplainedTopic {
-    let Explained { topic, level, hold, receivers } = explained;
+fn show_topic(alerting: &Alerting, explained: &Explained<'_>, now: Time) -> ExplainedTopic {
+    let Explained { topic, alert, hold, receivers } = explained;
+    let hold = hold.clone().or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0));
+    let shown = receivers.iter().map(|receiver| show_receiver(alerting, explained, receiver, now));
+    let (handlers, receivers) = shown.partition(|shown| shown.group.is_empty());
     ExplainedTopic {
         topic: topic.to_string(),
-        level: level.name().into(),
-        hold: hold.as_ref().map(|hold| show_hold(catalog, topic, id, hold)),
-        handlers: receivers.iter().map(show_receiver).collect(),
-        dropped: catalog.lost(topic, id).map(show_lost).collect(),
+        level: alert.level().name().into(),
+        hold: hold.map(|hold| show_hold(alerting, explained, &hold, now)),
+        handlers,
+        dropped: alerting.lost(topic, &alert.state.id).map(show_lost).collect(),
+        task: alert.source.task.to_string(),
+        receivers,
     }
 }
 
-fn show_hold(catalog: &Catalog, topic: &str, id: &str, hold: &Hold) -> api_types::Hold {
+fn show_hold(alerting: &Alerting, explained: &Explained<'_>, hold: &Hold, now: Time) -> api_types::Hold {
     let because = |reason: &str| api_types::Hold { reason: reason.into(), ..Default::default() };
     match hold {
         Hold::Acknowledged => {
-            let ack = catalog.topic(topic).and_then(|topic| topic.ack(id));
+            let ack = explained.alert.ack.as_deref();
             let (author, comment) = ack.map(|ack| (ack.author.clone(), ack.comment.clone())).unzip();
             api_types::Hold { author: Some(author), comment: Some(comment), ..because("acknowledged") }
         }
-        Hold::Inhibitor(inhibitor) => {
+        Hold::Inhibited(inhibitor) => {
             let tags = inhibitor.tags.iter().map(|(name, value)| (name.to_string(), value.to_string()));
             let (category, tags) = (Some(inhibitor.category.to_string()), Some(Entries(tags.collect())));
             api_types::Hold { category, tags, ..because("inhibited") }
         }
-        Hold::Silence(silence, until) => {
-            let spec = catalog.silences().get(silence).map(|silence| &silence.spec);
+        Hold::Silenced(silence) => {
+            let spec = alerting.holds.silences.get(silence).map(|silence| &silence.spec);
             api_types::Hold {
                 silence: silence.to_string(),
-                until: rfc3339(*until),
+                until: alerting.holds.end_of(hold, now).map(rfc3339).unwrap_or_default(),
                 author: Some(spec.map(|spec| spec.author.clone())),
                 comment: Some(spec.map(|spec| spec.comment.clone())),
                 ..because("silenced")
             }
         }
-        Hold::Closed => because("stopped"),
+        Hold::InhibitedByRule { rule, equal } => {
+            let source = alerting.inhibiting_rule(explained.topic, explained.alert);
+            api_types::Hold {
+                rule: Some(*rule as u64),
+                source: source.map(|(_, source)| source.id.to_string()).unwrap_or_default(),
+                tags: Some(Entries(show_tags(equal).into_iter().collect())),
+                ..because("inhibited")
+            }
+        }
+        Hold::Muted(intervals) => api_types::Hold { intervals: strings(intervals), ..because("muted") },
+        Hold::Stopped(_) => because("stopped"),
+        Hold::Unconfirmed => because("rejoining"),
     }
 }
 
-fn show_receiver(receiver: &Receiver<'_>) -> ExplainedHandler {
-    let Receiver { handler, sent, next, pending, withheld } = receiver;
+/// Why a receiver neither has the alert's level nor a pending notification of it.
+fn withheld(explained: &Explained<'_>, receiver: &Receiver<'_>) -> Option<&'static str> {
+    let general = explained.hold.as_ref().filter(|_| explained.alert.is_firing());
+    match receiver.hold.as_ref().or(general) {
+        _ if !receiver.is_behind => None,
+        Some(Hold::Unconfirmed) => Some("rejoining"),
+        Some(_) => Some("held"),
+        None if receiver.reason == Reason::Queued => Some("queue-full"),
+        None => (receiver.reason.is_change() && receiver.pending.is_none()).then_some("due"),
+    }
+}
+
+fn show_receiver(
+    alerting: &Alerting,
+    explained: &Explained<'_>,
+    receiver: &Receiver<'_>,
+    now: Time,
+) -> ExplainedHandler {
+    let Receiver { topic, handler, group, sent, reason, hold, due, pending, .. } = receiver;
     let targets = match &handler.role {
         Role::Aggregate(aggregate) => std::slice::from_ref(&aggregate.topic),
         role => role.topics(),
@@ -84,14 +122,14 @@ fn show_receiver(receiver: &Receiver<'_>) -> ExplainedHandler {
         kind: handler.spec.kind.to_string(),
         matching: handler.spec.matching.clone(),
         targets: strings(targets),
-        sent: sent.map(show_sent),
-        pending: next.as_ref().map(|(next, error)| show_pending(next, error, *pending)),
-        withheld: withheld.map(|withheld| match withheld {
-            Withheld::Held => "held".into(),
-            Withheld::Rejoining => "rejoining".into(),
-            Withheld::QueueFull => "queue-full".into(),
-            Withheld::Due => "due".into(),
-        }),
+        sent: sent.as_ref().map(show_sent),
+        pending: pending.as_ref().map(show_pending),
+        withheld: withheld(explained, receiver).map(str::to_owned),
+        reason: reason.name().into(),
+        hold: hold.as_ref().map(|hold| show_hold(alerting, explained, hold, now)),
+        due: due.map(rfc3339),
+        receiver: topic.strip_prefix(RECEIVER_PREFIX).unwrap_or_default().into(),
+        group: group.as_deref().unwrap_or_default().into(),
     }
 }
 
@@ -104,13 +142,13 @@ fn show_sent(sent: &Sent) -> SentNotification {
     }
 }
 
-fn show_pending(next: &Delivery, error: &str, count: usize) -> PendingNotifications {
+fn show_pending(pending: &Pending) -> PendingNotifications {
     PendingNotifications {
-        count: count as u64,
-        level: next.event.state.level.name().into(),
-        queued: rfc3339(next.created),
-        attempts: next.attempts,
-        error: error.into(),
+        count: pending.count as u64,
+        level: pending.level.name().into(),
+        queued: rfc3339(pending.since),
+        attempts: pending.attempts,
+        error: pending.error.clone(),
     }
 }
 
@@ -122,8 +160,8 @@ mod tests {
 
     #[test]
     fn an_entry_from_before_the_upgrade_has_no_delivery_time() {
-        let (handler, level) = ("h".into(), Level::Critical);
-        let sent = Sent { handler, level, time: 0, at: 0, index: 1, member: 0, isolated: false, history: 0 };
+        let sent =
+            Sent { level: Level::Critical, time: 0, at: 0, index: 1, member: 0, isolated: false, history: 0 };
         assert_eq!(json!(show_sent(&sent))["delivered"], Value::Null);
         assert_eq!(
             json!(show_sent(&Sent { at: 2_000_000_000, ..sent }))["delivered"],

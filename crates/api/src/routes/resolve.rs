@@ -1,6 +1,6 @@
 //! Ends alerts that no task will end: their host is gone, or their task was deleted.
 
-use super::alerts::{Selected, select};
+use super::alerts::{Selection, select};
 use super::recordings::read;
 use super::tasks::failed;
 use crate::call::Call;
@@ -10,7 +10,7 @@ use serde_json::json;
 /// POST /alerts/resolve
 pub async fn resolve(mut call: Call) -> Result<Reply, Reply> {
     let body = read(&mut call).await?;
-    let Selected { alerts, shown, author, comment } = select(&call, &body)?;
+    let Selection { alerts, shown, author, comment } = select(&call, &body)?;
     call.server.engine.resolve(alerts, author, comment).await.map_err(|error| failed(&error))?;
     Ok(Reply::json(&json!({ "alerts": shown })))
 }

@@ -5,24 +5,24 @@ use super::silences::{alerting, told, write};
 use serde_json::{Value, json};
 use test_support::until_async;
 
-async fn get(server: &Fixture, path: &str) -> Value {
+pub async fn get(server: &Fixture, path: &str) -> Value {
     let response = server.get(path).await;
     assert_eq!(response.status, 200, "{}", response.text());
     serde_json::from_slice(&response.body).expect("JSON")
 }
 
-async fn post(server: &Fixture, path: &str, body: Value) {
+pub async fn post(server: &Fixture, path: &str, body: Value) {
     let response = server.post(&format!("/kapacitor/v1{path}"), &body.to_string()).await;
     assert_eq!(response.status, 200, "{}", response.text());
 }
 
-async fn define(server: &Fixture, id: &str, script: &str) {
+pub async fn define(server: &Fixture, id: &str, script: &str) {
     let task = json!({"id": id, "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}]});
     post(server, "/tasks", task).await;
 }
 
 /// Waits until the topics of an alert's explanation have `expected` at `pointer`, and returns them.
-async fn explained(server: &Fixture, id: &str, pointer: &str, expected: Value) -> Value {
+pub async fn explained(server: &Fixture, id: &str, pointer: &str, expected: Value) -> Value {
     until_async("the explanation", async || {
         let response = server.get(&format!("/kapacitor/v1/alerts/explain?id={id}")).await;
         let body: Value = serde_json::from_slice(&response.body).expect("JSON");
@@ -48,12 +48,13 @@ async fn sent_acknowledged_silenced_and_recovered() {
     assert!(delivered.as_str().is_some_and(|time| time.starts_with('2')), "{topics}");
     let sent = json!({"level": "WARNING", "time": "1970-01-01T00:00:01Z", "delivered": delivered, "isolated": false});
     let expected = json!([
-        {"topic": "main:al:alert2", "level": "WARNING", "hold": null, "dropped": [], "handlers": [
-            {"id": "log0", "kind": "log", "match": "", "targets": [], "sent": sent, "pending": null, "withheld": null},
+        {"topic": "main:al:alert2", "level": "WARNING", "hold": null, "dropped": [], "task": "al", "receivers": [], "handlers": [
+            {"id": "log0", "kind": "log", "match": "", "targets": [], "sent": sent, "pending": null, "withheld": null,
+             "reason": "up-to-date", "hold": null, "due": null},
         ]},
-        {"topic": "tp", "level": "WARNING", "hold": null, "dropped": [], "handlers": [
+        {"topic": "tp", "level": "WARNING", "hold": null, "dropped": [], "task": "al", "receivers": [], "handlers": [
             {"id": "p", "kind": "publish", "match": "level() == CRITICAL", "targets": ["x"],
-             "sent": null, "pending": null, "withheld": null},
+             "sent": null, "pending": null, "withheld": null, "reason": "unwanted", "hold": null, "due": null},
         ]},
     ]);
     assert_eq!(topics, expected);

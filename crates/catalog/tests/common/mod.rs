@@ -1,6 +1,7 @@
 //! Builds commands for the tests of this crate.
 
 pub mod cluster;
+pub mod owner;
 
 use alert::{HandlerSpec, SilenceSpec};
 use catalog::{Catalog, Command, Dbrp, OutboxLimits, Outcome, Published, Status, Task, TaskKind, Template};
@@ -86,6 +87,8 @@ pub struct Member {
     pub catalog: Catalog,
     pub store: BTreeMap<Vec<u8>, Vec<u8>>,
     pub index: u64,
+    /// For the planner.
+    pub inputs: alerting::Changes,
 }
 
 impl Member {
@@ -102,7 +105,11 @@ impl Member {
     pub fn apply(&mut self, command: &Command) -> Result<Outcome, catalog::Rejection> {
         let command = Command::decode(&command.encode()).expect("a command reads back");
         self.index += 1;
-        let outcome = self.catalog.apply(self.index, &command);
+        // Most tests raise no version, and mean the current one.
+        let is_frozen = self.catalog.version() == 3 || command == Command::RaiseVersion { version: 3 };
+        let apply = if is_frozen { frozen::apply } else { Catalog::apply };
+        let outcome = apply(&mut self.catalog, self.index, &command);
+        self.inputs.append(self.catalog.take_plan_inputs());
         self.save();
         outcome
     }
@@ -126,6 +133,7 @@ impl Member {
     }
 
     pub fn restart(&mut self) {
-        self.catalog = Catalog::load(&self.store).expect("what was stored can be loaded");
+        let load = if self.catalog.version() == 3 { frozen::load } else { Catalog::load };
+        self.catalog = load(&self.store).expect("what was stored can be loaded");
     }
 }

@@ -5,6 +5,8 @@
 mod side;
 mod world;
 
+use alerting::log::{LogEntry, Sent};
+use alerting::rejoin::Report;
 use catalog::OutboxLimits;
 use model::Level::{self, Critical, Ok, Warning};
 use proptest::prelude::*;
@@ -74,7 +76,7 @@ fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
     prop_assert_eq!(world.last("routed", "{}:{}"), world.cluster.level("alertmanager", "down"));
     prop_assert_eq!(world.last("farad", "isolated:member=m2"), Ok);
     let catalog = &world.cluster.member.catalog;
-    prop_assert_eq!((catalog.unsettled().keys().count(), catalog.deliveries().count()), (0, 0));
+    prop_assert_eq!((catalog.alerting().unsettled(world.now).len(), catalog.deliveries().count()), (0, 0));
     Result::Ok(())
 }
 
@@ -83,8 +85,11 @@ fn check_order(world: &World) -> Result<(), TestCaseError> {
     {
         // The sides may repeat each other, but not themselves.
         for member in [1, 2] {
-            let times: Vec<_> =
-                got.iter().filter(|got| got.member == member).map(|got| (got.time, got.level)).collect();
+            let times: Vec<_> = got
+                .iter()
+                .filter(|got| got.member == member)
+                .map(|got| (got.time, got.level, got.variant))
+                .collect();
             let is_repeated = |at: usize| times[..at].contains(&times[at]);
             prop_assert!(
                 !(0..times.len()).any(is_repeated),
@@ -100,7 +105,14 @@ fn check_order(world: &World) -> Result<(), TestCaseError> {
 fn check_duplicates(world: &World) -> Result<(), TestCaseError> {
     for (receiver, host) in OF_HOSTS.into_iter().flat_map(|receiver| HOSTS.map(|host| (receiver, host))) {
         let levels: Vec<Level> = [Ok].into_iter().chain(world.story(receiver, host)).collect();
-        prop_assert!(levels.windows(2).all(|two| two[0] != two[1]), "{receiver} for {host}: {levels:?}");
+        // An event that replaces a planned notification is sent in any case, because that may be in flight (`guarantees.md`).
+        let withdrawn = world.cluster.owner.submitted.withdrawn.iter();
+        let replaced =
+            withdrawn.filter(|one| world::receiver(one) == receiver && one.event.state.id == host).count();
+        prop_assert!(
+            levels.windows(2).filter(|two| two[0] == two[1]).count() <= replaced,
+            "{receiver} for {host}: {levels:?}"
+        );
     }
     Result::Ok(())
 }
@@ -280,11 +292,12 @@ fn the_last_events_of_a_run_follow_their_node_through_a_reload() {
 #[test]
 fn a_rejoin_without_progress_ends_by_the_clock_of_the_reconciler() {
     let mut side = World::new(OutboxLimits::default()).cluster;
-    side.apply(catalog::Command::Merge { member: 2, fork: 0, alerts: Vec::new() });
-    let rejoining = [HOUR, HOUR + catalog::REJOIN_MAX - 1, HOUR + catalog::REJOIN_MAX].map(|now| {
-        side.run_timers(now);
-        side.member.catalog.is_rejoining(2)
-    });
+    side.apply(catalog::Command::MergeReports { member: 2, fork: 0, reports: Vec::new() });
+    let rejoining =
+        [HOUR, HOUR + catalog::rejoin::REJOIN_MAX - 1, HOUR + catalog::rejoin::REJOIN_MAX].map(|now| {
+            side.run_timers(now);
+            side.member.catalog.is_rejoining(2)
+        });
     assert_eq!(rejoining, [true, true, false]);
 }
 
@@ -305,7 +318,7 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
         status_since: 0,
     };
     side.apply(catalog::Command::Found { cluster: "c".into(), shards: 1, replication: 1, member, now: 0 });
-    side.apply(catalog::Command::Merge { member: 2, fork: 0, alerts: Vec::new() });
+    side.apply(catalog::Command::MergeReports { member: 2, fork: 0, reports: Vec::new() });
     side.run_timers(HOUR);
     side.run_timers(2 * HOUR);
     assert!(side.member.catalog.is_rejoining(2));
@@ -322,22 +335,25 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
 /// the alert is critical.
 fn known_after_merges(last: &[(Level, u64)]) -> Level {
     let mut side = play(OutboxLimits::default(), &[point(Critical)]).cluster;
-    let (fork, topic) = (side.member.catalog.applied(), model::Name::from("cpu"));
-    let state = side.member.catalog.topic(&topic).unwrap().events(Critical).next().unwrap().clone();
-    let event = catalog::received::event((*state).clone(), Ok, model::TagSet::empty(), Vec::new());
+    let state = side.member.catalog.alerting().clone();
+    let (fork, alert) = (state.revision, state.topics.latest("cpu", "a").unwrap());
+    let key = state.log.key("cpu", "direct", &"a".into()).unwrap();
     for (member, &(level, history)) in (2..).zip(last) {
-        let (handler, time, index) = ("direct".into(), state.time, fork + 1);
-        let sent = vec![alert::Sent { handler, level, time, at: 0, index, member, isolated: false, history }];
-        let merged = catalog::rejoin::Merged {
-            topic: topic.clone(),
-            event: event.clone().into(),
-            sent,
-            deadline: None,
-        };
-        side.apply(catalog::Command::Merge { member, fork, alerts: vec![merged] });
+        let sent = Some(Sent {
+            level,
+            time: alert.state.time,
+            at: 0,
+            index: fork + 1,
+            member,
+            isolated: false,
+            history,
+        });
+        let entries = vec![(key.clone(), LogEntry { sent, ..LogEntry::default() })];
+        let reports =
+            vec![Report::Alert { topic: "cpu".into(), alert: alert.clone().into(), deadline: None, entries }];
+        side.apply(catalog::Command::MergeReports { member, fork, reports });
     }
-    let unsettled = side.member.catalog.unsettled().get(&topic, &state.id.as_str().into()).unwrap();
-    unsettled.known.of("direct", Critical)
+    side.member.catalog.alerting().log.get(&key).level_instead_of(Critical).unwrap_or(Critical)
 }
 
 #[test]
@@ -352,25 +368,16 @@ fn a_receiver_is_uncertain_when_two_sides_reached_the_same_level_in_different_wa
 }
 
 #[test]
-fn an_escalation_is_later_than_the_recovery_that_an_isolated_member_has_sent() {
-    let mut world = World::new(OutboxLimits::default());
-    world.step(&point(Critical));
-    let side = &mut world.cluster;
-    let firing = side.member.catalog.topic("cpu").unwrap().events(Critical).next().unwrap().clone();
-    let (fork, time) = (side.member.catalog.applied(), firing.time + 1);
-    let state = model::EventState { level: Ok, time, ..(*firing).clone() };
-    let identity = model::Identity { shard: alert::NO_SHARD, index: fork + 1, sequence: 0 };
-    let event = catalog::received::event(state, Critical, model::TagSet::empty(), Vec::new());
-    let (handler, index, event) = ("p".into(), fork + 1, model::Event { identity, ..event }.into());
-    let sent =
-        vec![alert::Sent { handler, level: Ok, time, at: 0, index, member: 2, isolated: false, history: 1 }];
-    let alerts = vec![catalog::rejoin::Merged { topic: "boss".into(), event, sent, deadline: None }];
-    side.apply(catalog::Command::Merge { member: 2, fork, alerts });
-    side.apply(catalog::Command::EndRejoin { member: 2, now: time, limits: OutboxLimits::default() });
-    side.run_timers(time + 60 * SECOND);
-    let escalated = side.member.catalog.deliveries().filter(|one| &*one.topic == "boss");
-    let escalated: Vec<_> = escalated.map(|one| (one.event.state.level, one.event.state.time)).collect();
-    assert_eq!(escalated, [(Critical, time + 1)]);
+fn a_correction_keeps_the_time_of_its_event_and_gets_another_key() {
+    let on_cluster = |level| Step::Point { host: "a", level, isolated: false };
+    let split = Step::Isolate { outage: false, skew: 0 };
+    let steps = [split, point(Warning), on_cluster(Critical), Step::Deliver, Step::Rejoin];
+    let world = play(OutboxLimits::default(), &steps);
+    let critical =
+        world.got[&("script".to_owned(), "a".to_owned())].iter().filter(|got| got.level == Critical);
+    let [first, correction] = critical.collect::<Vec<_>>()[..] else { panic!("{:?}", world.got) };
+    assert_eq!((first.time, first.variant), (correction.time, 0));
+    assert_ne!(correction.variant, 0);
 }
 
 #[test]
@@ -380,9 +387,8 @@ fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
     let side = &mut world.cluster;
     let id = side.member.catalog.deliveries().find(|one| &*one.handler.id == "direct").unwrap().id;
     side.apply(catalog::Command::DeliveryFailed { id, attempts: 1, next_at: 0, error: "429".into() });
-    let explained = side.member.catalog.explain("b", 0);
+    let explained = side.member.catalog.alerting().explain("b", 0);
     let mut receivers = explained.iter().flat_map(|topic| &topic.receivers);
-    let (next, error) =
-        receivers.find(|one| &*one.handler.spec.id == "direct").unwrap().next.as_ref().unwrap();
-    assert_eq!((next.attempts, *error), (0, "429"));
+    let next = receivers.find(|one| &*one.handler.spec.id == "direct").unwrap().pending.as_ref().unwrap();
+    assert_eq!((next.attempts, &*next.error), (0, "429"));
 }

@@ -1,5 +1,6 @@
 //! One side of a partition: a catalog, the alert node that feeds it, and the deliverer that empties its outbox.
 
+use crate::common::owner::Owner;
 use crate::common::{Member, event};
 use alert::{Delivery, DropReason};
 use catalog::{Command, OutboxLimits};
@@ -11,7 +12,7 @@ pub const SECOND: Time = 1_000_000_000;
 
 pub struct Side {
     pub member: Member,
-    pub id: u64,
+    pub owner: Owner,
     /// Nanoseconds by which its clock is wrong.
     pub skew: Time,
     pub limits: OutboxLimits,
@@ -54,27 +55,23 @@ impl Side {
         let mut event = Event::clone(&event(0, 0, &[&topic, "cpu"], host, level));
         (event.state.time, event.state.duration) = (time, time - begun);
         let tags = TagSet::new([("dc", "eu"), ("host", host)]);
-        self.publish(Event { previous_level, tags, category: "service".into(), ..event }, now);
+        self.publish(
+            Event { previous_level, tags, category: "service".into(), task: "t".into(), ..event },
+            now,
+        );
     }
 
     /// Does what is due by the clock. Returns false if there was nothing.
     pub fn run_timers(&mut self, now: Time) -> bool {
         let (now, limits, before) = (now + self.skew, self.limits, self.member.index);
-        for round in 0.. {
-            if !self.member.catalog.needs_reconciling(now, &limits) {
-                break;
-            }
-            assert!(round < 10, "the reconciler does not come to rest");
+        if self.member.catalog.rejoin_timers().any(|(_, due)| due <= now) {
             self.apply(Command::Reconcile { now, limits });
         }
-        for window in self.member.catalog.windows().filter(|window| window.due <= now).collect::<Vec<_>>() {
+        self.owner.plan(&mut self.member, now);
+        for window in
+            self.member.catalog.alerting().windows().filter(|window| window.due <= now).collect::<Vec<_>>()
+        {
             self.apply(Command::CloseWindow { topic: window.topic, handler: window.handler, now, limits });
-        }
-        if self.member.catalog.dispatcher().next(now).is_some_and(|(due, _)| due <= now) {
-            let pending = self.member.catalog.deliveries().count();
-            self.apply(Command::FlushGroups { intervals: Vec::new(), now, limits });
-            // Groups are flushed for as long as they fire.
-            return self.member.index > before + 1 || self.member.catalog.deliveries().count() > pending;
         }
         self.member.index > before
     }
@@ -82,13 +79,15 @@ impl Side {
     /// Attempts all pending deliveries, and returns those that arrive.
     pub fn deliver(&mut self, is_up: impl Fn(&Delivery) -> bool, now: Time) -> Vec<Delivery> {
         let now = now + self.skew;
-        let (arrived, failed): (Vec<_>, Vec<_>) = self.member.catalog.deliveries().partition(is_up);
+        self.owner.plan(&mut self.member, now);
+        let (arrived, failed): (Vec<_>, Vec<_>) =
+            self.owner.deliveries(&self.member).into_iter().partition(is_up);
         let age_max = self.limits.age_max;
         for delivery in failed.iter().filter(|delivery| now - delivery.created > age_max) {
             self.apply(Command::DropDelivery { id: delivery.id, reason: DropReason::Age });
         }
-        let ids = arrived.iter().map(|delivery| delivery.id).collect();
-        self.apply(Command::DeliveredAt { ids, member: self.id, now });
+        arrived.iter().for_each(|delivery| self.owner.delivered(&mut self.member, delivery.id, now));
+        self.owner.plan(&mut self.member, now);
         arrived
     }
 

@@ -1,6 +1,7 @@
 //! A cluster, at times an isolated member, and what their receivers have got.
 
 use super::side::{SECOND, Side};
+use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
 use alert::{Delivery, HandlerSpec};
 use catalog::received::{self, RECEIVED};
@@ -67,6 +68,8 @@ pub struct Got {
     pub level: Level,
     pub time: Time,
     pub member: u64,
+    /// Not 0 for a correction.
+    pub variant: u64,
 }
 
 pub struct World {
@@ -78,7 +81,7 @@ pub struct World {
     down: BTreeSet<&'static str>,
     /// When the received alert began.
     received_since: Option<Time>,
-    now: Time,
+    pub now: Time,
     /// By receiver and alert id.
     pub got: BTreeMap<(String, String), Vec<Got>>,
     /// Two sides have worked at the same time.
@@ -95,7 +98,7 @@ fn post(id: &str, receiver: &str) -> HandlerSpec {
     spec(id, "post", json!({ "url": receiver }))
 }
 
-fn receiver(delivery: &Delivery) -> &str {
+pub fn receiver(delivery: &Delivery) -> &str {
     let options = &delivery.handler.options;
     options.get("url").or(options.get("receiver")).unwrap().as_str().unwrap()
 }
@@ -104,7 +107,7 @@ impl World {
     pub fn new(limits: OutboxLimits) -> World {
         let cluster = Side {
             member: Member::current(),
-            id: 1,
+            owner: Owner::new(1),
             skew: 0,
             limits,
             topic: None,
@@ -275,7 +278,7 @@ impl World {
 
     fn arrive(&mut self, member: u64, delivery: &Delivery) {
         let state = &delivery.event.state;
-        let got = Got { level: state.level, time: state.time, member };
+        let got = Got { level: state.level, time: state.time, member, variant: delivery.variant };
         self.got.entry((receiver(delivery).to_owned(), state.id.clone())).or_default().push(got);
     }
 
@@ -302,7 +305,7 @@ impl World {
         let Side { member, limits, topic, revision, node, .. } = &self.cluster;
         let mut side = Side {
             member: member.clone(),
-            id: 2,
+            owner: Owner::new(2),
             skew,
             limits: *limits,
             topic: topic.clone(),
@@ -315,11 +318,15 @@ impl World {
     }
 
     fn rejoin(&mut self) {
-        let Some(Side { member, id, .. }) = self.isolated.take() else { return };
-        let (fork, alerts) = (member.catalog.fork().unwrap(), member.catalog.journal_after(0).collect());
+        let Some(Side { member, owner: Owner { id, submitted, .. }, .. }) = self.isolated.take() else {
+            return;
+        };
+        let (fork, reports) =
+            (member.catalog.alerting().rejoins.fork.unwrap(), member.catalog.alerting().reports_after(0));
         let (now, limits) = (self.now, self.cluster.limits);
+        self.cluster.owner.submitted.withdrawn.extend(submitted.withdrawn);
         self.is_outage = false;
-        self.cluster.apply(Command::Merge { member: id, fork, alerts });
+        self.cluster.apply(Command::MergeReports { member: id, fork, reports });
         for (host, level, time) in std::mem::take(&mut self.backlog) {
             self.cluster.point(host, level, time, now);
         }
@@ -346,7 +353,7 @@ impl World {
         let (now, down) = (self.now, self.down.clone());
         let mut arrived = Vec::new();
         for side in self.working_sides() {
-            let member = side.id;
+            let member = side.owner.id;
             let made = side.deliver(|delivery| !down.contains(receiver(delivery)), now);
             arrived.extend(made.into_iter().map(|delivery| (member, delivery)));
         }

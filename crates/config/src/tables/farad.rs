@@ -61,6 +61,9 @@ tables! {
         /// Points that are further ahead of the server's clock reach no task, because they would stall
         /// windows and joins; 0s means no limit.
         future_limit "future-limit": Duration = days(30), own;
+        /// Time after which an alert whose task, alert node or group was removed by an edit is resolved, in
+        /// addition to its rule's window and pending period; 0s means never.
+        orphan_grace "orphan-grace": Duration = minutes(5), own;
         /// Longest time for which a small write waits to be committed together with others, which saves CPU.
         /// Writes wait only while many independent clients write; 0s means never.
         commit_window "commit-window": Duration = Duration::from_millis(60), own;

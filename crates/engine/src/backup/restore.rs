@@ -7,7 +7,7 @@ use cluster::raft::{Position, local_position};
 use limits::{Failure, permanent};
 use member::clustered::member_id;
 use member::clustered::replica::read_pairs;
-use member::replicated::load_catalog;
+use member::replicated::{changes, load_catalog};
 use member::shard_count;
 use shard::entry::group;
 use shard::saved::POSITION;
@@ -132,7 +132,10 @@ fn make(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failur
     writer.write()?;
     let mut shards = writer.shards;
     // A newer version may have written it.
-    let mut version = load_catalog(&state).map_err(Failure::permanent)?.version();
+    let mut catalog = load_catalog(&state).map_err(Failure::permanent)?;
+    catalog.alerting_mut().abandon_queues();
+    state.write(&changes(&mut catalog), false).map_err(Failure::transient)?;
+    let mut version = catalog.version();
     let found = shard_count::stored(&state).map_err(Failure::transient)?;
     if let Some(found) = found.filter(|found| wanted != 0 && wanted != *found) {
         // No old call has this index.

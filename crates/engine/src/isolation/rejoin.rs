@@ -3,10 +3,10 @@
 
 use crate::engine::Engine;
 use catalog::Command;
-use catalog::rejoin::Merged;
+use catalog::rejoin::Report;
 use futures::future::try_join_all;
 use limits::{Failure, permanent, transient};
-use member::batches::command_parts;
+use member::batches::{command_parts, sized_parts};
 use member::fork::Begin;
 use member::host::Host;
 use member::membership::WriteTarget;
@@ -58,7 +58,9 @@ impl Engine {
         let mut next = Begin::load(&isolated.host.recovery.state)?.first;
         let fork = isolated
             .catalog()
-            .fork()
+            .alerting()
+            .rejoins
+            .fork
             .ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
         let (mut points, mut is_last) = (0, isolated.options().is_quiet());
         let (mut merged, mut left_before) = (0, u64::MAX);
@@ -123,19 +125,23 @@ impl Engine {
         }
     }
 
-    /// Merges the isolated engine's journal and notification log after its command index `merged`, and advances `merged`.
+    /// Merges the isolated engine's alerts and notification log after its command index `merged`, and advances `merged`.
     async fn merge(&self, isolated: &Engine, fork: u64, merged: &mut u64) -> Result<(), Failure> {
-        let alerts: Vec<Merged> = {
+        let (member, is_frozen) = (self.host.replicated.me, frozen::is_active(&self.catalog()));
+        let commands: Vec<Command> = {
             let catalog = isolated.catalog();
-            catalog.journal_after(std::mem::replace(merged, catalog.applied())).collect()
+            let after = std::mem::replace(merged, catalog.applied());
+            if is_frozen {
+                let parts = command_parts(frozen::journal_after(&catalog, after), |alert| &alert.event);
+                at_least_one(parts).map(|alerts| Command::Merge { member, fork, alerts }).collect()
+            } else {
+                let parts = sized_parts(catalog.alerting().reports_after(after), Report::bytes);
+                at_least_one(parts).map(|reports| Command::MergeReports { member, fork, reports }).collect()
+            }
         };
-        let mut parts = command_parts(alerts, |alert| &alert.event);
-        // Even without alerts the cluster must know that late points follow.
-        parts.resize_with(parts.len().max(1), Vec::new);
-        for alerts in parts {
-            let member = self.host.replicated.me;
+        for command in commands {
             // A leader change must not abort the rejoin: new points would overtake the older ones.
-            self.membership.propose_until_applied(Command::Merge { member, fork, alerts }).await?;
+            self.membership.propose_until_applied(command).await?;
         }
         Ok(())
     }
@@ -150,7 +156,7 @@ impl Engine {
                 );
                 break;
             }
-            if self.catalog().differing(me).next().is_none() {
+            if self.catalog().alerting().differing(me).next().is_none() {
                 break;
             }
             // A shard whose leader is changing may not have published its events yet.
@@ -175,7 +181,7 @@ impl Engine {
     async fn notify_differing(&self, me: cluster::MemberId) -> Result<u64, Failure> {
         let differing: Vec<String> = {
             let catalog = self.catalog();
-            catalog.differing(me).map(|(topic, id)| format!("{id} ({topic})")).collect()
+            catalog.alerting().differing(me).map(|(topic, id)| format!("{id} ({topic})")).collect()
         };
         if !differing.is_empty() {
             let some: Vec<&str> = differing.iter().take(10).map(String::as_str).collect();
@@ -190,6 +196,12 @@ impl Engine {
         self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;
         Ok(differing.len() as u64)
     }
+}
+
+/// Even without alerts the cluster must know that late points follow.
+fn at_least_one<T>(mut parts: Vec<Vec<T>>) -> impl Iterator<Item = Vec<T>> {
+    parts.resize_with(parts.len().max(1), Vec::new);
+    parts.into_iter()
 }
 
 /// Skips the entries that were purged to stay within the log's size limit.

@@ -3,7 +3,7 @@
 //! returns immediately, and only a restart of the same task waits.
 
 use crate::engine::Engine;
-use alert::Topic;
+use alerting::Topic;
 use catalog::{Catalog, Command, Status, Task};
 use member::wire::Settled;
 use model::Name;
@@ -74,7 +74,7 @@ impl Engine {
 pub(super) fn open_topics(catalog: &Catalog, task: &str) -> Vec<Name> {
     let is_open =
         |name: &Name| Task::of_topic(name) == Some(task) && catalog.topic(name).is_some_and(Topic::is_open);
-    catalog.topics_of(task).into_iter().filter(is_open).collect()
+    catalog.alerting().topics_of(task).into_iter().filter(is_open).collect()
 }
 
 async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {

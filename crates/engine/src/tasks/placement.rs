@@ -28,6 +28,11 @@ impl Engine {
         definition.locality = before.map_or_else(|| self.locality(), |before| before.locality().cloned());
         definition.placement = None;
         let built = self.build_run(definition)?;
+        if built.graph.resolves_on_expiry() && frozen::is_active(&self.catalog()) {
+            return Err(TaskError::Start(
+                "resolveOnExpiry() needs cluster version 4: finish the upgrade first".to_owned(),
+            ));
+        }
 
         let ordered = built.ordered_placement();
         let placement = match before.and_then(|before| kept_placement(before, &built)) {

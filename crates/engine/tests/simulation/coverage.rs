@@ -109,8 +109,6 @@ counted! {
         TimersSkipped,
         /// A final check that failed and was repeated.
         CheckRepeated,
-        /// The last notification of a routed group has the right level, but not the right alerts.
-        RoutedAlertsDiffer,
         /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
         UnflushedPointLost,
     }

@@ -136,7 +136,7 @@ impl Story {
         if let Some(client) = clients.first() {
             // An operation that has timed out may still take effect.
             let ended = client.ask(|engine| async move {
-                let is_held = engine.catalog().unsettled().keys().next().is_some();
+                let is_held = engine.catalog().alerting().unsettled(engine::clock::wall()).pop().is_some();
                 if is_held { engine.end_silence(super::operations::SPARE).await } else { Ok(()) }
             });
             ended.await;
@@ -158,9 +158,6 @@ impl Story {
             true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed)),
             false => reference.compare(&rows, &self.sink.accepted(), self.is_late),
         };
-        verdict
-            .excuses
-            .extend((0..self.receivers.inexact_groups(&agreed)).map(|_| Excuse::RoutedAlertsDiffer));
         self.unkeyed.check(client, &mut verdict).await;
         let Verdict { mut wrong, excuses } = verdict.shortened();
         if wrong.is_empty() {
@@ -234,10 +231,10 @@ async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
             return Err("it has not rejoined".to_owned());
         }
         let catalog = engine.catalog();
-        if let Some(alert) = catalog.unsettled().keys().next() {
+        if let Some(alert) = catalog.alerting().unsettled(engine::clock::wall()).pop() {
             return Err(format!("{alert:?} is not reconciled"));
         }
-        if let Some(window) = catalog.windows().next() {
+        if let Some(window) = catalog.alerting().windows().next() {
             return Err(format!("the handler {} of {} still has events", window.handler, window.topic));
         }
         match catalog.deliveries().count() {

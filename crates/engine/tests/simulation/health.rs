@@ -314,7 +314,7 @@ fn a_shard_without_any_replica_restarts_empty_after_its_last_event() {
         })
         .await;
         let asked = client.ask(|engine| async move {
-            let published = engine.catalog().taken_of(0).expect("it had events").index;
+            let published = engine.catalog().alerting().marks.taken_of(0).expect("it had events").index;
             (published, engine.disk().0.first_index(1).expect("it has a log"))
         });
         let (published, first) = asked.await.unwrap();

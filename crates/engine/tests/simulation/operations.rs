@@ -70,7 +70,11 @@ async fn perform(engine: &Engine, operation: Operation) -> Result<(), TaskError>
     let (has_task, has_handler, is_silenced) = {
         let catalog = engine.catalog();
         let has_handler = catalog.topic(TOPIC).is_some_and(|topic| topic.handler(SPARE).is_some());
-        (catalog.task(SPARE).is_some(), has_handler, catalog.unsettled().keys().next().is_some())
+        (
+            catalog.task(SPARE).is_some(),
+            has_handler,
+            catalog.alerting().unsettled(engine::clock::wall()).pop().is_some(),
+        )
     };
     match operation {
         Operation::ToggleTask if has_task => engine.delete_task(SPARE).await.map(drop),

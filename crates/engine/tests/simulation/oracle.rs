@@ -64,9 +64,9 @@ pub fn counts(rows: &[String]) -> BTreeMap<String, usize> {
     rows.iter().map(|row| count(row).expect("a host and a count")).collect()
 }
 
-/// After a rejoin the cluster sends the current level, a nanosecond later, where a receiver may have another.
-fn is_correction(time: &str) -> bool {
-    time.contains(".00000000")
+/// Where a receiver may have another level, the cluster repeats the current state with a longer idempotency key.
+fn is_correction(idempotency_key: &str) -> bool {
+    idempotency_key.rsplit('/').next().is_some_and(|event| event.matches('-').count() > 2)
 }
 
 /// The rows of each endpoint, in order.
@@ -162,7 +162,7 @@ impl Reference {
     /// Each event must have the level of the point at its time, and each level at which an alert has fired must be notified.
     fn compare_notified_levels(&self, deliveries: &[(String, String)], verdict: &mut Verdict) {
         let arrived: Vec<EventKey> = deliveries.iter().map(|delivery| read(delivery).0).collect();
-        for (id, time, level) in arrived.iter().filter(|(_, time, _)| !is_correction(time)) {
+        for (id, time, level) in &arrived {
             let expected = self.level_at(id, time);
             if level != expected {
                 verdict.wrong.push(format!("{id} was notified as {level} at {time}, when it was {expected}"));
@@ -209,7 +209,9 @@ impl Reference {
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
             }
-            if let Some(expected) = expected.as_mut().filter(|_| found.contains_key(&key)) {
+            if let Some(expected) =
+                expected.as_mut().filter(|_| found.contains_key(&key) || is_correction(idempotency_key))
+            {
                 // After a late delivery of a former owner the current level is repeated. Its data may be gone by then.
                 verdict.accept(Excuse::PreviousLevelOfRepeat, &["previousLevel"], &event, expected);
                 if event["data"]["series"].is_null() {
@@ -219,13 +221,17 @@ impl Reference {
             let (id, time, level) = &key;
             if found.contains_key(&key) {
                 verdict.excuses.push(Excuse::Duplicate);
-            } else if !is_correction(time) && found.keys().any(|(of, later, _)| of == id && later > time) {
+            } else if !is_correction(idempotency_key)
+                && found.keys().any(|(of, later, _)| of == id && later > time)
+            {
                 verdict.excuses.push(Excuse::OutOfOrder);
             }
             let is_wrong = expected.as_ref() != Some(&event);
-            if is_wrong && is_late && (is_provisional || is_correction(time)) || misjudged.contains_key(id) {
+            if is_wrong && is_late && (is_provisional || is_correction(idempotency_key))
+                || misjudged.contains_key(id)
+            {
                 verdict.excuses.extend(is_wrong.then_some(Excuse::OnlyLastLevel));
-                if !found.contains_key(&key) {
+                if !found.contains_key(&key) || is_correction(idempotency_key) {
                     misjudged.insert(id.clone(), level.clone());
                 }
             } else if is_wrong {
@@ -233,7 +239,10 @@ impl Reference {
             }
             let before = found.insert(key.clone(), idempotency_key);
             repeated.extend(before.map(|_| key));
-            if before.is_some_and(|before| before != idempotency_key) || idempotency_key.is_empty() {
+            if before.is_some_and(|before| {
+                before != idempotency_key && !is_correction(before) && !is_correction(idempotency_key)
+            }) || idempotency_key.is_empty()
+            {
                 verdict.wrong.push(format!("{event} came under the keys {before:?} and {idempotency_key}"));
             }
         }

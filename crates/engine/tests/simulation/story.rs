@@ -222,7 +222,12 @@ impl Story {
                 }
                 for (name, topic) in catalog.topics().filter(|_| is_first) {
                     for state in topic.events(model::Level::Ok) {
-                        let (id, log) = (&state.id, topic.log.of(&state.id));
+                        let (id, log) = (&state.id, &catalog.alerting().log);
+                        let keys = topic
+                            .handlers()
+                            .iter()
+                            .filter_map(|one| log.key(name, &one.spec.id, &id.as_str().into()));
+                        let log: Vec<_> = keys.map(|key| (log.get(&key).has, log.get(&key).sent)).collect();
                         lines.push(format!("{id} in {name}: {} at {}, {log:?}", state.level, state.time));
                     }
                 }

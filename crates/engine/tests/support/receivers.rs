@@ -199,12 +199,15 @@ impl Receivers {
                 }
             }
         }
+        if routed.is_some() {
+            violations.extend(self.inexact_groups(catalog));
+        }
         violations
     }
 
-    /// The number of routed groups whose last notification lists other hosts or levels than are firing in [`TOPIC`].
-    pub fn inexact_groups(&self, catalog: &Catalog) -> usize {
-        let Some(topic) = catalog.topic(TOPIC) else { return 0 };
+    /// The routed groups whose last notification lists other hosts or levels than are firing in [`TOPIC`].
+    fn inexact_groups(&self, catalog: &Catalog) -> Vec<String> {
+        let Some(topic) = catalog.topic(TOPIC) else { return Vec::new() };
         let mut groups: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
         for state in topic.events(Level::Info) {
             let tag = |name| topic.tags(&state.id).and_then(|tags| tags.get(name)).unwrap_or_default();
@@ -215,7 +218,11 @@ impl Receivers {
         }
         let last: BTreeMap<_, _> =
             self.accepted("routed").into_iter().map(|one| (one.id, one.hosts)).collect();
-        groups.iter().filter(|(id, hosts)| last.get(*id) != Some(hosts)).count()
+        groups
+            .iter()
+            .filter(|(id, hosts)| last.get(*id) != Some(hosts))
+            .map(|(id, hosts)| format!("{id} has {hosts:?}, but was routed with {:?}", last.get(id)))
+            .collect()
     }
 }
 
@@ -227,8 +234,8 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         .clone()
         .filter_map(|one| Some((one["labels"]["host"].as_str()?, level(one)?.name())))
         .collect();
-    let levels = firing.filter_map(|one| level(one).or_else(|| summarized_level(one)));
-    let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').next()?.parse().ok());
+    let levels = firing.filter_map(level);
+    let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').nth(1)?.parse().ok());
     json!({
         "id": group_id(body["groupLabels"]["dc"].as_str().unwrap_or_default()),
         "level": levels.max().unwrap_or(Level::Ok).name(),
@@ -236,13 +243,6 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         "duration": 0,
         "hosts": hosts,
     })
-}
-
-/// A correction can have the group itself as its only alert. That has no severity, but its summary lists the alerts' messages.
-fn summarized_level(alert: &Value) -> Option<Level> {
-    let firing =
-        alert["annotations"]["summary"].as_str()?.lines().filter(|line| line.starts_with("firing: "));
-    firing.filter_map(|line| Level::parse(line.rsplit_once(" is ")?.1)).max()
 }
 
 /// The alert id of a data center at the receivers `grouped` and `routed`.

@@ -1,8 +1,9 @@
 //! Decides which topics take an event, and which handlers get it.
 
 use super::{Machine, key};
+use crate::v3::Topic;
 use alert::aggregate::via;
-use alert::{Handler, HandlerSpec, Matching, Role, Source, Topic};
+use alert::{Handler, HandlerSpec, Matching, Role, Source};
 use model::{Event, Level, Name, Purpose, Time};
 use std::sync::Arc;
 

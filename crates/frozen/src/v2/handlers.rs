@@ -18,7 +18,7 @@ impl Machine<'_> {
         for spec in specs {
             checked(topic, spec)?;
             if !ids.insert(&spec.id) {
-                return Err(Rejection::HandlerExists(spec.id.to_string()));
+                return Err(alerting::Error::HandlerExists(spec.id.to_string()).into());
             }
         }
         Ok(())
@@ -27,7 +27,7 @@ impl Machine<'_> {
     pub(super) fn define_handler(&mut self, name: &Name, spec: &HandlerSpec) -> Result<(), Rejection> {
         let handler = checked(name, spec)?;
         if self.handler(name, &spec.id).is_some() {
-            return Err(Rejection::HandlerExists(spec.id.to_string()));
+            return Err(alerting::Error::HandlerExists(spec.id.to_string()).into());
         }
         let topic = self.topics.entry(name);
         topic.define(handler);
@@ -44,11 +44,11 @@ impl Machine<'_> {
     ) -> Result<(), Rejection> {
         let handler = checked(topic, spec)?;
         let Some(before) = self.handler(topic, id).filter(|handler| handler.defined) else {
-            return Err(Rejection::NoHandler(id.to_string()));
+            return Err(alerting::Error::NoHandler(id.to_string()).into());
         };
         if spec.id != *id {
             if self.handler(topic, &spec.id).is_some() {
-                return Err(Rejection::HandlerExists(spec.id.to_string()));
+                return Err(alerting::Error::HandlerExists(spec.id.to_string()).into());
             }
             self.delete_handler(topic, id, terms);
         } else if before.spec.kind != spec.kind {
@@ -62,7 +62,7 @@ impl Machine<'_> {
         if self.handler(topic, id).is_some_and(|handler| handler.defined) {
             self.close_last_window(&(topic.clone(), id.clone()), terms);
             self.topics.entry(topic).undefine(id);
-            self.outbox.forget_count(topic, id, &mut self.dirty);
+            self.outbox.forget_count(topic, id);
         }
     }
 }

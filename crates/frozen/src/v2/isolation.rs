@@ -1,8 +1,8 @@
 //! Converts the copy of the catalog that an isolated member has. No other member applies its commands.
 
 use super::{Machine, key};
-use alert::{AlertKey, Sent};
-use catalog::retired::AlertState;
+use alert::AlertKey;
+use catalog::retired::Sent;
 use catalog::version::{OLDEST, advertise, split};
 use catalog::{Catalog, Command, Member};
 use model::{Level, Time};
@@ -22,7 +22,7 @@ pub fn upgrade_copy(catalog: &mut Catalog, now: Time) {
     });
     let commands = registrations.chain([Command::RaiseVersion { version: OLDEST }]);
     let commands: Vec<_> = (catalog.applied() + 1..).zip(commands).collect();
-    crate::apply(catalog, &commands);
+    crate::apply_outdated(catalog, &commands);
 }
 
 /// Upgrades the copy of a member that became isolated in version 2, and derives the journal that its rejoin merges.
@@ -61,16 +61,15 @@ fn decided_levels(catalog: &mut Catalog) -> Levels {
             levels.insert(alert, (state.time, level));
         }
     }
-    machine.close();
+    machine.into_base().close();
     levels
 }
 
 fn write_journal(catalog: &mut Catalog, fork: u64, sent: Levels) {
-    let index = catalog.applied();
+    let (index, mut state) = (catalog.applied(), crate::v3::Machine::open(catalog));
     let reports =
-        sent.iter().map(|((topic, id), (time, level))| catalog.report_of_level(topic, id, *level, *time));
+        sent.iter().map(|((topic, id), (time, level))| state.report_of_level(topic, id, *level, *time));
     let reports: Vec<_> = reports.collect();
-    let mut state = catalog.replace_alerts(AlertState::default());
     state.topics.rejoining.clear();
     state.journal.fork = Some(fork);
     for ((topic, id), report) in sent.into_keys().zip(reports) {
@@ -79,5 +78,6 @@ fn write_journal(catalog: &mut Catalog, fork: u64, sent: Levels) {
         }
         state.journal.alerts.insert((topic, id), (index, report.event));
     }
-    catalog.replace_alerts(state);
+    state.mark_all();
+    state.close();
 }

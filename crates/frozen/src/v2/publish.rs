@@ -1,8 +1,9 @@
 //! Takes events, and fills the outbox.
 
 use super::{Machine, Terms};
+use crate::v3::Timers;
 use alert::{DeliveryId, DropReason, HandlerSpec, NO_SHARD};
-use catalog::outbox::New;
+use alerting::outbox::New;
 use model::{Event, Identity, Level, Name};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ impl Machine<'_> {
     pub(super) fn publish(&mut self, events: &[Arc<Event>], terms: Terms) -> Vec<DeliveryId> {
         let mut made = Vec::new();
         for event in events {
-            if !self.topics.take(event.identity) {
+            if !self.topics.marks.take(alerting::Order::Shard, event) {
                 continue;
             }
             let decision = self.decide(event, terms.now);
@@ -38,7 +39,7 @@ impl Machine<'_> {
     }
 
     pub(super) fn identified(&self, events: impl IntoIterator<Item = Event>) -> Vec<Arc<Event>> {
-        let index = self.catalog.applied();
+        let index = self.base.catalog.applied();
         let identities = (0..).map(|sequence| Identity { shard: NO_SHARD, index, sequence });
         events
             .into_iter()
@@ -53,10 +54,10 @@ impl Machine<'_> {
         for (event, mut new) in made {
             new.retain(|new| !self.outbox.is_escalating(&new.topic, &new.handler.id, &event.state.id));
             lanes.extend(new.iter().map(|new| (new.topic.clone(), new.handler.id.clone())));
-            ids.extend(self.outbox.push(event, new, terms.now, &mut self.dirty));
+            ids.extend(self.outbox.push(event, new, terms.now));
         }
         for lane in &lanes {
-            for dropped in self.outbox.enforce(lane, &terms.limits, terms.now, &mut self.dirty) {
+            for dropped in self.outbox.enforce(lane, &terms.limits, terms.now) {
                 self.note_lost(dropped);
             }
         }
@@ -64,11 +65,11 @@ impl Machine<'_> {
     }
 
     pub(super) fn remove_delivery(&mut self, id: DeliveryId) {
-        self.outbox.remove(id, &mut self.dirty);
+        self.outbox.remove(id);
     }
 
     pub(super) fn drop_delivery(&mut self, id: DeliveryId, reason: DropReason, error: Option<&String>) {
-        if let Some(mut dropped) = self.outbox.give_up(id, reason, &mut self.dirty) {
+        if let Some(mut dropped) = self.outbox.give_up(id, reason) {
             dropped.error = error.cloned().unwrap_or(dropped.error);
             self.note_lost(dropped);
         }

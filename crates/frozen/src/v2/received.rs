@@ -18,7 +18,7 @@ impl Machine<'_> {
         let id = |event: &Event| Name::from(event.state.id.as_str());
         let new = alerts.iter().filter(|(event, _)| self.deadlines.get(&id(event)).is_none());
         if self.deadlines.ids().len() + new.count() > RECEIVED_MAX {
-            return Err(Rejection::TooManyAlerts);
+            return Err(alerting::Error::TooManyAlerts(RECEIVED_MAX).into());
         }
         let mut latest = BTreeMap::new();
         for (event, until) in alerts {

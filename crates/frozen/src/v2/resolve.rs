@@ -3,8 +3,8 @@
 use super::publish::deliveries;
 use super::{Machine, Terms, key};
 use alert::Delivery;
+use alerting::outbox::New;
 use catalog::Rejection;
-use catalog::outbox::New;
 use model::{Event, Level, Name};
 use std::collections::BTreeMap;
 

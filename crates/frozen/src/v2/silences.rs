@@ -2,11 +2,12 @@
 
 use super::decide::queues;
 use super::publish::deliveries;
+use super::records::Suppressed;
 use super::{ALERTS_PER_COMMAND, Machine, REJOINING, Terms, key};
-use alert::{Ack, AlertKey, Labels, Silence, SilenceSpec, SilenceState, Topic};
+use crate::v3::Topic;
+use alert::{Ack, AlertKey, Labels, Silence, SilenceSpec, SilenceState};
+use alerting::outbox::New;
 use catalog::Rejection;
-use catalog::outbox::New;
-use catalog::retired::Suppressed;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,12 +44,13 @@ impl Silencing {
 
 impl Machine<'_> {
     pub(super) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Rejection> {
-        let silence = Silence::new(spec.clone())?;
+        let mut silence = Silence::new(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
             return Err(alert::Error::Silence("the silence has already expired".into()).into());
         }
         self.topics.silences.prune(now, &silence);
         self.topics.silences.has_room(&silence)?;
+        silence.sees_derived_labels = false;
         self.topics.silences.put(silence);
         self.suppressed.release(&spec.id, now);
         Ok(())
@@ -74,7 +76,7 @@ impl Machine<'_> {
         alert::ack::check(author, comment)?;
         let acks: usize = self.topics.iter().map(|(_, topic)| topic.acks().count()).sum();
         if acks + alerts.len() > ACKS_MAX {
-            return Err(Rejection::TooManyAcks);
+            return Err(alerting::Error::TooManyAcks(ACKS_MAX).into());
         }
         for (name, id, level) in alerts {
             if *level != Level::Ok && self.topics.level(name, id) == *level {
@@ -156,7 +158,8 @@ impl Machine<'_> {
     /// Imports the state that another server had. While a silence covers it, that server also sends its recovery.
     pub(super) fn restore_event(&mut self, topic: &Name, state: &EventState, now: Time) {
         self.set_event_state(topic, state);
-        let labels = Labels { topic, id: &state.id, level: state.level, tags: &TagSet::empty() };
+        let no_tags = TagSet::empty();
+        let labels = Labels::new(topic, &state.id, state.level, &no_tags);
         if state.level != Level::Ok
             && let Some((silence, until)) = self.covering(&labels, now)
         {

@@ -1,7 +1,8 @@
 //! What starting, stopping, renaming and deleting a task does to its topics and inhibitors.
 
 use super::Machine;
-use alert::{HandlerSpec, Topic};
+use crate::v3::Topic;
+use alert::HandlerSpec;
 use catalog::{Command, Rejection, Status, Task};
 use model::{Level, Name, Time};
 use std::collections::BTreeSet;
@@ -37,13 +38,15 @@ impl Machine<'_> {
         for (topic, handlers) in starts.iter().flat_map(|start| start.topics) {
             self.check_script_handlers(topic, handlers)?;
         }
-        self.catalog.execute(command)?;
+        self.base.catalog.define(command)?;
         starts.iter().for_each(|start| self.start_task(start));
         match command {
             Command::CreateTask { task, .. } => self.set_topics_aside(&task.id),
             Command::UpdateTask { id, patch, .. } => self.update_task(id, patch.id.as_ref().unwrap_or(id)),
             Command::StopTask { id } | Command::RetireTask { id } => self.release_inhibitors(id),
-            Command::EndTask { id, topics } if self.catalog.run(id).is_none() => self.end_task(id, topics),
+            Command::EndTask { id, topics } if self.base.catalog.run(id).is_none() => {
+                self.end_task(id, topics)
+            }
             Command::DeleteTask { id } => self.end_task(id, &[]),
             _ => {}
         }
@@ -51,7 +54,7 @@ impl Machine<'_> {
     }
 
     fn start_task(&mut self, start: &Start<'_>) {
-        let is_from_scratch = self.catalog.run(start.task).is_some_and(|run| run.since == run.revision);
+        let is_from_scratch = self.base.catalog.run(start.task).is_some_and(|run| run.since == run.revision);
         if is_from_scratch {
             self.release_inhibitors(start.task);
         }
@@ -68,7 +71,7 @@ impl Machine<'_> {
                 self.rename_topic(&name, &Task::anonymous_topic(after, node).into());
             }
         }
-        if self.catalog.task(after).is_some_and(|task| task.status == Status::Disabled) {
+        if self.base.catalog.task(after).is_some_and(|task| task.status == Status::Disabled) {
             self.release_inhibitors(after);
         }
     }
@@ -76,7 +79,7 @@ impl Machine<'_> {
     fn end_task(&mut self, id: &Name, topics: &[Name]) {
         self.release_inhibitors(id);
         topics.iter().for_each(|topic| self.close_topic(topic));
-        if self.catalog.task(id).is_some() {
+        if self.base.catalog.task(id).is_some() {
             return;
         }
         for topic in self.topics_of(id) {
@@ -112,7 +115,7 @@ impl Machine<'_> {
     /// Removes the topics of deleted tasks, once their alerts fire in no named topic.
     pub(super) fn remove_orphaned_topics(&mut self) {
         let is_orphaned =
-            |name: &Name| Task::of_topic(name).is_none_or(|task| self.catalog.task(task).is_none());
+            |name: &Name| Task::of_topic(name).is_none_or(|task| self.base.catalog.task(task).is_none());
         let alerts =
             |topic| Topic::events(topic, Level::Info).map(|state| (state.id.as_str(), state.begun()));
         let named =

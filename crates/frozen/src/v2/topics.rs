@@ -1,7 +1,8 @@
 //! Opens, closes, moves and removes topics, and sets their states without a notification.
 
 use super::{Machine, key};
-use alert::{Handler, HandlerSpec, Topic};
+use crate::v3::Topic;
+use alert::{Handler, HandlerSpec};
 use model::{EventState, Level, Name};
 
 impl Machine<'_> {
@@ -39,7 +40,7 @@ impl Machine<'_> {
             self.suppressed.remove(&alert);
         }
         self.former_handlers.remove(name);
-        self.outbox.forget_counts(name, &mut self.dirty);
+        self.outbox.forget_counts(name);
         self.take_topic(name);
     }
 

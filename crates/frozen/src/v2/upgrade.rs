@@ -1,8 +1,9 @@
 //! Converts the alert state to that of version 3.
 
 use super::{Machine, REJOINING};
-use alert::{Handler, Role, Sent, Unsettled, Wake};
-use catalog::Command;
+use crate::v3::{Unsettled, Wake};
+use alert::{Handler, Role};
+use catalog::retired::Sent;
 use model::{EventState, Level, Name, Time};
 use std::mem::take;
 use std::sync::Arc;
@@ -14,7 +15,9 @@ impl Machine<'_> {
         self.seed_log();
         let heard: Vec<_> =
             take(&mut self.heard).into_iter().map(|((topic, id), heard)| (topic, id, heard)).collect();
-        self.close().execute(&Command::Hear { heard }).expect("a report is never rejected");
+        let mut base = self.into_base();
+        base.merge_heard(&heard);
+        base.close();
     }
 
     fn convert_former_handlers(&mut self) {

@@ -1,8 +1,10 @@
 //! The events that wait in the outbox for an `aggregate` or `escalate` handler.
 
 use super::{ALERTS_PER_COMMAND, Machine, Terms, key};
-use alert::{Aggregate, Delivery, Escalate, Labels, Matching, Role, Topic};
-use catalog::outbox::New;
+use crate::v3::Timers;
+use crate::v3::Topic;
+use alert::{Aggregate, Delivery, Escalate, Labels, Matching, Role};
+use alerting::outbox::New;
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 
 /// Bytes of the events that become one. A window with more is due immediately.
@@ -92,7 +94,7 @@ impl Machine<'_> {
             let is_withheld = self.suppressed.known_level(&key(topic, &state.id)) == Some(Level::Ok);
             !is_withheld && has_tags(tags.unwrap_or(&TagSet::empty()))
         });
-        alert::aggregate(role, self.catalog.applied(), batch, firing, &self.topics, now)
+        crate::v3::aggregates::summarize(role, self.base.catalog.applied(), batch, firing, &self.topics, now)
     }
 
     /// Publishes the alerts that have waited long enough to the handler's topic, in their latest state.
@@ -107,17 +109,12 @@ impl Machine<'_> {
             let Some(state) = topic.event(&event.state.id).filter(|state| state.level != Level::Ok) else {
                 continue;
             };
-            let labels = Labels { topic: &name, id: &state.id, level: state.level, tags: &event.tags };
+            let labels = Labels::new(&name, &state.id, state.level, &event.tags);
             let silenced_at =
                 self.topics.silences.last_covered(&labels, terms.now).filter(|last| !is_due(*last));
             let restarts_at = if topic.is_open() { silenced_at } else { Some(terms.now) };
             if let Some(since) = restarts_at {
-                self.outbox.push(
-                    event,
-                    vec![New { topic: name, handler, previous_level }],
-                    since,
-                    &mut self.dirty,
-                );
+                self.outbox.push(event, vec![New { topic: name, handler, previous_level }], since);
             } else if self.topics.level(&to.topic, &state.id) != state.level {
                 let (topics, state) = (vec![to.topic.clone()], state.clone());
                 events.push(Event {
@@ -134,7 +131,7 @@ impl Machine<'_> {
 
     pub(super) fn end_escalations(&mut self, topic: &Name, id: &str) {
         for handler in self.outbox.waiting_handlers(topic) {
-            self.outbox.end_escalation(topic, &handler, id, &mut self.dirty);
+            self.outbox.end_escalation(topic, &handler, id);
         }
     }
 }

@@ -5,7 +5,7 @@ use super::queue::{State, Step};
 use super::runner::Outcome;
 use super::{LaneStats, Shared, span};
 use crate::destination::Turn;
-use crate::{DeliveryError, Handlers};
+use crate::{DeliveryError, Handlers, Retry};
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use model::{Name, Time};
 use parking_lot::Mutex;
@@ -45,7 +45,7 @@ impl Lane {
         state.redefine(&spec, &shared.handlers.load());
         match state.handler.as_ref().map_err(ToString::to_string) {
             Ok(_) => {
-                state.insert(delivery);
+                state.insert(delivery, &shared.settings);
                 state.bound(&shared.settings);
             }
             Err(error) => state.drop_report(delivery.id, DropReason::Disabled, error),
@@ -76,6 +76,17 @@ impl Lane {
         }
         drop(state);
         self.changed.notify_one();
+    }
+
+    pub(super) fn withdraw(&self, delivery: &Delivery) -> bool {
+        let mut state = self.state.lock();
+        let is_as_known = state
+            .find(delivery.id, &delivery.event.state.id)
+            .is_some_and(|own| own.attempts == delivery.attempts);
+        let is_withdrawn =
+            is_as_known && !state.in_flight.contains(&delivery.id) && state.remove(delivery.id).is_some();
+        self.changed.notify_one();
+        is_withdrawn
     }
 
     /// Gives up a delivery that the outbox has dropped. One that is under way may still arrive.
@@ -145,7 +156,8 @@ impl Lane {
             }
             retry.reached.clone_from(&error.reached);
         }
-        state.remember(id, retry);
+        // After a refusal, the whole notification is tried again.
+        state.remember(id, if error.retryable { retry } else { Retry { refusal: None, ..retry } });
         let attempts = state.failed(id, &error, &shared.settings);
         state.retry_unusable(&shared.handlers.load());
         // A dead receiver must not fill the log as well.

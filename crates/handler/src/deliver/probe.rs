@@ -20,20 +20,20 @@ impl Deliverer {
         let (sample, now) = (service_test::sample(), wall_clock());
         // The time gives each test its own idempotency key.
         let identity = Identity { index: now.unsigned_abs(), ..sample.event.identity };
-        let event = match topic.strip_prefix(RECEIVER_PREFIX) {
-            Some(receiver) => {
-                let labels = TagSet::new([("alertname", ID), ("severity", "critical")]);
-                let alert = Alert {
-                    labels: labels.clone(),
-                    annotations: TagSet::new([("summary", MESSAGE)]),
-                    level: Level::Critical,
-                    starts: now,
-                    ends: None,
-                };
-                let (key, alerts) = (ID.to_owned(), vec![(AlertKey::default(), alert)]);
-                Notification { receiver: receiver.into(), key, labels, alerts, time: now }
-                    .event(identity, Level::Ok)
-            }
+        let group = topic.strip_prefix(RECEIVER_PREFIX).map(|receiver| {
+            let labels = TagSet::new([("alertname", ID), ("severity", "critical")]);
+            let alert = Alert {
+                labels: labels.clone(),
+                annotations: TagSet::new([("summary", MESSAGE)]),
+                level: Level::Critical,
+                starts: now,
+                ends: None,
+            };
+            let (key, alerts) = (ID.to_owned(), vec![(AlertKey::default(), alert)]);
+            Arc::new(Notification { receiver: receiver.into(), key, labels, alerts, time: now })
+        });
+        let event = match &group {
+            Some(group) => group.summary(identity, Level::Ok),
             None => Event {
                 identity,
                 topics: vec![topic.clone()],
@@ -47,7 +47,7 @@ impl Deliverer {
             },
         };
         let (event, topic) = (Arc::new(event), topic.clone());
-        let delivery = Delivery { event, topic, handler: spec.clone(), created: now, ..sample };
+        let delivery = Delivery { event, topic, handler: spec.clone(), created: now, group, ..sample };
         // Without the fallback, which would hide a refusal.
         runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.to_string())
     }

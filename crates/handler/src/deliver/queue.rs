@@ -2,7 +2,7 @@
 
 use super::{Report, Settings, Shared, span, wall_clock};
 use crate::destination::{Destination, Turn};
-use crate::{DeliveryError, Error, Handler, Handlers, Retry};
+use crate::{Cause, DeliveryError, Error, Handler, Handlers, Retry};
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use limits::Backoff;
 use model::{Name, Time};
@@ -133,15 +133,18 @@ impl State {
         }
     }
 
-    pub fn insert(&mut self, delivery: Delivery) {
-        let id = delivery.id;
+    pub fn insert(&mut self, delivery: Delivery, settings: &Settings) {
+        let (id, attempts) = (delivery.id, delivery.attempts);
+        let follows_refusal = id.is_planned() && attempts > 0 && delivery.next_at == 0;
         let event: Arc<str> = delivery.event.state.id.as_str().into();
         self.bytes += delivery.bytes();
         self.index.insert(id, event.clone());
         let queue = self.events.entry(event).or_default();
         queue.push_back(delivery);
         let first = queue[0].id;
-        if first == id {
+        if first == id && follows_refusal {
+            self.wait(id, self.refusal_backoff(settings).jittered(attempts, id.0));
+        } else if first == id {
             self.schedule(id);
         } else if self.retries.get(&first).is_some_and(|retry| !retry.reached.is_empty())
             && let Some(due) = self.due.remove(&first)
@@ -152,12 +155,21 @@ impl State {
         }
     }
 
+    /// However many alerts a receiver refuses, it ends up with about one attempt a second.
+    fn refusal_backoff(&self, settings: &Settings) -> Backoff {
+        Backoff::new(
+            settings.backoff_min,
+            settings.backoff_max.max(Duration::from_secs(self.index.len() as u64)),
+        )
+    }
+
     /// Whether a later event of the same alert is queued.
     pub fn has_successor(&self, id: DeliveryId) -> bool {
         self.index.get(&id).and_then(|event| self.events.get(event)).is_some_and(|queue| queue.len() > 1)
     }
 
     pub fn remember(&mut self, id: DeliveryId, retry: Retry) {
+        self.retries.remove(&id);
         if retry != Retry::default() && self.index.contains_key(&id) {
             self.retries.insert(id, retry);
         }
@@ -203,7 +215,8 @@ impl State {
         while self.index.len() > settings.entries_max
             || (self.bytes > settings.bytes_max && self.index.len() > 1)
         {
-            let oldest = self.index.keys().find(|id| !self.in_flight.contains(id)).copied();
+            let oldest =
+                self.index.keys().find(|id| !id.is_planned() && !self.in_flight.contains(id)).copied();
             let Some(oldest) = oldest else { return };
             self.remove(oldest);
             self.drop_report(oldest, DropReason::Overflow, String::new());
@@ -306,7 +319,11 @@ impl State {
         if self.failures >= FAILURES_MAX {
             return 1;
         }
-        (1 + self.index.len() / BACKLOG).min(concurrency_max.max(1))
+        // Planned deliveries are of different groups, and have no order to keep.
+        let is_planned = self.ready.first().is_some_and(|id| id.is_planned());
+        let planned = self.in_flight.range(DeliveryId::FIRST_PLANNED..).count();
+        let wanted = if is_planned { usize::MAX } else { 1 + planned + self.index.len() / BACKLOG };
+        wanted.min(concurrency_max.max(1))
     }
 
     fn start(&mut self) -> Option<Delivery> {
@@ -331,7 +348,10 @@ impl State {
     pub fn succeeded(&mut self, id: DeliveryId, shared: &Shared) {
         self.counts.delivered += 1;
         self.counts.last_error.clear();
-        shared.unreported.lock().extend(self.remove(id).map(|delivery| (id, delivery)));
+        shared
+            .unreported
+            .lock()
+            .extend(self.remove(id).filter(|_| !id.is_planned()).map(|delivery| (id, delivery)));
         self.paused = None;
         self.reports.push_back(Report::Delivered { id });
         if std::mem::take(&mut self.failures) >= FAILURES_MAX {
@@ -348,8 +368,9 @@ impl State {
     /// Returns the number of attempts, unless the delivery was cancelled.
     pub fn failed(&mut self, id: DeliveryId, error: &DeliveryError, settings: &Settings) -> Option<u32> {
         self.counts.failed += 1;
-        // A receiver that has accepted some recipients is not down.
-        self.failures = if error.reached.is_empty() { self.failures.saturating_add(1) } else { 1 };
+        // A receiver that refuses one alert, or accepts some recipients, is not down.
+        self.failures =
+            if error.retryable && error.reached.is_empty() { self.failures.saturating_add(1) } else { 1 };
         let message = alert::clip(&error.to_string(), ERROR_BYTES_MAX).to_owned();
         self.counts.last_error.clone_from(&message);
         if self.cancelled.contains(&id) {
@@ -360,7 +381,7 @@ impl State {
         let delivery = self.events.get_mut(event)?.front_mut().filter(|first| first.id == id)?;
         delivery.attempts = delivery.attempts.saturating_add(1);
         let (attempts, created) = (delivery.attempts, delivery.created);
-        if let Some(reason) = self.last_straw(error, attempts, created, settings) {
+        if let Some(reason) = self.last_straw(id, error, attempts, created, settings) {
             self.remove(id);
             self.drop_report(id, reason, message);
             return Some(attempts);
@@ -370,28 +391,49 @@ impl State {
                 .jittered(more + 1, id.0);
             self.paused = Some(Instant::now() + pause);
         }
-        let wait = Backoff::new(settings.backoff_min, settings.backoff_max).jittered(attempts, id.0);
+        let backoff = if error.retryable {
+            Backoff::new(settings.backoff_min, settings.backoff_max)
+        } else {
+            self.refusal_backoff(settings)
+        };
+        let wait = backoff.jittered(attempts, id.0);
         let wait = wait.max(error.retry_after.unwrap_or_default());
         self.in_flight.remove(&id);
         self.wait(id, wait);
         let next_at = wall_clock().saturating_add(i64::try_from(wait.as_nanos()).unwrap_or(i64::MAX));
-        self.reports.push_back(Report::Failed { id, attempts, next_at, error: message });
+        self.reports.push_back(Report::Failed {
+            id,
+            attempts,
+            next_at,
+            error: message,
+            may_have_arrived: error.cause == Cause::NoResponse || !error.reached.is_empty(),
+        });
         Some(attempts)
     }
 
     fn last_straw(
         &self,
+        id: DeliveryId,
         error: &DeliveryError,
         attempts: u32,
         created: Time,
         settings: &Settings,
     ) -> Option<DropReason> {
-        if !error.retryable {
-            return Some(DropReason::Refused);
+        let handler = self.handler.as_ref().ok();
+        let most = handler.and_then(|handler| handler.limits().attempts_max);
+        let is_off = handler.and_then(|handler| handler.unusable()).is_some_and(|unusable| unusable.is_off);
+        if !error.retryable && (is_off || most.is_some()) {
+            return Some(DropReason::RefusedFinally);
         }
-        let most = self.handler.as_ref().ok().and_then(|handler| handler.limits().attempts_max);
         if most.is_some_and(|most| attempts >= most) {
             return Some(DropReason::Attempts);
+        }
+        // The planner withdraws it when it is no longer true.
+        if id.is_planned() {
+            return None;
+        }
+        if !error.retryable {
+            return Some(DropReason::Refused);
         }
         (span(created, wall_clock()) > settings.age_max).then_some(DropReason::Age)
     }

@@ -82,7 +82,8 @@ pub(super) async fn send(
     match tokio::time::timeout(limit, handler.deliver(delivery, retry)).await {
         Ok(result) => result,
         Err(_) => {
-            Err(DeliveryError::retryable("delivery took too long", format!("no success within {limit:?}")))
+            Err(DeliveryError::retryable("delivery took too long", format!("no success within {limit:?}"))
+                .caused_by(Cause::NoResponse))
         }
     }
 }

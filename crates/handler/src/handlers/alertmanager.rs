@@ -44,7 +44,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, _| {
             let (event, state) = (&*delivery.event, &delivery.event.state);
             let severities = routes.load().as_ref().map_or_else(Severities::default, |routes| routes.severities.clone());
-            let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, &severities);
+            let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, severities.label(level));
             let firing = (state.level != Level::Ok).then(|| alert(state.level));
             // Another severity is another alert there, so the previous one must end.
             let previous = (delivery.previous_level != Level::Ok).then(|| alert(delivery.previous_level));

@@ -69,6 +69,8 @@ pub fn delivery(number: u64, event: &str, level: Level, spec: &Arc<HandlerSpec>)
         attempts: 0,
         next_at: 0,
         provisional: false,
+        variant: 0,
+        group: None,
     }
 }
 

@@ -7,7 +7,7 @@ use crate::messages::Order;
 use crate::recordings::{EMPTY, new_id};
 use crate::registry::Job;
 use crate::requests::{Comparison, NewReplay, ReplayData, Trial, TrialData};
-use alert::Topics;
+use alerting::Alerting;
 use catalog::{Selector, Task, TaskKind};
 use engine::TaskError;
 use offline::plots::Plots;
@@ -252,7 +252,7 @@ impl Jobs {
         let (plots, built) = (prepared.plots.clone(), prepared.task.clone());
         // Topics without handlers.
         let prepared =
-            Prepared { topics: Topics::default(), timeline: Some(Timeline::default()), ..prepared };
+            Prepared { topics: Alerting::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
         let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
         let failing = built.failing_node().filter(|_| matches!(plotted, Plotted::Alerts));

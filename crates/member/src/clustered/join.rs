@@ -190,9 +190,15 @@ impl Member {
         }
         let index = {
             let catalog = self.catalog();
-            let mut pending = catalog.lanes().filter(|(.., lane)| !lane.pending.is_empty());
-            let has_pending =
-                pending.any(|(topic, ..)| catalog.owner(catalog::Duty::Topic(topic)) == Some(self.me()));
+            let (alerting, is_own) =
+                (catalog.alerting(), |topic| catalog.is_owner(self.me(), catalog::Duty::Topic(topic)));
+            let queued = alerting.outbox.lanes.iter().filter(|(_, lane)| !lane.pending.is_empty());
+            // What the interim owner has planned is known only to it.
+            let planned = alerting.log.receivers().iter().filter(|(id, _)| alerting.may_need_plans(**id));
+            let has_pending = queued
+                .map(|((topic, _), _)| &**topic)
+                .chain(planned.map(|(_, receiver)| &*receiver.topic))
+                .any(is_own);
             has_pending.then(|| catalog.applied())
         };
         if let Some(index) = index {

@@ -192,7 +192,14 @@ mod tests {
         let (handlers, runtime) = (Handlers::new(Default::default()), tokio::runtime::Handle::current());
         let deliverer =
             Deliverer::new(Default::default(), handlers, tokio::sync::mpsc::channel(1).0, runtime);
-        let replicated = ReplicatedState::new(1, Catalog::new(), state.clone(), data_dir.format(), deliverer);
+        let replicated = ReplicatedState::new(
+            1,
+            Catalog::new(),
+            state.clone(),
+            data_dir.format(),
+            deliverer,
+            Default::default(),
+        );
         ControlMachine::open(Arc::new(replicated), &state).unwrap()
     }
 

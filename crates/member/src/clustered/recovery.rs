@@ -175,7 +175,7 @@ impl Member {
                 loses,
                 "recovering a lost shard on an operator's command"
             );
-            let published = self.catalog().last_taken_index(shard);
+            let published = self.catalog().alerting().marks.last_taken_index(shard);
             let empty_after = best.last.is_none().then(|| published.max(looped) + 1);
             self.restart_shard(source, ForceVoter { shard, term, empty_after }).await?;
         }

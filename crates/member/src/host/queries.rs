@@ -9,6 +9,7 @@ use crate::trends::Trend;
 use cluster::carrier::kind;
 use futures::future::join_all;
 use pipeline::endpoint::Shown;
+use pipeline::shard::AlertIds;
 use pipeline::traces::AlertTrace;
 use serde::{Deserialize, Serialize};
 use shard::queue::Job;
@@ -80,7 +81,29 @@ impl Call for GetTrace {
 /// How long a chart waits for a busy worker.
 const TRACE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The events that the latest points of firing alerts would give. Needs cluster version 4.
+#[derive(Serialize, Deserialize)]
+pub struct GetLatest(pub Arc<AlertIds>);
+
+impl Call for GetLatest {
+    type Response = Vec<model::Event>;
+    const ENVELOPE: Envelope = Envelope::Own(kind::LATEST);
+}
+
+/// How long a reminder waits for a busy worker. It leaves time to respond with the events of the others.
+const LATEST_TIMEOUT: Duration = Duration::from_millis(700);
+
 impl Host {
+    pub(crate) async fn latest(&self, GetLatest(alerts): &GetLatest) -> Vec<model::Event> {
+        let request = |worker: &Arc<Worker>| {
+            let (reply, wait) = oneshot::channel();
+            worker.push(Job::Latest { alerts: alerts.clone(), reply });
+            tokio::time::timeout(LATEST_TIMEOUT, wait)
+        };
+        let responses = join_all(self.workers.iter().map(request)).await;
+        responses.into_iter().filter_map(|response| response.ok()?.ok()).flatten().collect()
+    }
+
     /// The trace of an alert in the shards that run here.
     pub async fn trace(&self, GetTrace(topic, id): &GetTrace) -> Option<AlertTrace> {
         let request = |worker: &Arc<Worker>| {
@@ -130,6 +153,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, GetFunctions| async move { host.effects.agents.known().into_keys().collect() });
     calls.serve(host, |host, GetCardinality| async move { host.cardinality_report() });
     calls.serve(host, |host, call: GetTrace| async move { host.trace(&call).await });
+    calls.serve(host, |host, call: GetLatest| async move { host.latest(&call).await });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

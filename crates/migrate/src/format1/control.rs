@@ -32,7 +32,7 @@ const MOVE_TOPIC: u32 = 20;
 pub fn restrict(catalog: &mut Catalog) {
     let mut entries = catalog.entries();
     entries.retain(|(key, _)| KEYS.contains(&key[0]));
-    catalog.replace(entries).expect("the values of format 1 refer to no others");
+    catalog.replace(frozen::load(entries).expect("the values of format 1 refer to no others"));
 }
 
 pub fn command(old: &[u8]) -> std::result::Result<Vec<u8>, String> {
@@ -99,7 +99,7 @@ impl Migration<'_> {
         self.new
             .state
             .scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
-        Catalog::load(entries)?;
+        frozen::load(entries)?;
         Ok(())
     }
 }
@@ -131,7 +131,7 @@ mod tests {
             ((0u32, 1u64, 0u32), vec!["t"], state, Level::Ok, true, origin, no_data, "alert2", [0u8; 3]);
         let publish = converted((4u32, vec![event], 1i64, (100u32, 1u64 << 20, i64::MAX)));
         let mut catalog = Catalog::new();
-        catalog.apply(1, &publish).unwrap();
+        frozen::apply(&mut catalog, 1, &publish).unwrap();
         let has_history = |catalog: &Catalog| {
             catalog.entries().iter().any(|(key, _)| matches!(Key::decode(key), Ok(Key::Change(_))))
         };

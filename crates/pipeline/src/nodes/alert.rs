@@ -11,12 +11,15 @@ mod levels;
 mod marks;
 mod memory;
 mod operator;
+mod reach;
 mod scope;
+mod suppressed;
 mod templates;
 #[cfg(test)]
 mod tests;
 mod watched;
 
+pub use reach::{Mismatch, Reach, Recorded};
 pub use watched::Thresholds;
 
 use crate::args::{Args, Duration, Refused};
@@ -74,6 +77,7 @@ pub static KIND: Kind = Kind {
         "inhibit" => |d, a| d.add_inhibitor(a)?,
         "for" => |d, a| d.delays.pending = a.set::<Duration>()?.0,
         "keepFiringFor" => |d, a| d.delays.keep_firing = a.set::<Duration>()?.0,
+        "resolveOnExpiry" => |d, a| d.resolve_on_expiry = a.flag()?,
         "runbook" => |d, a| d.annotations.insert(Event::RUNBOOK.to_owned(), a.set()?),
         "annotation" => |d, a| {
             a.exactly(2)?;
@@ -140,6 +144,7 @@ pub struct Alert {
     marks: Marks,
     all: bool,
     no_recoveries: bool,
+    pub(crate) resolve_on_expiry: bool,
     /// If set, only changes of the level trigger events, or this many nanoseconds of silence; 0 is forever.
     state_changes_only: Option<i64>,
     inhibits: Vec<Inhibits>,
@@ -194,6 +199,7 @@ impl Default for Alert {
             marks: Marks::default(),
             all: false,
             no_recoveries: false,
+            resolve_on_expiry: false,
             state_changes_only: None,
             inhibits: Vec::new(),
             handlers: Vec::new(),
@@ -346,6 +352,7 @@ impl Definition for Alert {
                     | "stateChangesOnly"
                     | "for"
                     | "keepFiringFor"
+                    | "resolveOnExpiry"
             ),
         }
     }

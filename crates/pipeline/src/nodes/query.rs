@@ -49,7 +49,7 @@ pub static KIND: Kind = Kind {
 #[derive(Debug, Default)]
 pub struct Query {
     text: String,
-    period: i64,
+    pub(crate) period: i64,
     timing: Timing,
     align_group: bool,
     grouping: Grouping,

@@ -4,8 +4,10 @@
 #[cfg(test)]
 mod tests;
 
+use super::walk::Cause;
 use super::{Running, Shard};
-use model::Time;
+use crate::node::Effects;
+use model::{Identity, Time};
 use std::sync::atomic::Ordering::Relaxed;
 
 impl Running {
@@ -60,12 +62,21 @@ impl Shard {
     }
 
     /// Ends expired groups, and sets the time of the next search.
-    pub(crate) fn sweep(&mut self, now: Time) {
-        for space in 0..self.spaces.len() {
-            let ttl = self.spaces[space].idle.as_ref().map_or(0, |idle| idle.ttl);
-            if ttl > 0 {
-                self.end_idle(space, now, ttl);
+    pub(crate) fn sweep(&mut self, now: Time, identity: &mut Identity, effects: &mut Effects) {
+        let expired = self.spaces.iter_mut().map(|space| {
+            let ttl = space.idle.as_ref().map_or(0, |idle| idle.ttl);
+            if ttl > 0 { space.idle_for(now, ttl) } else { Vec::new() }
+        });
+        let expired: Vec<Vec<u32>> = expired.collect();
+        if expired.iter().any(|groups| !groups.is_empty()) {
+            for at in self.tasks.slots().collect::<Vec<_>>() {
+                if self.tasks[at].failed.is_none() && self.tasks[at].task.graph.resolves_on_expiry() {
+                    self.walk(at, Cause::Expire(&expired), now, identity, effects);
+                }
             }
+        }
+        for (space, groups) in expired.iter().enumerate() {
+            self.end_idle(space, groups);
         }
         let every = self.spaces.iter().filter_map(|space| space.idle.as_ref()?.sweep_every()).min();
         self.sweep = every.map_or(Time::MAX, |every| now.saturating_add(every));
@@ -74,20 +85,20 @@ impl Shard {
     /// Ends all groups that have been idle for `idle` nanoseconds.
     pub(crate) fn end_longer_idle(&mut self, now: Time, idle: i64) {
         for space in 0..self.spaces.len() {
-            self.end_idle(space, now, idle);
+            let groups = self.spaces[space].idle_for(now, idle);
+            self.end_idle(space, &groups);
         }
     }
 
-    fn end_idle(&mut self, space: usize, now: Time, idle: i64) {
-        let groups = self.spaces[space].idle_for(now, idle);
+    fn end_idle(&mut self, space: usize, groups: &[u32]) {
         if groups.is_empty() {
             return;
         }
         for running in self.tasks.iter_mut() {
-            running.forget(space, &groups, self.number);
+            running.forget(space, groups, self.number);
         }
         self.expired += groups.len() as u64;
-        self.orphaned += self.spaces[space].release(&groups);
+        self.orphaned += self.spaces[space].release(groups);
     }
 
     /// Frees the numbers of groups that marks have ended, unless a node of any task still has state of them.

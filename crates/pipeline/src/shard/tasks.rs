@@ -29,6 +29,8 @@ pub(crate) struct Running {
     pub(crate) seen: Vec<Seen>,
     /// By operator.
     pub(crate) traces: Vec<Option<Box<Traces>>>,
+    /// See [`crate::node::Cx::budget`].
+    pub(super) budget: Option<Arc<crate::budget::Budget>>,
     /// The operators that want ticks.
     pub(crate) timed: Vec<usize>,
     /// Set if the task took too much memory, an agent of it failed, or it panicked, which is a bug. It takes no more points

@@ -42,10 +42,12 @@ const MARKS_FIRST: usize = 1;
 
 /// The reason why a task runs when no points came.
 #[derive(Clone, Copy)]
-enum Cause<'a> {
+pub(super) enum Cause<'a> {
     Tick,
     /// The node that made the call, and the answer.
     Answer(usize, &'a Answer),
+    /// For each space, the groups whose TTL is over.
+    Expire(&'a [Vec<u32>]),
     /// For each node, whether it ends.
     Finish(&'a [bool]),
 }
@@ -254,6 +256,7 @@ impl Stage<'_> {
         let turn = match cause {
             Cause::Tick if running.timed.contains(&node) && running.due_of(node) <= self.now => Turn::Tick,
             Cause::Answer(of, answer) if of == node => Turn::Answer(answer),
+            Cause::Expire(groups) => Turn::Expire(&groups[running.spaces[node].0]),
             Cause::Finish(ends) if ends[node] => Turn::Finish,
             _ => return Vec::new(),
         };
@@ -282,6 +285,7 @@ impl Stage<'_> {
             restored: &running.restored,
             seen: &mut running.seen[node],
             traces: running.traces[node].as_deref_mut(),
+            budget: running.budget.as_ref(),
             quiet: operator.quiet,
             allowance: self.allowance,
             points: &self.points,
@@ -314,7 +318,7 @@ impl Shard {
             self.end_longer_idle(clock, idle);
         }
         if self.sweep <= clock {
-            self.sweep(clock);
+            self.sweep(clock, &mut identity, effects);
         }
         self.due = self.next_due();
     }
@@ -361,7 +365,7 @@ impl Shard {
         }
     }
 
-    fn walk(
+    pub(super) fn walk(
         &mut self,
         at: usize,
         cause: Cause<'_>,

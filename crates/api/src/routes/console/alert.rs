@@ -4,12 +4,13 @@ use super::alerts::ACKNOWLEDGE;
 use super::firing::{Firing, Found, distinct, plain};
 use super::{Asked, Page, history};
 use crate::reply::Reply;
-use crate::routes::alerts::{Alert, silences_of};
+use crate::routes::alerts::merged::Merged;
 use crate::state::Server;
-use alert::{Handler, Hold, Lost, RECEIVER_PREFIX, Role};
-use catalog::explain::{Explained, Withheld};
+use alert::{Handler, Lost, RECEIVER_PREFIX, Role};
+use alerting::plan::Reason;
+use alerting::{Hold, explain};
+use catalog::Status;
 use catalog::received::RECEIVED;
-use catalog::{Catalog, Status};
 use console::Place;
 use console::alert::{Detail, Receiver, Silence};
 use http::Method;
@@ -32,7 +33,7 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let found = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
         let firing = Firing::new(server, &catalog);
-        firing.get(topic, id).map(|found| detail(server, &firing, &found))
+        firing.get(topic, id, asked.query.get("task")).map(|found| detail(server, &firing, &found))
     });
     // A link in an old notification can outlive its alert.
     let Some(mut detail) = found else {
@@ -46,17 +47,14 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
 }
 
 fn detail(server: &Server, firing: &Firing<'_>, found: &Found<'_>) -> Detail {
-    let (catalog, now, whole, state) = (firing.catalog, firing.now, firing.whole(found), found.state);
-    let (condition, fields) = firing.cause(found);
-    let mut annotations: Map<String, Value> = if **found.topic == *RECEIVED {
-        let current = server.engine.annotations(catalog, &state.id, now);
-        current.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or(fields)
-    } else {
-        let named = |(name, text): (String, Value)| {
-            Some((name.strip_prefix(Event::ANNOTATION_PREFIX)?.to_owned(), text))
-        };
-        fields.into_iter().filter_map(named).collect()
-    };
+    let (catalog, now, merged) = (firing.catalog, firing.now, firing.merged(found));
+    let alerting::Alert { state, source, annotations, .. } = found.alert;
+    let (condition, _) = firing.cause(found);
+    // A renewal may bring annotations that the record does not have.
+    let renewed = (**found.topic == *RECEIVED).then(|| server.engine.annotations(catalog, &state.id, now));
+    let recorded = || annotations.iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect();
+    let mut annotations: Map<String, Value> =
+        renewed.flatten().and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_else(recorded);
     annotations.retain(|_, text| *text != state.message && *text != state.details);
     let silence = |id: &Name| {
         let spec = &catalog.silences().get(id)?.spec;
@@ -67,22 +65,20 @@ fn detail(server: &Server, firing: &Firing<'_>, found: &Found<'_>) -> Detail {
             until: spec.window(now).1,
         })
     };
-    let ack = whole.topics.iter().find_map(|name| catalog.topic(name)?.ack(&state.id));
-    let changes =
-        catalog.history().of_alert(&state.id).rev().filter(|(_, change)| change.topics.contains(found.topic));
     Detail {
         alert: firing.row(found),
         since: state.begun(),
-        task: firing.task(found.topic, &state.id).unwrap_or_default().to_owned(),
-        is_stopped: catalog.task(found.rule).is_some_and(|task| task.status == Status::Disabled),
+        task: source.task.to_string(),
+        is_stopped: catalog.task(&source.task).is_some_and(|task| task.status == Status::Disabled),
         condition,
         details: state.description().to_owned(),
         runbook: annotations.get(Event::RUNBOOK).map(plain).unwrap_or_default(),
         annotations: annotations.iter().map(|(name, text)| (name.clone(), plain(text))).collect(),
-        acknowledged: ack.map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
-        silences: silences_of(catalog, &whole, now).into_iter().filter_map(silence).collect(),
-        receivers: receivers(catalog, &whole, now),
-        history: changes
+        acknowledged: merged.ack().map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
+        silences: merged.silences(now).iter().filter_map(silence).collect(),
+        receivers: receivers(&merged, now),
+        history: found
+            .changes()
             .take(CHANGES_MAX)
             .map(|(number, change)| history::row(catalog, number, change))
             .collect(),
@@ -93,48 +89,33 @@ fn detail(server: &Server, firing: &Firing<'_>, found: &Found<'_>) -> Detail {
 
 /// Other alerts of the same host or instance, and then those of the same rule.
 fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console::alerts::Alert> {
-    let source = ["host", "instance", "pod"].into_iter().find_map(|key| Some((key, found.tags.get(key)?)));
-    let others = || firing.all().filter(|other| other.rule != found.rule || other.state.id != found.state.id);
+    let source =
+        ["host", "instance", "pod"].into_iter().find_map(|key| Some((key, found.alert.tags.get(key)?)));
+    let others = || {
+        firing
+            .all()
+            .filter(|other| other.rule() != found.rule() || other.alert.state.id != found.alert.state.id)
+    };
     let of_source =
-        others().filter(|other| source.is_some_and(|(key, value)| other.tags.get(key) == Some(value)));
-    let all = distinct(of_source.chain(others().filter(|other| other.rule == found.rule)));
+        others().filter(|other| source.is_some_and(|(key, value)| other.alert.tags.get(key) == Some(value)));
+    let all = distinct(of_source.chain(others().filter(|other| other.rule() == found.rule())));
     let mut rows: Vec<_> = all.take(RELATED_MAX).map(|other| firing.row(&other)).collect();
     rows.sort_by_key(|row| Reverse(row.level));
     rows
 }
 
 /// The handlers of the alert's topics, and the receivers of its groups in the routing tree.
-fn receivers(catalog: &Catalog, alert: &Alert<'_>, now: Time) -> Vec<Receiver> {
-    let Alert { state, topics, .. } = alert;
-    let lost: Vec<&Lost> = topics.iter().flat_map(|topic| catalog.lost(topic, &state.id)).collect();
-    let explained = catalog.explain(&state.id, now);
-    let own = || explained.iter().filter(|one| topics.contains(&one.topic));
-    let mut receivers: Vec<Receiver> = own().flat_map(|one| handlers(one, &lost)).collect();
-    let dispatcher = catalog.dispatcher();
-    let tracked = own()
-        .filter_map(|one| Some((one, dispatcher.firing(&(one.topic.clone(), state.id.as_str().into()))?)));
-    for (source, (group, is_listed)) in
-        tracked.flat_map(|(source, one)| one.groups().map(move |group| (source, group)))
-    {
-        let Some(group) = dispatcher.groups().get(&group) else { continue };
-        let topic = format!("{RECEIVER_PREFIX}{}", group.receiver);
-        if is_listed {
-            let explained = catalog.explain(&group.key, now);
-            let own = explained.iter().filter(|one| **one.topic == *topic);
-            receivers.extend(own.flat_map(|one| handlers(one, &lost)));
-            continue;
-        }
-        let status = match &source.hold {
-            Some(hold) => format!("Held back: {}.", why(Withheld::Held, Some(hold))),
-            None => {
-                let wait = console::text::span(group.due.saturating_sub(now));
-                format!("Waits for its group, which is due in {wait}, unless it is inhibited or muted then.")
-            }
-        };
-        let waiting = |handler| Receiver { status: status.clone(), ..named(&topic, handler) };
-        receivers.extend(catalog.topic(&topic).into_iter().flat_map(|one| one.handlers()).map(waiting));
-    }
-    receivers
+fn receivers(alert: &Merged<'_>, now: Time) -> Vec<Receiver> {
+    let (first, topics, lost) = (alert.first(), alert.topics(), alert.lost());
+    let explained = alert.alerting.explain(&first.state.id, now);
+    let own = explained
+        .iter()
+        .filter(|one| topics.contains(one.topic) && one.alert.source.task == first.source.task);
+    // The topics and the receivers that these forward to are listed instead.
+    let all = own
+        .flat_map(|one| &one.receivers)
+        .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
+    all.map(|one| receiver(one, &lost, now)).collect()
 }
 
 fn named(topic: &str, handler: &Handler) -> Receiver {
@@ -148,36 +129,48 @@ fn named(topic: &str, handler: &Handler) -> Receiver {
     Receiver { name, topic: topic.to_owned(), handler: spec.id.to_string(), ..Receiver::default() }
 }
 
-fn handlers(explained: &Explained<'_>, lost: &[&Lost]) -> Vec<Receiver> {
-    let topic = explained.topic;
-    let receiver = |one: &catalog::explain::Receiver<'_>| {
-        let spec = &one.handler.spec;
-        let lost = lost.iter().find(|lost| lost.topic == *topic && lost.handler == spec.id);
-        let (status, error) = match (&one.next, one.withheld, lost) {
-            (Some((next, error)), ..) => (format!("{} is pending.", next.event.state.level.name()), *error),
-            (_, Some(withheld), _) => (format!("Held back: {}.", why(withheld, explained.hold.as_ref())), ""),
-            (_, _, Some(lost)) => ("Dropped.".to_owned(), lost.why()),
-            _ if one.sent.is_some() => ("Delivered.".to_owned(), ""),
-            _ if !spec.matching.is_empty() => (format!("Accepts only alerts with {}.", spec.matching), ""),
-            _ => ("Nothing is pending.".to_owned(), ""),
-        };
-        let sent = one.sent.map(|sent| (sent.level, sent.at));
-        Receiver { sent, status, error: error.to_owned(), ..named(topic, one.handler) }
+fn receiver(one: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
+    let spec = &one.handler.spec;
+    let lost = lost.iter().find(|lost| lost.topic == one.topic && lost.handler == spec.id);
+    let (progress, error) = match (&one.pending, lost) {
+        (Some(pending), _) => (format!("{} is pending.", pending.level.name()), pending.error.as_str()),
+        (_, Some(lost)) => ("Dropped.".to_owned(), lost.why()),
+        _ if one.reason == Reason::Unwanted && !spec.matching.is_empty() => {
+            (format!("Accepts only alerts with {}.", spec.matching), "")
+        }
+        _ if one.is_behind => ("Not sent.".to_owned(), ""),
+        _ if one.sent.is_some() => ("Delivered.".to_owned(), ""),
+        _ => ("Nothing is pending.".to_owned(), ""),
     };
-    // The topics and the receivers that these forward to are listed instead.
-    let is_final =
-        |one: &&catalog::explain::Receiver<'_>| !matches!(one.handler.role, Role::Route | Role::Publish(_));
-    explained.receivers.iter().filter(is_final).map(receiver).collect()
+    let plan = match &one.hold {
+        Some(hold) => Some(format!(" Held back: {}.", describe_hold(hold))),
+        None => one.due.filter(|due| *due > now).and_then(|due| describe_next(one.reason, due - now)),
+    };
+    Receiver {
+        sent: one.sent.map(|sent| (sent.level, sent.at)),
+        status: format!("{progress}{}", plan.unwrap_or_default()),
+        error: error.to_owned(),
+        ..named(&one.topic, one.handler)
+    }
 }
 
-fn why(withheld: Withheld, hold: Option<&Hold>) -> &'static str {
-    match (withheld, hold) {
-        (Withheld::Rejoining, _) => "a member is rejoining",
-        (Withheld::QueueFull, _) => "the receiver's queue is full",
-        (Withheld::Held, Some(Hold::Acknowledged)) => "the alert is acknowledged",
-        (Withheld::Held, Some(Hold::Silence(..))) => "the alert is silenced",
-        (Withheld::Held, Some(Hold::Inhibitor(_))) => "another alert inhibits it",
-        (Withheld::Held, Some(Hold::Closed)) => "its task is stopped",
-        (Withheld::Held, None) | (Withheld::Due, _) => "it is about to be queued",
+fn describe_next(reason: Reason, wait: i64) -> Option<String> {
+    let what = match reason {
+        Reason::Firing | Reason::Resolved => "The next notification of its group",
+        Reason::Reminder => "A reminder",
+        Reason::Escalation => "The escalation",
+        Reason::UpToDate | Reason::Queued | Reason::Held | Reason::Unwanted => return None,
+    };
+    Some(format!(" {what} is due in {}.", console::text::span(wait)))
+}
+
+fn describe_hold(hold: &Hold) -> String {
+    match hold {
+        Hold::Acknowledged => "the alert is acknowledged".to_owned(),
+        Hold::Silenced(_) => "the alert is silenced".to_owned(),
+        Hold::Inhibited(_) | Hold::InhibitedByRule { .. } => "another alert inhibits it".to_owned(),
+        Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
+        Hold::Stopped(_) => "its task is stopped".to_owned(),
+        Hold::Unconfirmed => "a member is rejoining".to_owned(),
     }
 }

@@ -10,12 +10,14 @@ use crate::routes::tasks::failed;
 use crate::routes::{alerts as api, resolve};
 use crate::state::Server;
 use alert::labels::{Matcher, quoted, write};
+use alerting::record::Selected;
 use catalog::Catalog;
 use console::Place;
 use console::alerts::{Alert, Alerts, Group, LENGTH};
 use hashbrown::HashMap;
 use http::Method;
 use model::{Level, Name, Time};
+use serde::Deserialize;
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -49,15 +51,16 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     let mut groups: HashMap<&str, Vec<(Urgency, Found<'_>)>> = HashMap::new();
     for found in distinct(firing.all().filter(|found| search.matches(&found.subject()))) {
         let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.identity());
-        let level = found.state.level;
+        let level = found.alert.state.level;
         alerts.counts[level as usize - 1] += 1;
         alerts.handled += usize::from(is_handled);
         if !(hides && is_handled) {
-            let name = if by.is_empty() { found.rule } else { found.tags.get(by).unwrap_or_default() };
+            let name =
+                if by.is_empty() { found.rule() } else { found.alert.tags.get(by).unwrap_or_default() };
             groups
                 .entry(name)
                 .or_default()
-                .push(((is_handled, Reverse(level), Reverse(found.state.begun())), found));
+                .push(((is_handled, Reverse(level), Reverse(found.alert.state.begun())), found));
         }
     }
     if alerts.counts == [0; 3] && alerts.problems.is_empty() {
@@ -77,7 +80,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     for (name, all) in on_page {
         let total = all.len();
         let order = |a: &(Urgency, Found<'_>), b: &(Urgency, Found<'_>)| {
-            (a.0, &a.1.state.id).cmp(&(b.0, &b.1.state.id))
+            (a.0, &a.1.alert.state.id).cmp(&(b.0, &b.1.alert.state.id))
         };
         if rows.end < total {
             all.select_nth_unstable_by(rows.end, order);
@@ -85,7 +88,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         }
         all.sort_unstable_by(order);
         tags.extend(
-            all.iter().take(TAG_SAMPLES).flat_map(|(_, found)| found.tags.iter()).map(|(key, _)| key),
+            all.iter().take(TAG_SAMPLES).flat_map(|(_, found)| found.alert.tags.iter()).map(|(key, _)| key),
         );
         let (name, term) = match (by, *name) {
             ("", rule) => (rule.to_owned(), format!("rule={}", quoted(rule))),
@@ -97,23 +100,27 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         let shown = all.iter().skip(rows.start).map(row).collect();
         alerts.groups.push(Group { name, term, total, shown });
     }
-    let failing = firing.catalog.failing();
-    for row in alerts.groups.iter_mut().flat_map(|group| &mut group.shown) {
-        row.has_failed_delivery |= failing.contains_key(&(row.topic.as_str(), row.id.as_str()));
-    }
     let tags = tags.into_iter().map(str::to_owned).collect();
     Alerts { search: search.text, tags, page: (asked.page(), length), ..alerts }
 }
 
-/// The topic, the id and the level of each alert that a form names with [`console::alerts::Alert::key`].
-fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<(Name, Name, Level)>, Reply> {
+/// A [`console::alerts::Alert::key`]: the ID, the level, the topics and the task. Pages of earlier releases lack the task.
+#[derive(Deserialize)]
+struct Key(Name, String, Vec<Name>, #[serde(default)] Option<Name>);
+
+/// The alerts that a form names.
+fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<Selected>, Reply> {
+    let invalid = || Reply::bad_request("The form is invalid: reload the page.");
     let mut alerts = Vec::new();
     for key in keys {
-        let read = serde_json::from_str::<(Name, String, Vec<Name>)>(key).ok();
-        let read = read.and_then(|(id, level, topics)| Some((id, Level::parse(&level)?, topics)));
-        let (id, level, topics) =
-            read.ok_or_else(|| Reply::bad_request("The form is invalid: reload the page."))?;
-        alerts.extend(topics.into_iter().map(|topic| (topic, id.clone(), level)));
+        let Key(id, level, topics, task) = serde_json::from_str(key).map_err(|_| invalid())?;
+        let level = Level::parse(&level).ok_or_else(invalid)?;
+        alerts.extend(topics.into_iter().map(|topic| Selected {
+            topic,
+            id: id.clone(),
+            task: task.clone(),
+            level,
+        }));
     }
     if alerts.is_empty() { Err(Reply::bad_request("Select at least one alert.")) } else { Ok(alerts) }
 }
@@ -143,16 +150,26 @@ fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
 
 /// Matchers for the selected alerts. If their ids do not fit into one, the tags that they share stand for them, and the
 /// form's preview shows what else those match.
-fn matchers(catalog: &Catalog, alerts: &[(Name, Name, Level)]) -> Vec<String> {
-    let topics = one_of("topic", alerts.iter().map(|(topic, ..)| topic));
-    let ids = one_of("id", alerts.iter().map(|(_, id, _)| id));
-    if Matcher::parse(&ids).is_ok() {
-        return vec![ids, topics];
+fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
+    let (mut records, mut has_namesakes) = (Vec::new(), false);
+    for Selected { topic, id, task, .. } in alerts {
+        let all = catalog.alerting().topics.with_id(topic, id);
+        has_namesakes |= all.len() > 1;
+        records.extend(all.iter().filter(|one| task.as_ref().is_none_or(|task| *task == one.source.task)));
     }
-    let tags: Vec<_> = alerts.iter().filter_map(|(topic, id, _)| catalog.topic(topic)?.tags(id)).collect();
+    let mut scope = vec![one_of("topic", alerts.iter().map(|alert| &alert.topic))];
+    // A tag of that name hides the label.
+    if has_namesakes && records.iter().all(|one| one.tags.get("task").is_none()) {
+        scope.push(one_of("task", records.iter().map(|one| &one.source.task)));
+    }
+    let ids = one_of("id", alerts.iter().map(|alert| &alert.id));
+    if Matcher::parse(&ids).is_ok() {
+        return [vec![ids], scope].concat();
+    }
+    let tags: Vec<_> = records.iter().map(|one| &one.tags).collect();
     let shared = tags.first().into_iter().flat_map(|first| first.iter());
     let shared = shared.filter(|(key, value)| tags.iter().all(|one| one.get(key) == Some(value)));
-    shared.map(|(key, value)| format!("tag:{key}={}", quoted(value))).chain([topics]).collect()
+    shared.map(|(key, value)| format!("tag:{key}={}", quoted(value))).chain(scope).collect()
 }
 
 pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
@@ -179,7 +196,7 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
                 "unacknowledge" => {
                     server
                         .engine
-                        .unacknowledge(alerts.into_iter().map(|(topic, id, _)| (topic, id)).collect())
+                        .unacknowledge(alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect())
                         .await
                 }
                 "silence" => {

@@ -68,17 +68,16 @@ fn member(status: &ClusterStatus, member: &MemberView) -> Member {
 /// The notifications that are queued for handlers, on all members.
 fn lanes(server: &Server) -> Vec<Lane> {
     let (catalog, now) = (server.engine.catalog(), engine::clock::wall());
-    let lane = |(topic, handler, lane): (&model::Name, &model::Name, &catalog::LaneState)| {
-        let (created, error) = catalog.queue_head(lane)?;
+    let lanes = catalog.alerting().health(now).into_iter().filter_map(|((topic, handler), health)| {
         Some(Lane {
             topic: topic.to_string(),
             handler: handler.to_string(),
-            queued: lane.pending.len(),
-            oldest: now.saturating_sub(created),
-            error: error.to_owned(),
+            queued: health.pending,
+            oldest: now.saturating_sub(health.since?),
+            error: health.retrying.unwrap_or_default().to_owned(),
         })
-    };
-    let mut lanes: Vec<Lane> = catalog.lanes().filter_map(lane).collect();
+    });
+    let mut lanes: Vec<Lane> = lanes.collect();
     lanes.sort_by_key(|lane| std::cmp::Reverse(lane.queued));
     lanes.truncate(LANES_MAX);
     lanes

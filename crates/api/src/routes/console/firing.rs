@@ -1,50 +1,57 @@
 //! Finds firing alerts for the console's lists. There may be a hundred thousand, so only those on a page are looked at closely.
 
-use super::search::Subject;
-use crate::routes::alerts::{Alert, is_inhibited, silences_of};
+use super::search::{Subject, rule};
+use crate::routes::alerts::merged::{Identity, Merged, is_inhibited};
 use crate::state::Server;
-use alert::{Labels, Topic};
-use catalog::{Catalog, Task};
+use alert::{Change, Labels};
+use alerting::{Alert, Alerting};
+use catalog::Catalog;
 use hashbrown::{HashMap, HashSet};
-use model::{EventState, Level, Name, TagSet, Time};
+use model::{Level, Name, Time};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 pub struct Firing<'c> {
     pub catalog: &'c Catalog,
     pub now: Time,
     server: &'c Server,
-    publishers: BTreeMap<String, Vec<Name>>,
     /// The topics that can have the same alert as another topic.
-    overlapping: HashSet<&'c str>,
-    no_tags: TagSet,
+    overlapping: HashSet<&'c Name>,
 }
 
 /// An alert in one topic.
 #[derive(Clone, Copy)]
 pub struct Found<'c> {
     pub topic: &'c Name,
-    pub state: &'c Arc<EventState>,
-    pub tags: &'c TagSet,
-    /// The name of its task, or else its `alertname` or its topic.
-    pub rule: &'c str,
+    pub alert: &'c Alert,
+    alerting: &'c Alerting,
     /// Another topic may have it too.
     may_repeat: bool,
 }
 
-/// The same for an alert in all of its topics. Two tasks may use the same id, but hardly with the same message and time.
-type Identity<'c> = (&'c str, Time, Level, &'c str);
-
 impl<'c> Found<'c> {
     pub fn identity(&self) -> Identity<'c> {
-        (&self.state.id, self.state.time, self.state.level, &self.state.message)
+        Identity::of(self.alert)
+    }
+
+    pub fn labels(&self) -> Labels<'c> {
+        self.alerting.labels(self.topic, self.alert)
+    }
+
+    pub fn rule(&self) -> &'c str {
+        rule(&self.labels())
     }
 
     pub fn subject(&self) -> Subject<'c> {
-        let labels =
-            Labels { topic: self.topic, id: &self.state.id, level: self.state.level, tags: self.tags };
-        Subject { labels, rule: self.rule, message: &self.state.message }
+        Subject { labels: self.labels(), message: &self.alert.state.message }
+    }
+
+    /// Its changes with their numbers, the latest first.
+    pub fn changes(self) -> impl Iterator<Item = (u64, &'c Change)> {
+        let task = &self.alert.source.task;
+        self.alerting.history.of_alert(&self.alert.state.id).rev().filter(move |(_, change)| {
+            let is_of_other_task = change.task != *task && !change.task.is_empty() && !task.is_empty();
+            change.topics.contains(self.topic) && !is_of_other_task
+        })
     }
 }
 
@@ -59,16 +66,18 @@ pub fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// The topics of tasks that have several, and both ends of handlers that forward alerts.
-fn overlapping<'c>(catalog: &'c Catalog, publishers: &BTreeMap<String, Vec<Name>>) -> HashSet<&'c str> {
-    let mut counts: HashMap<&Name, usize> = HashMap::new();
-    publishers.values().flatten().for_each(|task| *counts.entry(task).or_default() += 1);
+/// The topics of the tasks that have firing alerts in more than one.
+fn overlapping(catalog: &Catalog) -> HashSet<&Name> {
+    let mut first_topics: HashMap<&Name, &Name> = HashMap::new();
     let mut found = HashSet::new();
     for (name, topic) in catalog.topics() {
-        let targets = || topic.handlers().iter().flat_map(|handler| handler.role.topics());
-        let has_siblings = publishers.get(&**name).into_iter().flatten().any(|task| counts[task] > 1);
-        if has_siblings || targets().next().is_some() {
-            found.extend(targets().chain([name]).map(|name| &**name));
+        let mut previous = None;
+        let tasks = topic.firing().map(|(_, alert)| &alert.source.task);
+        for task in tasks.filter(|task| previous.replace(*task) != Some(*task)) {
+            let first = *first_topics.entry(task).or_insert(name);
+            if first != name {
+                found.extend([first, name]);
+            }
         }
     }
     found
@@ -76,81 +85,45 @@ fn overlapping<'c>(catalog: &'c Catalog, publishers: &BTreeMap<String, Vec<Name>
 
 impl<'c> Firing<'c> {
     pub fn new(server: &'c Server, catalog: &'c Catalog) -> Firing<'c> {
-        let (now, publishers) = (engine::clock::wall(), server.engine.publishers());
-        let overlapping = overlapping(catalog, &publishers);
-        Firing { catalog, now, server, publishers, overlapping, no_tags: TagSet::empty() }
+        Firing { catalog, now: engine::clock::wall(), server, overlapping: overlapping(catalog) }
     }
 
     pub fn all(&self) -> impl Iterator<Item = Found<'_>> {
-        self.catalog.topics().flat_map(|(name, topic)| self.of_topic(name, topic))
+        self.catalog.topics().flat_map(|(name, _)| self.of_topic(name))
     }
 
-    fn of_topic<'a>(&'a self, name: &'a Name, topic: &'a Topic) -> impl Iterator<Item = Found<'a>> {
-        let (only, may_repeat) = (self.only_task(name), self.overlapping.contains(&**name));
-        topic.firing().map(move |(state, tags)| Found {
-            may_repeat,
-            ..self.found(name, state, tags, only.or_else(|| self.task(name, &state.id)))
-        })
+    fn of_topic<'a>(&'a self, topic: &'a Name) -> impl Iterator<Item = Found<'a>> {
+        let (alerting, may_repeat) = (self.catalog.alerting(), self.overlapping.contains(&topic));
+        let firing = self.catalog.topic(topic).into_iter().flat_map(|topic| topic.firing());
+        firing.map(move |(_, alert)| Found { topic, alert, alerting, may_repeat })
     }
 
-    fn overlapping_topics(&self) -> impl Iterator<Item = (&Name, &Topic)> {
-        self.catalog.topics().filter(|(name, _)| self.overlapping.contains(&***name))
+    /// The alerts with an ID, at any level.
+    fn with_id<'a>(&'a self, id: &'a str) -> impl Iterator<Item = (&'a Name, &'a Alert)> {
+        self.catalog
+            .topics()
+            .flat_map(move |(name, topic)| topic.with_id(id).iter().map(move |alert| (name, alert)))
     }
 
-    /// An alert at any level. Without a topic, the worst one with that id.
-    pub fn get(&self, topic: &str, id: &str) -> Option<Found<'_>> {
-        let topics = self.catalog.topics().filter(|(name, _)| topic.is_empty() || ***name == *topic);
-        let found = topics.filter_map(|(name, topic)| {
-            Some(self.found(name, topic.shared_event(id)?, topic.tags(id), self.task(name, id)))
-        });
-        found.max_by_key(|found| found.state.level)
-    }
-
-    fn found<'a>(
-        &'a self,
-        topic: &'a Name,
-        state: &'a Arc<EventState>,
-        tags: Option<&'a TagSet>,
-        task: Option<&'a str>,
-    ) -> Found<'a> {
-        let tags = tags.unwrap_or(&self.no_tags);
-        Found {
-            topic,
-            state,
-            tags,
-            rule: task.or_else(|| tags.get("alertname")).unwrap_or(topic),
-            may_repeat: true,
-        }
-    }
-
-    fn only_task<'a>(&'a self, topic: &'a str) -> Option<&'a str> {
-        match self.publishers.get(topic).map(Vec::as_slice) {
-            Some([task]) => Some(&**task),
-            _ => Task::of_topic(topic),
-        }
-    }
-
-    pub fn task<'a>(&'a self, topic: &'a str, id: &str) -> Option<&'a str> {
-        let history = self.catalog.history();
-        let recorded = || Some(&*history.get(history.last(id, topic, Time::MAX)?)?.task);
-        recorded().filter(|task| !task.is_empty()).or_else(|| self.only_task(topic))
+    /// The worst alert with an ID. An empty topic or task stands for any.
+    pub fn get<'a>(&'a self, topic: &str, id: &'a str, task: &str) -> Option<Found<'a>> {
+        let fits = |wanted: &str, name: &str| wanted.is_empty() || wanted == name;
+        let found =
+            self.with_id(id).filter(|(name, alert)| fits(topic, name) && fits(task, &alert.source.task));
+        let (topic, alert) = found.max_by_key(|(_, alert)| alert.level())?;
+        Some(Found { topic, alert, alerting: self.catalog.alerting(), may_repeat: true })
     }
 
     /// Whether it is acknowledged, silenced or inhibited in its topic.
     pub fn is_handled(&self, found: &Found<'_>) -> bool {
-        let (catalog, state) = (self.catalog, found.state);
-        catalog.topic(found.topic).is_some_and(|topic| topic.ack(&state.id).is_some())
-            || catalog.silences().covering(&found.subject().labels, self.now).is_some()
-            || catalog.unsettled().keys().next().is_some()
-                && is_inhibited(
-                    catalog,
-                    &Alert { state, topics: vec![found.topic], tags: found.tags.clone() },
-                )
+        found.alert.ack.is_some()
+            || self.catalog.silences().covering(&found.labels(), self.now).is_some()
+            || is_inhibited(found.alerting, found.topic, found.alert)
     }
 
     /// The alerts that are handled in one topic, but still notify in another.
     pub fn partly_handled(&self) -> HashSet<Identity<'_>> {
-        let all = || self.overlapping_topics().flat_map(|(name, topic)| self.of_topic(name, topic));
+        let all = || self.overlapping.iter().flat_map(|name| self.of_topic(name));
         let handled: HashSet<_> =
             all().filter(|one| self.is_handled(one)).map(|one| one.identity()).collect();
         if handled.is_empty() {
@@ -161,31 +134,28 @@ impl<'c> Firing<'c> {
     }
 
     /// The alert in all topics that have it.
-    pub fn whole<'a>(&'a self, found: &Found<'a>) -> Alert<'a> {
-        let Found { topic, state, tags, may_repeat, .. } = *found;
+    pub fn merged<'a>(&'a self, found: &Found<'a>) -> Merged<'a> {
+        let Found { topic, alert, alerting, may_repeat } = *found;
         if !may_repeat {
-            return Alert { state, topics: vec![topic], tags: tags.clone() };
+            return Merged { alerting, records: vec![(topic, alert)] };
         }
-        let is_same = |other: &EventState| {
-            (other.time, other.level, &other.message) == (state.time, state.level, &state.message)
-        };
-        let topics = self.catalog.topics().filter(|(_, topic)| topic.event(&state.id).is_some_and(is_same));
-        Alert { state, topics: topics.map(|(name, _)| name).collect(), tags: tags.clone() }
+        let records =
+            self.with_id(&alert.state.id).filter(|(_, other)| Identity::of(other) == found.identity());
+        Merged { alerting, records: records.collect() }
     }
 
     /// The condition of the alert's level, and the fields of the point that reached it.
     pub fn cause(&self, found: &Found<'_>) -> (String, Map<String, Value>) {
-        let (history, Found { topic, state, .. }) = (self.catalog.history(), found);
-        let cause = history.last(&state.id, topic, Time::MAX).and_then(|number| history.cause(number));
-        let task = self.server.engine.running_task(found.rule);
+        let cause = found.changes().next().and_then(|(number, _)| self.catalog.history().cause(number));
+        let task = self.server.engine.running_task(&found.alert.source.task);
         (
-            task.and_then(|task| task.condition(topic, state.level)).unwrap_or_default(),
+            task.and_then(|task| task.condition(found.topic, found.alert.level())).unwrap_or_default(),
             cause.and_then(|cause| serde_json::from_str(&cause.fields).ok()).unwrap_or_default(),
         )
     }
 
     pub fn row(&self, found: &Found<'_>) -> console::alerts::Alert {
-        let (catalog, alert, state) = (self.catalog, self.whole(found), found.state);
+        let (alert, Alert { state, source, tags, .. }) = (self.merged(found), found.alert);
         let (condition, fields) = self.cause(found);
         let mut values: Vec<_> = fields
             .iter()
@@ -196,25 +166,26 @@ impl<'c> Firing<'c> {
             let number = value.as_f64().map(|number| chart::number(number, chart::unit_of(name)));
             (name.clone(), number.unwrap_or_else(|| plain(value)))
         };
-        let topics = || alert.topics.iter().filter_map(|name| Some((*name, catalog.topic(name)?)));
+        let shares_id = found.alerting.topics.with_id(found.topic, &state.id).len() > 1;
         let states = [
-            ("Acknowledged", topics().any(|(_, topic)| topic.ack(&state.id).is_some())),
-            ("Silenced", !silences_of(catalog, &alert, self.now).is_empty()),
-            ("Inhibited", is_inhibited(catalog, &alert)),
+            ("Acknowledged", alert.ack().is_some()),
+            ("Silenced", !alert.silences(self.now).is_empty()),
+            ("Inhibited", alert.is_inhibited()),
         ];
         let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
         console::alerts::Alert {
             topic: found.topic.to_string(),
             id: state.id.clone(),
-            key: json!([state.id, state.level.name(), alert.topics]).to_string(),
+            task: shares_id.then(|| source.task.to_string()),
+            key: json!([state.id, state.level.name(), alert.topics(), source.task]).to_string(),
             level: state.level,
             message: state.message.clone(),
             lasts: state.duration.saturating_add(elapsed),
-            tags: found.tags.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            tags: tags.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             values: values.into_iter().map(rounded).collect(),
             states: states.into_iter().filter_map(|(name, holds)| holds.then_some(name)).collect(),
             is_handled: false,
-            has_failed_delivery: topics().any(|(name, _)| catalog.lost(name, &state.id).next().is_some()),
+            has_failed_delivery: !alert.lost().is_empty() || !alert.retries().is_empty(),
         }
     }
 }

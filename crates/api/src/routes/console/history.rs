@@ -3,8 +3,9 @@
 use super::search::{Search, Subject};
 use super::{Asked, Page};
 use crate::reply::Reply;
+use crate::routes::history::labels;
 use crate::state::Server;
-use alert::{Change, Labels};
+use alert::Change;
 use catalog::Catalog;
 use console::Place;
 use console::history::{History, LENGTH};
@@ -13,21 +14,19 @@ use std::sync::Arc;
 
 pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let search = Search::of(&asked.query);
-    let matches = |change: &Change| {
+    let matches = |catalog: &Catalog, change: &Change| {
         change.topics.iter().any(|topic: &Name| {
-            let labels = Labels { topic, id: &change.id, level: change.level, tags: &change.tags };
-            let rule = if change.task.is_empty() {
-                change.tags.get("alertname").unwrap_or(topic)
-            } else {
-                &change.task
-            };
-            search.matches(&Subject { labels, rule, message: &change.message })
+            search.matches(&Subject {
+                labels: labels(catalog.alerting(), topic, change),
+                message: &change.message,
+            })
         })
     };
     let permit = server.cpu.acquire().await;
     let history = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
-        let found: Vec<_> = catalog.history().iter().filter(|(_, change)| matches(change)).collect();
+        let found: Vec<_> =
+            catalog.history().iter().filter(|(_, change)| matches(&catalog, change)).collect();
         let shown = found.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
         History {
             query: asked.query.clone(),

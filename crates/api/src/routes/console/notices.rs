@@ -26,8 +26,10 @@ async fn find(own: Arc<Server>) -> Vec<Notice> {
         page: "/console/cluster",
     });
     let catalog = server.engine.catalog();
-    let failing = catalog.failing_handlers(engine::clock::wall()).into_keys();
-    let receivers: Vec<String> = failing.map(|(topic, handler)| format!("{handler} on {topic}")).collect();
+    let health = catalog.alerting().health(engine::clock::wall());
+    let failing = health.into_iter().filter(|(_, health)| health.error().is_some());
+    let receivers: Vec<String> =
+        failing.map(|((topic, handler), _)| format!("{handler} on {topic}")).collect();
     let lists = [
         ("Failing receivers", receivers, "/console/receivers"),
         ("Failing tasks", tasks, "/console/tasks?state=failed"),

@@ -24,7 +24,14 @@ pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     permit.run(|| match asked.path.iter().map(String::as_str).collect::<Vec<_>>()[1..] {
         [] => Ok(list(server, asked)),
         ["handler" | "service"] => {
-            let outcome = (!asked.query.get("added").is_empty()).then_some(Outcome::Added);
+            let notice = || {
+                topics::handlers::firing_notice(
+                    &server.engine,
+                    asked.query.get("topic"),
+                    asked.query.get("id"),
+                )
+            };
+            let outcome = (!asked.query.get("added").is_empty()).then(|| Outcome::Added(notice()));
             Ok(details(server, asked, &find(server, asked)?, outcome))
         }
         ["new-handler"] => add::show(server, asked, Sort::Handler),

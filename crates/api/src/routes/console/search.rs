@@ -8,8 +8,8 @@ use regex::{Regex, RegexBuilder};
 
 const TERMS_MAX: usize = 20;
 
-/// Labels that stand for the rule of an alert that has no such tag.
-pub const RULE_LABELS: [&str; 3] = ["task", "rule", "alertname"];
+/// The name by which the list is grouped. See [`rule`].
+const RULE: &str = "rule";
 
 pub struct Search {
     /// All terms, as the search box shows them.
@@ -21,15 +21,19 @@ pub struct Search {
 
 enum Term {
     Label(Matcher),
-    Rule(&'static str, Matcher),
+    Rule(Matcher),
     Text(Regex),
 }
 
 /// An alert in one topic.
 pub struct Subject<'a> {
     pub labels: Labels<'a>,
-    pub rule: &'a str,
     pub message: &'a str,
+}
+
+/// The name of an alert's task, or else its `alertname` or its topic.
+pub fn rule<'a>(labels: &Labels<'a>) -> &'a str {
+    if labels.task.is_empty() { labels.tags.get("alertname").unwrap_or(labels.topic) } else { labels.task }
 }
 
 /// A matcher on one line, with its value in quotes.
@@ -65,18 +69,16 @@ impl Term {
             return pattern.map(Term::Text).map_err(|_| "The search text is too long.".to_owned());
         }
         let matcher = Matcher::parse(text).map_err(|error| error.to_string())?;
-        let rule = RULE_LABELS.into_iter().find(|name| matcher.parts().0 == *name);
-        Ok(match rule {
-            Some(name) => Term::Rule(name, matcher),
-            None => Term::Label(matcher),
-        })
+        Ok(if matcher.parts().0 == RULE { Term::Rule(matcher) } else { Term::Label(matcher) })
     }
 
-    fn matches(&self, Subject { labels, rule, message }: &Subject<'_>) -> bool {
+    fn matches(&self, Subject { labels, message }: &Subject<'_>) -> bool {
         match self {
             Term::Label(matcher) => matcher.matches(labels),
-            Term::Rule(name, matcher) => matcher.matches_value(labels.tags.get(name).unwrap_or(rule)),
-            Term::Text(text) => [*message, labels.id, *rule]
+            Term::Rule(matcher) => {
+                matcher.matches_value(labels.tags.get(RULE).unwrap_or_else(|| rule(labels)))
+            }
+            Term::Text(text) => [*message, labels.id, rule(labels)]
                 .into_iter()
                 .chain(labels.tags.iter().map(|(_, value)| value))
                 .any(|one| text.is_match(one)),
@@ -127,10 +129,12 @@ impl Search {
     ) -> Vec<String> {
         let unmatched = self.terms.iter().filter(|(_, term)| !all().any(|subject| term.matches(&subject)));
         let explain = |(text, term): &(String, Term)| match term {
-            Term::Rule(_, matcher) if tasks.iter().any(|task| matcher.matches_value(task)) => None,
-            Term::Rule(..) => Some(format!("No task or firing rule matches {text}.")),
             Term::Text(_) => Some(format!("No firing alert contains {text}.")),
-            Term::Label(matcher) => match matcher.parts() {
+            Term::Label(matcher) | Term::Rule(matcher) => match matcher.parts() {
+                (name, ..) if ["task", "alertname", RULE].contains(&&*name) => {
+                    let is_task = tasks.iter().any(|task| matcher.matches_value(task));
+                    (!is_task).then(|| format!("No task or firing rule matches {text}."))
+                }
                 (name, ..) if name == "level" => None,
                 (name, value, false, _) if value.contains('*') => Some(format!(
                     "{text} looks for a literal *. For a pattern, enter {}.",

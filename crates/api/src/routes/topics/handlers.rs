@@ -6,9 +6,10 @@ use crate::go_json;
 use crate::handler_request::{Asked, check_names, read, specs};
 use crate::json_patch::Patch;
 use crate::reply::Reply;
-use alert::HandlerSpec;
+use alert::{CATCH_UP, HandlerSpec, Role};
 use engine::{Engine, TaskError};
 use http::StatusCode;
+use model::Name;
 use serde_json::json;
 
 /// POST /alerts/topics/T/handlers
@@ -20,7 +21,26 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     check(&topic, &asked.spec)?;
     let defined = call.server.engine.define_handler(&topic, asked.spec.clone()).await;
     defined.map_err(|error| failed("create", &error))?;
-    Ok(accepted(&call.server.engine, &topic, asked))
+    let engine = &call.server.engine;
+    let notice = call.server.cpu.acquire().await.run(|| firing_notice(engine, &topic, &asked.spec.id));
+    Ok(accepted(engine, &topic, asked, notice))
+}
+
+/// Says how many firing alerts a new handler matches, and whether it gets them.
+pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
+    let (catalog, topic) = (engine.catalog_in_turn(), Name::from(topic));
+    let handler = catalog.alerting().handler(&topic, id);
+    // The others cannot catch up.
+    let handler = handler.filter(|handler| matches!(handler.role, Role::Deliver | Role::Route))?;
+    let alerts = match catalog.alerting().matching(&topic, handler).count() {
+        0 => return None,
+        1 => "1 alert that is already firing".to_owned(),
+        count => format!("{count} alerts that are already firing"),
+    };
+    if matches!(handler.role, Role::Route) || matches!(alert::catches_up(&handler.spec), Ok(true)) {
+        return Some(format!("it gets {alerts}"));
+    }
+    Some(format!("it matches {alerts}, but gets only later events unless the option {CATCH_UP} is true"))
 }
 
 /// PUT /alerts/topics/T/handlers/H
@@ -67,15 +87,21 @@ async fn update(engine: &Engine, topic: &str, id: &str, asked: Asked) -> Result<
     check(topic, &asked.spec)?;
     let replaced = engine.replace_handler(topic, id, asked.spec.clone()).await;
     replaced.map_err(|error| failed("update", &error))?;
-    Ok(accepted(engine, topic, asked))
+    Ok(accepted(engine, topic, asked, None))
 }
 
 /// Logs the warnings about a definition, and responds with both.
-fn accepted(engine: &Engine, topic: &str, Asked { spec, ignored, .. }: Asked) -> Reply {
-    let warnings = [ignored, engine.handler_warnings(&spec)].concat();
+fn accepted(
+    engine: &Engine,
+    topic: &str,
+    Asked { spec, ignored, .. }: Asked,
+    notice: Option<String>,
+) -> Reply {
+    let mut warnings = [ignored, engine.handler_warnings(&spec)].concat();
     for warning in &warnings {
         tracing::warn!(topic, handler = &*spec.id, warning, "a handler may not work as intended");
     }
+    warnings.extend(notice);
     Reply::object(show_handler(topic, &spec, warnings))
 }
 

@@ -179,9 +179,18 @@ async fn an_alert_names_the_routed_receiver_that_refused_it() {
     let handler = r#"{"id": "tree", "kind": "route"}"#;
     assert_eq!(server.post("/kapacitor/v1/alerts/topics/disk/handlers", handler).await.status, 200);
     fire(&server).await;
-    until("the loss", || server.engine.catalog().lost(&"disk".into(), "web1").next().is_some()).await;
+    until("both refusals", || {
+        server
+            .engine
+            .catalog()
+            .alerting()
+            .health(engine::clock::wall())
+            .values()
+            .any(|health| health.pending == 2)
+    })
+    .await;
     let shown = server.get(&console::alerts::address("disk", "web1")).await;
-    for part in [">ops/webhook0<", "Dropped.", "404"] {
+    for part in [">ops/webhook0<", "CRITICAL is pending.", "404"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }
     assert!(server.get("/console").await.text().contains("Delivery failed"));

@@ -5,10 +5,10 @@ use super::memory::Memory;
 use super::operator::Operator;
 use crate::edge::{Flow, Mark, Message};
 use crate::endpoint::Shown;
-use crate::node::{Cx, Node};
+use crate::node::{Cx, LatestRequest, Node};
 use crate::reshard::Targets;
 use crate::state::States;
-use model::Time;
+use model::{Event, Time};
 
 pub(super) struct Inhibiting(pub Operator);
 
@@ -34,6 +34,14 @@ impl Node for Inhibiting {
 
     fn show(&self, states: &States<Memory>) -> Vec<Shown> {
         Node::show(&self.0, states)
+    }
+
+    fn expire(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
+        self.0.expire(cx, states, groups);
+    }
+
+    fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
+        self.0.latest(states, request)
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {

@@ -3,7 +3,8 @@
 use super::delays::Clocks;
 use super::departed::{Departed, Legacy};
 use super::levels::SLOTS;
-use model::{Level, Name, Time};
+use super::suppressed::Suppressed;
+use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 
 /// Thresholds of flapping, for the weighted share of changes among the last events.
@@ -33,6 +34,8 @@ pub(super) struct Memory {
     pub legacy: Option<Box<Legacy>>,
     /// State of groups that are over. Only group 0 has it, whichever group that is.
     pub departed: Option<Box<Departed>>,
+    #[serde(skip)]
+    pub suppressed: Option<Box<Suppressed>>,
 }
 
 /// What only some alerts need. The first two variants have the bytes of an `Option<History>`.
@@ -43,15 +46,47 @@ enum Extra {
     /// With `.flapping()`.
     History(Box<History>),
     Clocks(Box<(Clocks, Option<Box<History>>)>),
+    /// With `.resolveOnExpiry()`, once the group has fired.
+    Expiring(Box<Expiring>),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Expiring {
+    /// The measurement and the tags of the last event.
+    subject: (Name, TagSet),
+    clocks: Option<Clocks>,
+    history: Option<Box<History>>,
 }
 
 impl Memory {
     pub fn clocks(&self) -> Option<&Clocks> {
-        if let Extra::Clocks(both) = &self.history { Some(&both.0) } else { None }
+        match &self.history {
+            Extra::None | Extra::History(_) => None,
+            Extra::Clocks(both) => Some(&both.0),
+            Extra::Expiring(all) => all.clocks.as_ref(),
+        }
+    }
+
+    /// The measurement and the tags for a recovery without a point.
+    pub fn subject(&self) -> Option<&(Name, TagSet)> {
+        if let Extra::Expiring(all) = &self.history { Some(&all.subject) } else { None }
+    }
+
+    pub fn set_subject(&mut self, subject: (Name, TagSet)) {
+        let (clocks, history) = match std::mem::take(&mut self.history) {
+            Extra::None => (None, None),
+            Extra::History(history) => (None, Some(history)),
+            Extra::Clocks(both) => (Some(both.0), both.1),
+            Extra::Expiring(all) => (all.clocks, all.history),
+        };
+        self.history = Extra::Expiring(Box::new(Expiring { subject, clocks, history }));
     }
 
     /// Creates the clocks if the group has none.
     pub fn clocks_mut(&mut self, new: impl FnOnce() -> Clocks) -> &mut Clocks {
+        if let Extra::Expiring(ref mut all) = self.history {
+            return all.clocks.get_or_insert_with(new);
+        }
         if self.clocks().is_none() {
             let history = if let Extra::History(history) = std::mem::take(&mut self.history) {
                 Some(history)
@@ -67,6 +102,8 @@ impl Memory {
     pub fn drop_clocks(&mut self) {
         if let Extra::Clocks(both) = &mut self.history {
             self.history = both.1.take().map_or(Extra::None, Extra::History);
+        } else if let Extra::Expiring(all) = &mut self.history {
+            all.clocks = None;
         }
     }
 
@@ -98,6 +135,7 @@ impl Memory {
             match &mut self.history {
                 Extra::History(history) => history.add(level, flapping),
                 Extra::Clocks(both) => both.1.get_or_insert_with(new).add(level, flapping),
+                Extra::Expiring(all) => all.history.get_or_insert_with(new).add(level, flapping),
                 Extra::None => {}
             }
         }
@@ -109,6 +147,7 @@ impl Memory {
             Extra::None => false,
             Extra::History(history) => history.flapping,
             Extra::Clocks(both) => both.1.as_ref().is_some_and(|history| history.flapping),
+            Extra::Expiring(all) => all.history.as_ref().is_some_and(|history| history.flapping),
         }
     }
 
@@ -140,6 +179,7 @@ impl Memory {
 
     /// Takes the level that the topics have. While it is not OK, the time of the last event stays for a further reset.
     pub fn reset(&mut self, level: Level, begun: Time) {
+        self.suppressed = None;
         (self.level, self.first, self.last) = (level, Some(begun), self.last.filter(|_| level != Level::Ok));
     }
 }

@@ -1,6 +1,8 @@
 //! The operator of an alert. It updates the level of a group with each point or batch, and makes the events.
 
 mod events;
+mod expiry;
+mod latest;
 mod tracing;
 
 use super::delays::{Clocks, Delays};
@@ -9,17 +11,18 @@ use super::evaluation::{Evaluation, Rules};
 use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory};
+use super::suppressed::{Observed, Suppressed};
 use super::templates::{Subject, Templates};
 use super::watched::Watched;
 use super::{Alert, Inhibits};
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
-use crate::node::{Build, Cx, Node};
+use crate::node::{Build, Cx, LatestRequest, Node};
 use crate::reshard::Targets;
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
 use crate::state::States;
-use model::{Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
+use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
 
 /// Indices of the counters. Those of the levels follow each other.
@@ -36,6 +39,7 @@ pub(super) struct Operator {
     marks: Marks,
     all: bool,
     no_recoveries: bool,
+    resolve_on_expiry: bool,
     /// If set, only changes of the level trigger events, or this many nanoseconds of silence; 0 is forever.
     state_changes_only: Option<i64>,
     topics: Vec<Name>,
@@ -118,6 +122,8 @@ impl Operator {
             marks: alert.marks.clone(),
             all: alert.all,
             no_recoveries: alert.no_recoveries,
+            // An isolated member cannot tell a silent group from one that writes to other members.
+            resolve_on_expiry: alert.resolve_on_expiry && cx.server.isolated_from.is_empty(),
             state_changes_only: alert.state_changes_only.or(cx
                 .server
                 .global_handlers
@@ -160,6 +166,16 @@ impl Node for Operator {
         self.forget_marked(cx, states, &marks);
         self.let_go(cx, states);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
+    }
+
+    fn expire(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
+        if self.resolve_on_expiry {
+            self.resolve_expired(cx, states, groups);
+        }
+    }
+
+    fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
+        states.iter().filter_map(|(group, memory)| self.suppressed_event(group, memory, request)).collect()
     }
 
     /// The pending alerts.
@@ -256,7 +272,8 @@ impl Operator {
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
-        let Some(turn) = self.turn(states, group, level, rows.times[row], Unit::Point) else { return false };
+        let point = Observed { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
+        let Some(turn) = self.observe(cx, states, group, level, point) else { return false };
         let fields = fields(rows, row);
         let data = point_row_of(rows, row, series, &fields);
         let about = About { group, name: rows.name(row), tags, fields, data };
@@ -297,7 +314,9 @@ impl Operator {
             self.trace(cx, batch.group, &batch.rows, row, level, Some(batch));
         }
         let time = if self.all || level == Level::Ok { batch.time } else { batch.rows.times[highest] };
-        let Some(turn) = self.turn(states, batch.group, level, time, Unit::Batch) else { return false };
+        let (name, tags, rows) = (&batch.origin.name, &batch.tags, &batch.rows);
+        let point = Observed { name, tags, time, rows, row: highest, batch: Some(&*batch) };
+        let Some(turn) = self.observe(cx, states, batch.group, level, point) else { return false };
         let about = About {
             group: batch.group,
             name: &batch.origin.name,
@@ -432,6 +451,36 @@ impl Operator {
             Some(id) if self.topics.len() > 1 => self.tell(cx, Purpose::Restore, group_id, id, inhibits),
             _ => self.tell_inhibitors(cx, group_id, inhibits),
         }
+    }
+
+    /// Takes a [turn](Self::turn), and keeps what reminders and the group's expiry need of its point.
+    fn observe(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        level: Level,
+        point: Observed<'_>,
+    ) -> Option<Turn> {
+        let is_calm = level.max(level_of(states, group)) == Level::Ok;
+        let unit = if point.batch.is_some() { Unit::Batch } else { Unit::Point };
+        let turn = self.turn(states, group, level, point.time, unit);
+        if is_calm {
+            return turn;
+        }
+        let memory = states.get(group);
+        let before = memory.suppressed.take();
+        if level != Level::Ok
+            && turn.is_none()
+            && self.state_changes_only.is_some()
+            && !self.topics.is_empty()
+        {
+            memory.suppressed = Suppressed::keep(cx, before, point);
+        }
+        if self.resolve_on_expiry && (turn.is_some() || memory.subject().is_none()) {
+            memory.set_subject((point.name.clone(), point.tags.clone()));
+        }
+        turn
     }
 
     /// Adds the level of a point or batch to the state of its group. Returns `None` if there is nothing to

@@ -341,3 +341,30 @@ fn long_ids_get_a_hash() {
     assert_ne!(super::short_id(long + "x"), short);
     assert_eq!(super::short_id("e".repeat(500)), "e".repeat(500));
 }
+
+#[test]
+fn the_latest_values_are_those_of_the_suppressed_event() {
+    for above in ["", "|window().periodCount(2).everyCount(1)"] {
+        let script = format!(
+            "stream|from().groupBy('h'){above}|alert().crit(lambda: \"v\" > 80).topic('t')
+                .message('{{{{ .Fields.v }}}}').annotation('a', '{{{{ .Duration }}}}')"
+        );
+        let latest = |points: &[Point], bytes| {
+            let budget = crate::budget::Budget::new(0, || false, || ()).with_traces(bytes);
+            let mut shard = Shard::new(0, 1, TimeZone::UTC, None).with_budget(Arc::new(budget));
+            shard.start(
+                task(&format!("{script}.stateChangesOnly()")),
+                Arc::from(&b""[..]),
+                Restored::default(),
+            );
+            shard.apply(0, entry(points, &mut Vec::new()), &mut Effects::default());
+            shard.latest(&[("T".into(), ["m:h=1".to_owned()].into())].into())
+        };
+        let firing =
+            [(2, Some(99), 1), (2, Some(99), 2), (1, Some(86), 1), (1, Some(90), 2), (1, Some(94), 3)];
+        let last = run(&script, Restored::default(), &firing, 1).0.pop().expect("events");
+        assert_eq!(latest(&firing, 1 << 20), [Event { identity: Default::default(), ..last }]);
+        assert_eq!(latest(&firing, crate::trace::Trace::BYTES as u64), []);
+        assert_eq!(latest(&[&firing[..], &[(1, Some(1), 4), (1, Some(1), 5)]].concat(), 1 << 20), []);
+    }
+}

@@ -45,10 +45,13 @@ fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
             services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
         return settings.map(|(field, sample)| Declared::of_setting(field, &sample)).collect();
     }
-    let about = "Sends reminders at this interval until the alert is acknowledged.";
-    let reminders =
-        kind.method.is_some().then(|| Declared::new(alert::REPEAT_INTERVAL, OptionKind::Duration, about));
-    kind.options.iter().map(Declared::of_option).chain(reminders).collect()
+    let reminds = "Sends reminders at this interval until the alert is acknowledged.";
+    let common = [
+        Declared::new(alert::REPEAT_INTERVAL, OptionKind::Duration, reminds),
+        Declared::new(alert::CATCH_UP, OptionKind::Flag, "Also sends the alerts that are already firing."),
+    ];
+    let common = common.into_iter().filter(|_| kind.method.is_some());
+    kind.options.iter().map(Declared::of_option).chain(common).collect()
 }
 
 pub fn show(server: &Server, asked: &Asked, sort: Sort) -> Result<Page, Reply> {

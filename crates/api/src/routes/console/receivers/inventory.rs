@@ -5,7 +5,8 @@ use crate::path::BASE;
 use crate::routes::console::Asked;
 use crate::routes::console::firing::plain;
 use crate::state::Server;
-use alert::{Handler, HandlerSpec, RECEIVER_PREFIX, Role, Topic};
+use alert::{Handler, HandlerSpec, RECEIVER_PREFIX, Role};
+use alerting::subscription::receiver_topic;
 use catalog::{Catalog, Task};
 use console::receivers::{Queue, Receiver, Section, Source, handler_address};
 use http::Method;
@@ -60,32 +61,30 @@ pub fn all(server: &Server) -> Vec<Entry> {
 }
 
 fn handlers(catalog: &Catalog) -> Vec<Entry> {
-    let failing = catalog.failing_handlers(engine::clock::wall());
-    let queues = catalog.lanes().map(|(topic, id, lane)| {
+    let alerting = catalog.alerting();
+    let queues = alerting.health(engine::clock::wall()).into_iter().map(|((topic, id), health)| {
         let queue = Queue {
-            length: lane.pending.len(),
-            since: catalog.queue_head(lane).map(|(since, _)| since),
-            error: failing.get(&(topic, id)).copied().unwrap_or_default().to_owned(),
-            dropped: lane.dropped.values().sum(),
+            length: health.pending,
+            since: health.since,
+            error: health.error().unwrap_or_default().to_owned(),
+            dropped: health.dropped,
         };
         ((topic.clone(), id.clone()), queue)
     });
     let mut queues: BTreeMap<(Name, Name), Queue> = queues.collect();
     let mut entries = Vec::new();
-    let mut topics: Vec<(Name, &Topic)> =
-        catalog.topics().map(|(name, topic)| (name.clone(), topic)).collect();
-    for receiver in catalog.routes().iter().flat_map(|routes| routes.receivers.keys()) {
-        let name = Name::from(format!("{RECEIVER_PREFIX}{receiver}"));
-        match catalog.topic(&name) {
-            Some(topic) => topics.push((name, topic)),
-            None => entries.push(Entry {
+    let mut topics: Vec<Name> = catalog.topics().map(|(name, _)| name.clone()).collect();
+    for (receiver, integrations) in catalog.routes().into_iter().flat_map(|routes| &routes.receivers) {
+        topics.push(receiver_topic(receiver));
+        if integrations.is_empty() {
+            entries.push(Entry {
                 target: Target::Unused { receiver: receiver.clone() },
                 queue: Queue::default(),
-            }),
+            });
         }
     }
-    for (name, topic) in topics {
-        for handler in topic.handlers() {
+    for name in topics {
+        for handler in alerting.handlers(&name) {
             let queue = queues.remove(&(name.clone(), handler.spec.id.clone())).unwrap_or_default();
             entries.push(Entry {
                 target: Target::Handler { topic: name.clone(), handler: handler.clone() },
@@ -95,7 +94,7 @@ fn handlers(catalog: &Catalog) -> Vec<Entry> {
     }
     for ((topic, id), queue) in queues.into_iter().filter(|(_, queue)| queue.length > 0) {
         // The handlers of a closed topic remain.
-        let target = match catalog.topic(&topic).and_then(|topic| topic.handler(&id)) {
+        let target = match alerting.handler(&topic, &id) {
             Some(handler) => Target::Handler { topic, handler: handler.clone() },
             None => Target::Removed { topic, id },
         };

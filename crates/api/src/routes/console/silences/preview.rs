@@ -1,15 +1,14 @@
 //! What the matchers in a silence form match, and whether the user has seen that.
 
 use crate::routes::console::firing::{Firing, Found, distinct};
-use crate::routes::console::search::{RULE_LABELS, as_pattern, text};
+use crate::routes::console::search::{as_pattern, text};
 use crate::state::Server;
-use alert::labels::{self, Matcher};
+use alert::labels::Matcher;
 use alert::{Silence, SilenceSpec};
-use catalog::{Catalog, Task};
+use catalog::Catalog;
 use console::silences::{Matched, Matches, Preview};
 use model::{TagSet, Time};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Alerts that the preview lists.
@@ -53,7 +52,7 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
         let silence = Silence::new(spec).map_err(|error| error.to_string())?;
         let catalog = server.engine.catalog_in_turn();
         let (count, first) = matching(&Firing::new(server, &catalog), &silence);
-        let warnings = silence.matchers().iter().filter_map(|one| warning(server, &catalog, one, count));
+        let warnings = silence.matchers().iter().filter_map(|one| warning(&catalog, one, count));
         Ok(Matches { count, first, warnings: warnings.collect() })
     });
     let seen = matches.as_ref().map(|matches| format!("{}-{}", digest(lines), matches.count));
@@ -62,26 +61,26 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
 
 /// The number of firing alerts that a silence matches, and the most severe ones. An alert in several topics counts once.
 fn matching(firing: &Firing<'_>, silence: &Silence) -> (usize, Vec<Matched>) {
-    let mut found: Vec<_> =
-        distinct(firing.all().filter(|one| silence.matches(&one.subject().labels))).collect();
+    let mut found: Vec<_> = distinct(firing.all().filter(|one| silence.matches(&one.labels()))).collect();
     // Stable and nearly sorted already, so it takes about one pass.
-    found.sort_by_key(|one| Reverse(one.state.level));
-    let first = found.iter().take(LISTED_MAX).map(|Found { topic, state, .. }| Matched {
+    found.sort_by_key(|one| Reverse(one.alert.level()));
+    let first = found.iter().take(LISTED_MAX).map(|Found { topic, alert, .. }| Matched {
         topic: topic.to_string(),
-        id: state.id.clone(),
-        level: state.level,
+        id: alert.state.id.clone(),
+        level: alert.level(),
     });
     (found.len(), first.collect())
 }
 
 /// Whether a firing alert, or one in the history, has the label that a matcher names.
 fn is_known_label(catalog: &Catalog, name: &str) -> bool {
-    if ["topic", "id", "level", "alertname"].contains(&name) || name.starts_with("label:") {
+    if ["topic", "id", "level", "alertname", "task", "severity"].contains(&name) || name.starts_with("label:")
+    {
         return true;
     }
     let has_tag = |tags: &TagSet| tags.get(name.strip_prefix("tag:").unwrap_or(name)).is_some();
     catalog.history().iter().any(|(_, change)| has_tag(&change.tags))
-        || catalog.topics().any(|(_, topic)| topic.firing().any(|(_, tags)| tags.is_some_and(has_tag)))
+        || catalog.topics().any(|(_, topic)| topic.firing().any(|(_, alert)| has_tag(&alert.tags)))
 }
 
 /// Whether the preview `seen` was of these matchers, and showed about as many alerts as they match now, or more.
@@ -96,18 +95,13 @@ fn digest(lines: &str) -> String {
 }
 
 /// Why a valid matcher is probably not what was meant. `count` alerts match the whole silence.
-fn warning(server: &Server, catalog: &Catalog, matcher: &Matcher, count: usize) -> Option<String> {
+fn warning(catalog: &Catalog, matcher: &Matcher, count: usize) -> Option<String> {
     let (name, value, is_pattern, negated) = matcher.parts();
     // A match proves that the label exists, unless the matcher also accepts its absence.
     if count > 0 && !matcher.matches_empty() {
         return None;
     }
-    let is_known = is_known_label(catalog, &name);
-    let names_task = RULE_LABELS.contains(&&*name) && !negated && (count == 0 || !is_known);
-    if let Some(topics) = names_task.then(|| topics_of_task(server, value)).flatten() {
-        return Some(format!("No alert has the label {name}={value}. To silence this task, use {topics}"));
-    }
-    if !is_known {
+    if !is_known_label(catalog, &name) {
         return Some(format!("No alert has the label {}.", tick::quote(&name)));
     }
     if count > 0 || is_pattern || negated {
@@ -119,16 +113,6 @@ fn warning(server: &Server, catalog: &Catalog, matcher: &Matcher, count: usize) 
     } else {
         None
     }
-}
-
-/// A matcher for the topics to which a running task publishes.
-fn topics_of_task(server: &Server, id: &str) -> Option<String> {
-    let task = server.engine.running_task(id)?;
-    let has_own = task.alerts.iter().any(|alert| alert.anonymous.is_some());
-    let own = has_own.then(|| format!("{}.*", regex::escape(&Task::topic_prefix(id))));
-    let named = task.alerts.iter().filter_map(|alert| alert.named.as_deref()).map(regex::escape);
-    let topics: Vec<String> = named.chain(own).collect::<BTreeSet<_>>().into_iter().collect();
-    (!topics.is_empty()).then(|| labels::write("topic", &topics.join("|"), true, false))
 }
 
 #[cfg(test)]

@@ -47,7 +47,7 @@ async fn the_preview_explains_matchers_that_cannot_work() {
         ("web15", "write it as host=db1"),
         ("host=~(", "missing closing )"),
         ("host!=web1", "would match every alert"),
-        ("task=disk_used", "No alert has the label task=disk_used. To silence this task, use topic=~disk"),
+        ("task=disk_used", "Currently matches 4 alerts."),
         ("hots=web1", "No alert has the label \"hots\"."),
         ("host=web*", "* is not a wildcard. Use host=~web.*"),
         ("dc=us,role=db", "Put each matcher on its own line"),

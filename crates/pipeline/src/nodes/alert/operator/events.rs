@@ -49,13 +49,7 @@ impl Operator {
         let mut fields = about.fields;
         for annotation in annotations {
             match annotation {
-                Ok((_, text)) if text.is_empty() => {}
-                Ok((name, text)) => {
-                    fields.insert(
-                        fields.partition_point(|(other, _)| *other < name),
-                        (name, Value::str(&text)),
-                    );
-                }
+                Ok(annotation) => annotate(&mut fields, annotation),
                 Err(error) => {
                     let node = (cx.stats, cx.name);
                     cx.error_of(node, 1, format!("failed to render an annotation: {error}"), String::new);
@@ -67,33 +61,46 @@ impl Operator {
             cx.stats.count(TRIGGERED, 1);
             cx.stats.count(OKS_TRIGGERED + turn.level as usize, 1);
         }
+        let state = EventState { id, message, details, time, duration, level };
         let event = Event {
             identity: cx.next_identity(),
-            topics: self.topics.clone(),
-            state: EventState {
-                id,
-                message,
-                details,
-                time: turn.time,
-                duration: turn.duration,
-                level: turn.level,
-            },
             previous_level: turn.before,
-            recoverable: !self.no_recoveries,
-            name: about.name.clone(),
-            task: cx.task.clone(),
-            group,
-            category: self.category.clone(),
-            tags: about.tags.clone(),
             fields,
             data: vec![about.data],
-            node: cx.name.clone(),
             purpose: if told { Purpose::Alert } else { Purpose::Recover },
             inhibits,
-            via: Vec::new(),
+            ..self.event((cx.task, cx.name), (about.name, about.tags), group, state)
         };
         cx.effects.events.push(event);
         told
+    }
+
+    /// An event without an identity, values or a change of the level.
+    pub(super) fn event(
+        &self,
+        (task, node): (&Name, &Name),
+        (name, tags): (&Name, &TagSet),
+        group: Name,
+        state: EventState,
+    ) -> Event {
+        Event {
+            identity: Default::default(),
+            topics: self.topics.clone(),
+            previous_level: state.level,
+            state,
+            recoverable: !self.no_recoveries,
+            name: name.clone(),
+            task: task.clone(),
+            group,
+            category: self.category.clone(),
+            tags: tags.clone(),
+            fields: Vec::new(),
+            data: Vec::new(),
+            node: node.clone(),
+            purpose: Purpose::Alert,
+            inhibits: None,
+            via: Vec::new(),
+        }
     }
 
     /// Sends an event that is no alert, but updates the topics or the inhibited alerts.
@@ -132,5 +139,12 @@ impl Operator {
         if inhibits.is_some() {
             self.tell(cx, Purpose::Inhibit, group, String::new(), inhibits);
         }
+    }
+}
+
+/// Adds an annotation to sorted fields, unless it is empty.
+pub(super) fn annotate(fields: &mut Vec<(Name, Value)>, (name, text): (Name, String)) {
+    if !text.is_empty() {
+        fields.insert(fields.partition_point(|(other, _)| *other < name), (name, Value::str(&text)));
     }
 }

@@ -1,0 +1,249 @@
+//! A group's notification, and the JSON of Alertmanager's webhooks.
+
+use crate::{AlertKey, RECEIVER_PREFIX};
+use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time, Value};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json, json};
+
+/// The annotation that holds the link to the rule of a received alert.
+const GENERATOR_URL: &str = "generatorURL";
+
+/// Alerts whose summaries are in the plain message of a notification.
+const LISTED_MAX: usize = 10;
+
+/// An alert as the routing tree sees it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alert {
+    pub labels: TagSet,
+    pub annotations: TagSet,
+    /// The level that it has or had while firing.
+    pub level: Level,
+    pub starts: Time,
+    /// `None` while it is firing.
+    pub ends: Option<Time>,
+}
+
+impl Alert {
+    /// An alert from the Alertmanager API, whose fields are its annotations.
+    pub fn received(event: &Event) -> Alert {
+        Alert::new(
+            event,
+            event.tags.clone(),
+            texts(event.fields.iter().map(|(name, value)| (name, Some(value)))),
+        )
+    }
+
+    /// Any other alert. Its tags take precedence over the labels `alertname` and `severity`.
+    pub fn of_event(event: &Event, severity: &str) -> Alert {
+        let state = &event.state;
+        let name = if event.task.is_empty() { state.id.as_str() } else { &*event.task };
+        let labels = [("alertname", name), ("severity", severity)];
+        let description = state.description();
+        let texts = [("summary", state.message.as_str()), ("description", description)];
+        let filled = |(_, value): &(&str, &str)| !value.is_empty();
+        let labels = TagSet::new(labels.into_iter().chain(event.tags.iter()).filter(filled));
+        Alert::new(event, labels, TagSet::new(texts.into_iter().chain(event.annotations()).filter(filled)))
+    }
+
+    pub fn new(event: &Event, labels: TagSet, annotations: TagSet) -> Alert {
+        let state = &event.state;
+        // An alert that began while flapping has no known start.
+        let starts = if state.duration == i64::MAX { state.time } else { state.begun() };
+        Alert {
+            labels,
+            annotations,
+            level: state.level,
+            starts,
+            ends: (state.level == Level::Ok).then_some(state.time),
+        }
+    }
+
+    pub fn status(&self) -> &'static str {
+        status(self.ends.is_none())
+    }
+
+    pub fn generator_url(&self) -> &str {
+        self.annotations.get(GENERATOR_URL).unwrap_or_default()
+    }
+
+    pub fn own_annotations(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.annotations.iter().filter(|(name, _)| *name != GENERATOR_URL)
+    }
+
+    /// Prometheus' hash of the labels: FNV-1a, with the byte 255 after each name and value.
+    pub fn fingerprint(&self) -> String {
+        let bytes = self
+            .labels
+            .iter()
+            .flat_map(|(name, value)| [name, value])
+            .flat_map(|text| text.bytes().chain([255]));
+        let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)
+        });
+        format!("{hash:016x}")
+    }
+
+    /// Alertmanager's order: by job, by instance, by the number of labels, and then by the labels.
+    pub fn order(&self) -> impl Ord + use<'_> {
+        let first =
+            ["job", "instance"].map(|name| self.labels.get(name)).map(|value| (value.is_none(), value));
+        (first, self.labels.len(), self.labels.iter().collect::<Vec<_>>())
+    }
+
+    pub fn json(&self) -> Json {
+        json!({
+            "status": self.status(),
+            "labels": object(self.labels.iter()),
+            "annotations": object(self.own_annotations()),
+            "startsAt": rfc3339(Some(self.starts)),
+            "endsAt": rfc3339(self.ends),
+            "generatorURL": self.generator_url(),
+            "fingerprint": self.fingerprint(),
+        })
+    }
+}
+
+/// What a receiver is notified of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notification {
+    pub receiver: Name,
+    /// Alertmanager's `groupKey`.
+    pub key: String,
+    pub labels: TagSet,
+    /// Each with its topic and id.
+    pub alerts: Vec<(AlertKey, Alert)>,
+    pub time: Time,
+}
+
+impl Notification {
+    pub fn topic(&self) -> Name {
+        format!("{RECEIVER_PREFIX}{}", self.receiver).into()
+    }
+
+    pub fn firing(&self) -> impl Iterator<Item = &Alert> {
+        self.alerts.iter().map(|(_, alert)| alert).filter(|alert| alert.ends.is_none())
+    }
+
+    /// The topic and id of the alert, if the group has only one.
+    pub fn only_alert(&self) -> Option<&AlertKey> {
+        match &self.alerts[..] {
+            [(key, _)] if !key.0.is_empty() => Some(key),
+            _ => None,
+        }
+    }
+
+    /// Sets the generator URL of each alert that has none, such as that of a task.
+    pub fn add_generator_urls(&mut self, url: impl Fn(&AlertKey) -> Option<String>) {
+        for (key, alert) in &mut self.alerts {
+            if !key.0.is_empty()
+                && alert.generator_url().is_empty()
+                && let Some(url) = url(key)
+            {
+                alert.annotations =
+                    TagSet::new(alert.own_annotations().chain([(GENERATOR_URL, url.as_str())]));
+            }
+        }
+    }
+
+    /// The highest level of the firing alerts.
+    pub fn level(&self) -> Level {
+        self.firing().map(|alert| alert.level).max().unwrap_or(Level::Ok)
+    }
+
+    pub fn status(&self) -> &'static str {
+        status(self.firing().next().is_some())
+    }
+
+    /// The pairs that all alerts share.
+    pub fn common(&self, of: impl Fn(&Alert) -> &TagSet) -> TagSet {
+        let first = self.alerts.iter().take(1).flat_map(|(_, alert)| of(alert).iter());
+        let is_common = |name, value| self.alerts.iter().all(|(_, alert)| of(alert).get(name) == Some(value));
+        TagSet::new(first.filter(|(name, value)| *name != GENERATOR_URL && is_common(*name, *value)))
+    }
+
+    pub fn common_labels(&self) -> TagSet {
+        self.common(|alert| &alert.labels)
+    }
+
+    /// The text for when a template fails or a receiver refuses its result.
+    pub fn plain_message(&self) -> String {
+        let firing = self.firing().count();
+        let mut text = format!("{firing} firing, {} resolved", self.alerts.len() - firing);
+        text.extend(self.labels.iter().map(|(name, value)| format!(" {name}={value}")));
+        for ((_, id), alert) in self.alerts.iter().take(LISTED_MAX) {
+            text += &format!("\n{}: {}", alert.status(), alert.annotations.get("summary").unwrap_or(id));
+        }
+        text
+    }
+
+    /// The group as one event, for the services that take no list of alerts.
+    pub fn summary(&self, identity: Identity, previous_level: Level) -> Event {
+        let starts = self.alerts.iter().map(|(_, alert)| alert.starts).min().unwrap_or(self.time);
+        Event {
+            identity,
+            topics: vec![self.topic()],
+            state: EventState {
+                id: self.key.clone(),
+                message: self.plain_message(),
+                details: String::new(),
+                time: self.time,
+                duration: self.time.saturating_sub(starts).max(0),
+                level: self.level(),
+            },
+            previous_level,
+            recoverable: true,
+            name: self.receiver.clone(),
+            task: Name::default(),
+            group: Name::default(),
+            category: self.topic(),
+            tags: self.labels.clone(),
+            fields: Vec::new(),
+            data: Vec::new(),
+            node: Name::default(),
+            purpose: Purpose::Alert,
+            inhibits: None,
+            via: Vec::new(),
+        }
+    }
+
+    /// Version 4 of Alertmanager's webhook payload, with at most `alerts_max` alerts.
+    pub fn json(&self, external_url: &str, alerts_max: usize) -> Json {
+        json!({
+            "receiver": &*self.receiver,
+            "status": self.status(),
+            "alerts": self.alerts.iter().take(alerts_max).map(|(_, alert)| alert.json()).collect::<Json>(),
+            "groupLabels": object(self.labels.iter()),
+            "commonLabels": object(self.common_labels().iter()),
+            "commonAnnotations": object(self.common(|alert| &alert.annotations).iter()),
+            "externalURL": external_url,
+            "version": "4",
+            "groupKey": self.key,
+            "truncatedAlerts": self.alerts.len().saturating_sub(alerts_max),
+        })
+    }
+}
+
+fn status(is_firing: bool) -> &'static str {
+    if is_firing { "firing" } else { "resolved" }
+}
+
+/// The pairs whose values are strings.
+pub fn texts<'a>(pairs: impl Iterator<Item = (&'a Name, Option<&'a Value>)>) -> TagSet {
+    TagSet::new(pairs.filter_map(|pair| match pair {
+        (name, Some(Value::Str(text))) => Some((&**name, &**text)),
+        _ => None,
+    }))
+}
+
+fn object<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Map<String, Json> {
+    pairs.map(|(name, value)| (name.to_owned(), value.into())).collect()
+}
+
+/// An absent time is Go's zero time.
+pub fn go_time(time: Option<Time>) -> template::Time {
+    time.map_or(template::Time::ZERO, template::Time::from_unix_nanos)
+}
+
+fn rfc3339(time: Option<Time>) -> String {
+    go_time(time).format("2006-01-02T15:04:05.999999999Z07:00")
+}

@@ -1,0 +1,112 @@
+//! Records facts. Every member applies the same commands and must reach the same state, so a change here needs a new cluster
+//! version. The only decisions are those of Kapacitor's contract: which events enter a handler's queue.
+
+mod aggregates;
+mod endings;
+mod events;
+mod handlers;
+mod history;
+mod on_call;
+mod queue;
+mod received;
+mod rejoin;
+mod results;
+mod successors;
+mod tasks;
+mod topics;
+mod tree;
+
+pub use aggregates::Window;
+pub use endings::{Orphan, resolved_state};
+pub use on_call::ACKS_MAX;
+pub use tasks::TaskChange;
+
+use crate::Hold;
+use crate::outbox::{Dropped, OutboxLimits};
+use alert::{Delivery, HandlerSpec};
+use model::{Identity, Level, Name, Time};
+use std::sync::Arc;
+
+/// A command's clock, and how much a queue may keep.
+#[derive(Clone, Copy, Debug)]
+pub struct Terms {
+    pub now: Time,
+    pub limits: OutboxLimits,
+}
+
+/// The effects of a command on the queues.
+#[derive(Clone, Debug, Default)]
+pub struct Published {
+    /// One for each event, in their order.
+    pub decisions: Vec<Decision>,
+    /// Deliveries to be made, in order.
+    pub deliveries: Vec<Delivery>,
+    /// Deliveries that were displaced. The deliverer must forget them.
+    pub dropped: Vec<Dropped>,
+}
+
+impl Published {
+    pub fn append(&mut self, more: Published) {
+        self.decisions.extend(more.decisions);
+        self.deliveries.extend(more.deliveries);
+        self.dropped.extend(more.dropped);
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Decision {
+    pub identity: Identity,
+    pub reason: Reason,
+    /// One for each topic of the event, and for each that it was published to.
+    pub topics: Vec<TopicDecision>,
+}
+
+#[derive(Clone, Debug)]
+pub struct TopicDecision {
+    pub topic: Name,
+    /// The event's level in this topic before.
+    pub level_before: Level,
+    pub hold: Option<Hold>,
+    pub handlers: Vec<(Arc<HandlerSpec>, Verdict)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// It is new: its topics were updated.
+    Taken,
+    /// A replay: this event or a later one of its shard was taken before. Nothing changed.
+    AlreadyTaken,
+    /// It names no topic. Only its identity and its inhibitors were noted.
+    NoTopic,
+    /// Another alert inhibits it. Its topics have its state, but do not count it.
+    Inhibited,
+    /// It is no alert. It only updates inhibitors or the states in topics.
+    NoAlert,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It gets the event.
+    Notify,
+    /// It would get the event, but something holds it back, or its receiver already has the level.
+    Suppressed,
+    /// An isolated member has already sent its receiver this event or a later one.
+    Superseded,
+    /// It would get the event, but somebody has acknowledged the alert at this level.
+    Acknowledged,
+    /// Its match expression is false.
+    NoMatch,
+    /// Its match expression cannot be evaluated; the text says why.
+    MatchFailed(String),
+    /// It gives the event to other topics, but not to those that had it before.
+    Published {
+        /// Topics that get the event now.
+        to: Vec<Name>,
+        /// Topics that had the event before.
+        again: Vec<Name>,
+    },
+    /// The event was made by this aggregate, or of events that were. It is not aggregated again.
+    Circle,
+    /// It gives the alert to the routing tree.
+    Routed,
+}

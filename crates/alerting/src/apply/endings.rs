@@ -1,0 +1,170 @@
+//! Alerts that end without a report of their source: a user resolves them, or the source is gone.
+
+use super::successors::is_same_receiver;
+use super::{Published, Terms};
+use crate::log::MemberKey;
+use crate::record::{Origin, Selected};
+use crate::resets::Reset;
+use crate::scripts::{DELETED, task_of_topic};
+use crate::{Alert, Alerting, Error, Topic, received};
+use alert::Delivery;
+use model::{Event, EventState, Level, Name, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// An alert whose source is gone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Orphan {
+    pub key: MemberKey,
+    /// It stays if it was reported again since.
+    pub revision: u64,
+    /// Such as "its task was deleted".
+    pub reason: String,
+}
+
+/// The state of an alert after it was resolved.
+pub fn resolved_state(state: &EventState, author: &str, comment: &str, now: Time) -> EventState {
+    let time = now.max(state.time);
+    let by = if author.is_empty() { String::new() } else { format!(" by {author}") };
+    let why = if comment.is_empty() { String::new() } else { format!(": {comment}") };
+    EventState {
+        id: state.id.clone(),
+        message: format!("{} is OK, resolved{by}{why}", state.id),
+        details: String::new(),
+        time,
+        duration: time.saturating_sub(state.begun()),
+        level: Level::Ok,
+    }
+}
+
+impl Alerting {
+    /// Ends the alerts that still have the level that the user saw. The next bad point fires them again.
+    pub fn resolve(
+        &mut self,
+        selected: &[Selected],
+        author: &str,
+        comment: &str,
+        terms: Terms,
+    ) -> Result<Published, Error> {
+        alert::ack::check(author, comment)?;
+        let mut found: BTreeMap<(&Name, Name), (Alert, Vec<Name>)> = BTreeMap::new();
+        for seen in selected {
+            for alert in self.topics.with_id(&seen.topic, &seen.id).iter().filter(|alert| seen.is(alert)) {
+                let (_, topics) =
+                    found.entry((&seen.id, alert.source.task.clone())).or_insert((alert.clone(), Vec::new()));
+                topics.push(seen.topic.clone());
+            }
+        }
+        let mut published = Published::default();
+        for (alert, mut topics) in found.into_values() {
+            topics.extend(self.sibling_topics(&alert, &topics));
+            let state = resolved_state(&alert.state, author, comment, terms.now);
+            let event = received::event(state, alert.level(), alert.tags.clone(), Vec::new());
+            published.append(self.end(
+                &alert,
+                Event { topics, task: alert.source.task.clone(), ..event },
+                Origin::Ended,
+                terms,
+            ));
+        }
+        self.remove_left_topics();
+        Ok(published)
+    }
+
+    /// The other topics of an alert's node, if `chosen` has one of them. They must agree with the node.
+    fn sibling_topics(&self, alert: &Alert, chosen: &[Name]) -> Vec<Name> {
+        let source = &alert.source;
+        let mut topics = self.topics_of(&source.task);
+        topics.extend(self.topics.names_with_prefix(DELETED));
+        topics.push(source.topic.clone());
+        topics.retain(|topic| {
+            let same =
+                self.topics.alert(topic, &alert.state.id, &source.task).filter(|other| other.is_firing());
+            same.is_some_and(|other| {
+                other.state.begun() == alert.state.begun() && other.source.topic == source.topic
+            })
+        });
+        let has_own = topics.iter().any(|topic| chosen.contains(topic));
+        topics.retain(|topic| has_own && !chosen.contains(topic));
+        topics
+    }
+
+    pub fn end_orphans(&mut self, orphans: &[Orphan], terms: Terms) -> Published {
+        let mut published = Published::default();
+        for Orphan { key: MemberKey { topic, id, task }, revision, reason } in orphans {
+            let found = self
+                .topics
+                .alert(topic, id, task)
+                .filter(|alert| alert.is_firing() && alert.revision == *revision);
+            let Some(alert) = found.cloned() else { continue };
+            let state = resolved_state(&alert.state, "", reason, terms.now);
+            let event = Event { state, previous_level: alert.level(), ..alert.event(topic) };
+            // Handlers have one incident for the ID, which another source may keep open.
+            let is_shared = self
+                .topics
+                .with_id(topic, id)
+                .iter()
+                .any(|other| other.is_firing() && other.source.task != *task);
+            if is_shared {
+                self.edit_alerts(topic, id, |alerts| alerts.retain(|alert| alert.source.task != *task));
+            } else if alert::is_silent(&event) {
+                self.put_alert(topic, Alert { origin: Origin::Silent, ..alert.retracted() });
+            } else {
+                published.append(self.end(&alert, event, Origin::Orphaned, terms));
+            }
+        }
+        self.remove_left_topics();
+        published
+    }
+
+    /// Publishes a recovery, and resets the alert's node.
+    fn end(&mut self, alert: &Alert, event: Event, origin: Origin, terms: Terms) -> Published {
+        let (id, task) = (Name::from(alert.state.id.as_str()), &alert.source.task);
+        let (open, closed): (Vec<Name>, Vec<Name>) = event
+            .topics
+            .iter()
+            .cloned()
+            .partition(|topic| self.topics.get(topic).is_some_and(Topic::is_open));
+        let last_event_time = |topic: &Name| match self.resets.all().get(&(topic.clone(), id.clone())) {
+            Some(reset) => reset.after,
+            None => self.topics.alert(topic, &id, task).unwrap_or(alert).state.time,
+        };
+        let resets: Vec<Reset> = open
+            .iter()
+            .map(|topic| Reset::to(Some(&event.state), last_event_time(topic), self.revision))
+            .collect();
+        // The node would release the alerts that it inhibits only with its next point.
+        self.holds.release_inhibitors(task, Some(terms.now), |source| {
+            let is_its_node = alert.source.node.is_empty() || source.node == alert.source.node;
+            !open.is_empty() && is_its_node && source.has_group_of(&alert.tags)
+        });
+        let mut published = self.publish_own(event, terms, |ended| ended.origin = origin);
+        open.iter().zip(resets).for_each(|(topic, reset)| self.resets.put(topic, &id, reset));
+        closed.iter().for_each(|topic| self.close_topic(topic));
+        let is_taken_over = |delivery: &mut Delivery| {
+            (origin == Origin::Orphaned || closed.contains(&delivery.topic))
+                && self.has_successor(alert, delivery)
+        };
+        for delivery in published.deliveries.extract_if(.., is_taken_over).collect::<Vec<_>>() {
+            self.outbox.remove(delivery.id);
+            self.key_of(&delivery).inspect(|key| self.log.remove(key));
+        }
+        published
+    }
+
+    /// Whether the same receiver follows an alert in the topic that its task has moved it to.
+    fn has_successor(&self, alert: &Alert, delivery: &Delivery) -> bool {
+        let has_left_script = self.topics.get(&delivery.topic).is_some_and(Topic::is_stopped);
+        self.topics.iter().filter(|(name, _)| **name != delivery.topic).any(|(name, topic)| {
+            let is_new_script = has_left_script && task_of_topic(name).is_some();
+            let is_successor = |other: &Alert| {
+                is_new_script
+                    || other.is_firing()
+                        && other.revision > alert.revision
+                        && other.source.topic != alert.source.topic
+            };
+            self.topics.alert(name, &alert.state.id, &alert.source.task).is_some_and(is_successor)
+                && topic.handlers().iter().any(|handler| is_same_receiver(&handler.spec, &delivery.handler))
+        })
+    }
+}

@@ -1,0 +1,288 @@
+//! Applies events to their topics, and to those that handlers pass them on to.
+
+use super::queue::{Step, refusal};
+use super::{Decision, Published, Reason, Terms, TopicDecision, Verdict};
+use crate::log::digest;
+use crate::outbox::New;
+use crate::received::RECEIVED;
+use crate::record::{self, Origin};
+use crate::{Alert, Alerting, Hold, Order};
+use alert::{DeliveryId, Handler, NO_SHARD, Role, Source};
+use model::{Event, Level, Name, Purpose, Time};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// An event whose time is further ahead of the clock has a wrong timestamp, and supersedes nothing.
+const CLOCK_TOLERANCE: Time = 60_000_000_000;
+
+/// An event on its way through topics.
+struct Publication<'a> {
+    event: &'a Event,
+    /// What the topics' records share.
+    alert: Alert,
+    /// Each topic gets the event once, whatever paths lead there, so it cannot circulate.
+    reached: Vec<Name>,
+    /// Each with the occurrence of its alert.
+    deliveries: Vec<(New, u64)>,
+}
+
+impl Alerting {
+    /// Accepts each event once.
+    pub fn publish(&mut self, order: Order, events: &[Arc<Event>], terms: Terms) -> Published {
+        self.clock = terms.now;
+        let (mut decisions, first) = (Vec::with_capacity(events.len()), self.outbox.next_delivery);
+        if events.iter().any(|event| event.inhibits.is_some()) {
+            self.holds.fading.retain(|_, until| *until > terms.now);
+        }
+        for event in events {
+            let (reason, topics) = if self.marks.take(order, event) {
+                self.accept(event, Alert::new(event, self.revision, terms.now))
+            } else {
+                (Reason::AlreadyTaken, Vec::new())
+            };
+            decisions.push(Decision { identity: event.identity, reason, topics });
+        }
+        for shard in events.iter().map(|event| event.identity.shard).collect::<BTreeSet<_>>() {
+            self.marks.prune_ahead(shard);
+        }
+        Published { decisions, ..self.bound_queues(first, terms) }
+    }
+
+    /// Publishes an event that no shard made. `adjust` completes its record.
+    pub(super) fn publish_own(
+        &mut self,
+        event: Event,
+        terms: Terms,
+        adjust: impl FnOnce(&mut Alert),
+    ) -> Published {
+        self.clock = terms.now;
+        let (identity, first) = (self.marks.next_identity(self.revision), self.outbox.next_delivery);
+        let event = Arc::new(Event { identity, ..event });
+        self.marks.take(Order::Shard, &event);
+        let mut alert = Alert::new(&event, self.revision, terms.now);
+        adjust(&mut alert);
+        let (reason, topics) = self.accept(&event, alert);
+        Published {
+            decisions: vec![Decision { identity, reason, topics }],
+            ..self.bound_queues(first, terms)
+        }
+    }
+
+    fn accept(&mut self, event: &Arc<Event>, alert: Alert) -> (Reason, Vec<TopicDecision>) {
+        // This comes first: as in Kapacitor, an alert that inhibits its own category is silent until it recovers.
+        if let Some(inhibitors) = &event.inhibits {
+            self.holds.set_inhibitors(Source::of(event), inhibitors.clone(), Some(self.clock));
+        }
+        let reason = match event.purpose {
+            Purpose::Alert if self.holds.inhibitors.holding(&event.category, &event.tags).is_some() => {
+                Reason::Inhibited
+            }
+            Purpose::Alert if event.topics.is_empty() => Reason::NoTopic,
+            Purpose::Alert => Reason::Taken,
+            Purpose::Recover => Reason::NoAlert,
+            Purpose::Inhibit => return (Reason::NoAlert, Vec::new()),
+            Purpose::Restore => {
+                self.align_topics(event);
+                return (Reason::NoAlert, Vec::new());
+            }
+        };
+        let mut publication = Publication { event, alert, reached: Vec::new(), deliveries: Vec::new() };
+        let topics = self.spread(&mut publication, reason);
+        self.note_change(event, reason, &topics);
+        let (deliveries, occurrences): (Vec<New>, Vec<u64>) = publication.deliveries.into_iter().unzip();
+        let ids = self.outbox.push(event.clone(), deliveries, self.clock);
+        for (DeliveryId(id), occurrence) in
+            ids.into_iter().zip(occurrences).filter(|(_, number)| *number != 0)
+        {
+            self.outbox.variants.insert(id, occurrence);
+        }
+        topics.iter().for_each(|decision| self.bound_recovered(&decision.topic));
+        (reason, topics)
+    }
+
+    fn spread(&mut self, publication: &mut Publication<'_>, reason: Reason) -> Vec<TopicDecision> {
+        let event = publication.event;
+        publication.forward(&event.topics);
+        // The topics of an alert node must agree, even if one has forgotten the later event.
+        let is_ignored = event.topics.iter().any(|topic| self.is_outdated(topic, event));
+        let (mut decisions, mut next) = (Vec::new(), 0);
+        while let Some(topic) = publication.reached.get(next).cloned() {
+            next += 1;
+            if next > 1 && publication.alert.origin == Origin::Orphaned {
+                break;
+            }
+            let id = self.topics.shared_id(&topic, &event.state.id);
+            if event.purpose == Purpose::Recover && self.topics.latest(&topic, &id).is_none() {
+                continue;
+            }
+            if is_ignored || self.is_outdated(&topic, event) {
+                // An alert node follows its first topic.
+                self.rejoins.mark(&topic, &id).ignored =
+                    (next == 1).then_some((event.state.level, event.state.time));
+                continue;
+            }
+            if self.rejoins.get(&topic, &id).is_some() {
+                self.rejoins.mark(&topic, &id).ignored = None;
+            }
+            if reason == Reason::Taken {
+                let collected = self.topics.get(&topic).map_or(0, |topic| topic.collected());
+                self.topics.set_collected(&topic, collected.saturating_add(1));
+            }
+            self.resets.take(&topic, &id);
+            decisions.push(self.update_topic(publication, topic, &id));
+        }
+        decisions
+    }
+
+    fn update_topic(&mut self, publication: &mut Publication<'_>, topic: Name, id: &Name) -> TopicDecision {
+        let (event, now) = (publication.event, self.clock);
+        self.topics.set_open(&topic, true);
+        let (mut alert, mut others) = self.succeeding(&topic, event, publication.alert.clone());
+        // The last events of a task follow its stop.
+        let hold = |alert| self.hold(&topic, alert, now).filter(|hold| !matches!(hold, Hold::Stopped(_)));
+        let latest = self.topics.latest(&topic, id);
+        let was_held = latest.and_then(hold).is_some();
+        let step = Step {
+            topic: &topic,
+            id,
+            event,
+            before: latest.map_or(Level::Ok, Alert::level),
+            hold: hold(&alert),
+            was_held,
+            is_foreign: was_held
+                && latest.is_some_and(|old| old.origin == Origin::Imported && old.withheld.is_some()),
+        };
+        let mut verdicts = Vec::new();
+        let mut needs_sample = step.hold.is_some() || self.rejoins.is_active() || self.rejoins.fork.is_some();
+        for handler in self.topics.handlers(&topic).to_vec() {
+            let verdict = self.offer(publication, &handler, &step, &alert);
+            if let (Verdict::Acknowledged, Some(ack)) = (&verdict, &mut alert.ack) {
+                *ack.deliveries.entry(handler.spec.id.clone()).or_default() += 1;
+            }
+            needs_sample |=
+                alert.is_firing() && (handler.repeat.is_some() || matches!(handler.role, Role::Escalate(_)));
+            verdicts.push((handler.spec, verdict));
+        }
+        let is_routed =
+            *topic == *RECEIVED || verdicts.iter().any(|(_, verdict)| *verdict == Verdict::Routed);
+        if is_routed && alert.is_firing() {
+            alert.phase.routed.get_or_insert_with(|| event.tags.clone());
+        }
+        if needs_sample {
+            alert.keep_sample(event);
+        }
+        alert.withheld = step.hold.clone().map(Box::new);
+        self.topics.bound(&topic, &mut alert);
+        others.push(alert);
+        self.set_alerts(&topic, id, others);
+        let Step { before, hold, .. } = step;
+        TopicDecision { topic, level_before: before, hold, handlers: verdicts }
+    }
+
+    /// Has a new record continue the one that it replaces. Also returns the firing alerts of other sources with its ID.
+    fn succeeding(&self, topic: &str, event: &Event, mut alert: Alert) -> (Alert, Vec<Alert>) {
+        let known = self.topics.with_id(topic, &event.state.id);
+        // A task that starts continues from the level in its topic, whoever left it there.
+        let is_adopted = |old: &Alert| {
+            old.source.task.is_empty()
+                || event.previous_level != Level::Ok && self.scripts.is_stopped(&old.source.task)
+        };
+        let own = known.iter().position(|old| old.source.task == event.task);
+        let replaced = own.or_else(|| known.iter().rposition(is_adopted));
+        if let Some(before) = replaced.map(|at| &known[at]) {
+            alert.succeed(before);
+            let repeats_time = event.identity.shard == NO_SHARD
+                && event.via.is_empty()
+                && event.state.time < before.state.time;
+            // Groups that share an ID can change its level several times with one timestamp.
+            let shares_time = event.state.time == before.state.time
+                && event.group != before.group
+                && event.identity.shard != NO_SHARD;
+            if (repeats_time || shares_time) && before.level() != alert.level() {
+                alert.occurrence = digest(before.occurrence, before.state.time as u64);
+            }
+        }
+        let others = known.iter().enumerate().filter(|(at, old)| Some(*at) != replaced && old.is_firing());
+        (alert, others.map(|(_, old)| old.clone()).collect())
+    }
+
+    fn offer(
+        &mut self,
+        publication: &mut Publication<'_>,
+        handler: &Handler,
+        step: &Step<'_>,
+        alert: &Alert,
+    ) -> Verdict {
+        let now = self.clock;
+        let refusal = || refusal(handler, step.event, step.before, now);
+        match &handler.role {
+            Role::Publish(targets) if alert.origin == Origin::Silent => publication.forward(targets),
+            Role::Publish(targets) => refusal().unwrap_or_else(|| publication.forward(targets)),
+            Role::Route => refusal().unwrap_or(Verdict::Routed),
+            Role::Escalate(escalate) => {
+                let verdict = self.time_escalation(handler, escalate, step);
+                // An escalation ends with its alert, whatever the match expression says.
+                let is_escalated = self.topics.with_id(&escalate.topic, step.id).iter().any(Alert::is_firing);
+                if is_escalated && !alert.is_firing() {
+                    publication.forward(handler.role.topics())
+                } else {
+                    verdict
+                }
+            }
+            Role::Deliver | Role::Aggregate(_) => match self.admit(handler, step, alert) {
+                Ok(previous_level) => {
+                    let delivery =
+                        New { topic: step.topic.clone(), handler: handler.spec.clone(), previous_level };
+                    publication.deliveries.push((delivery, alert.occurrence));
+                    Verdict::Notify
+                }
+                Err(verdict) => verdict,
+            },
+        }
+    }
+
+    /// Whether backfilled points have produced an event behind a later one. At all other times the order of commits decides,
+    /// so that a wrong timestamp never blocks later events.
+    fn is_outdated(&self, topic: &str, event: &Event) -> bool {
+        let later = event.state.time.saturating_add(1)..=self.clock.saturating_add(CLOCK_TOLERANCE);
+        self.rejoins.is_active()
+            && event.identity.shard != NO_SHARD
+            && self
+                .topics
+                .alert(topic, &event.state.id, &event.task)
+                .is_some_and(|known| later.contains(&known.state.time))
+    }
+
+    /// Gives an alert one level in the two topics of its node, which has continued from a level that they remembered. The
+    /// anonymous topic decides, if it knows the alert.
+    fn align_topics(&mut self, event: &Event) {
+        let [anonymous, named] = &event.topics[..] else { return };
+        let id = &event.state.id;
+        let find =
+            |topic| self.topics.alert(topic, id, &event.task).or_else(|| self.topics.latest(topic, id));
+        let (topic, alert) = match (find(anonymous), find(named)) {
+            (Some(ours), Some(theirs)) if ours.level() != theirs.level() => (named, ours),
+            (None, Some(theirs)) if theirs.is_firing() => (anonymous, theirs),
+            _ => return,
+        };
+        let source =
+            Arc::new(record::Source { task: event.task.clone(), ..record::Source::clone(&alert.source) });
+        self.put_alert(topic, Alert { source, ack: None, ..alert.clone() });
+    }
+}
+
+impl Publication<'_> {
+    /// Adds the topics that the event has not reached yet.
+    fn forward(&mut self, targets: &[Name]) -> Verdict {
+        let (mut to, mut again) = (Vec::new(), Vec::new());
+        for target in targets {
+            if self.reached.contains(target) {
+                again.push(target.clone());
+            } else {
+                self.reached.push(target.clone());
+                to.push(target.clone());
+            }
+        }
+        Verdict::Published { to, again }
+    }
+}

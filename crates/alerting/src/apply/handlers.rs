@@ -1,0 +1,115 @@
+//! The handlers that users define on a topic.
+
+use super::{Published, Terms};
+use crate::log::{Has, Receiver};
+use crate::record::Origin;
+use crate::{Alert, Alerting, Error};
+use alert::{Handler, HandlerSpec, Role, check_topic_name};
+use model::{Level, Name};
+
+impl Alerting {
+    pub fn define_handler(&mut self, topic: &Name, spec: &HandlerSpec) -> Result<(), Error> {
+        let handler = checked(topic, spec)?;
+        if self.handler(topic, &spec.id).is_some() {
+            return Err(Error::HandlerExists(spec.id.to_string()));
+        }
+        self.topics.set_open(topic, true);
+        self.swap_handler(topic, &spec.id, Some(handler.clone()));
+        self.subscribe(topic, &handler);
+        Ok(())
+    }
+
+    pub fn replace_handler(
+        &mut self,
+        topic: &Name,
+        id: &Name,
+        spec: &HandlerSpec,
+        terms: Terms,
+    ) -> Result<Published, Error> {
+        let handler = checked(topic, spec)?;
+        let before = self.handler(topic, id).filter(|handler| handler.defined);
+        let has_same_kind = before.ok_or_else(|| Error::NoHandler(id.to_string()))?.spec.kind == spec.kind;
+        if spec.id != *id && self.handler(topic, &spec.id).is_some() {
+            return Err(Error::HandlerExists(spec.id.to_string()));
+        }
+        self.clock = terms.now;
+        let published = if has_same_kind && spec.id == *id {
+            Published::default()
+        } else {
+            self.end_windows(topic, id, terms)
+        };
+        if spec.id != *id {
+            self.outbox.forget_count(topic, id);
+            if let Some(number) = self.log.id(topic, id)
+                && let Some(receiver) = self.log.take_receiver(number)
+            {
+                self.log.put_receiver(number, Receiver { handler: spec.id.clone(), ..receiver });
+            }
+        }
+        self.swap_handler(topic, id, Some(handler.clone()));
+        self.subscribe(topic, &handler);
+        Ok(published)
+    }
+
+    /// Its queued events are still delivered. A missing handler is no error.
+    pub fn delete_handler(&mut self, topic: &Name, id: &Name, terms: Terms) -> Published {
+        if !self.handler(topic, id).is_some_and(|handler| handler.defined) {
+            return Published::default();
+        }
+        let published = self.end_windows(topic, id, terms);
+        self.swap_handler(topic, id, None);
+        self.outbox.forget_count(topic, id);
+        published
+    }
+
+    /// Replaces, adds or removes one handler, without any check.
+    pub fn swap_handler(&mut self, topic: &Name, id: &Name, new: Option<Handler>) {
+        let others = self.topics.handlers(topic).iter().filter(|handler| handler.spec.id != *id);
+        self.set_handlers(topic, others.cloned().chain(new).collect());
+    }
+
+    /// The firing alerts of a topic that a handler matches.
+    pub fn matching<'a>(
+        &'a self,
+        topic: &'a Name,
+        handler: &'a Handler,
+    ) -> impl Iterator<Item = (&'a Name, &'a Alert)> {
+        let firing = self.topics.get(topic).into_iter().flat_map(|topic| topic.firing());
+        firing.filter(|(_, alert)| handler.matches(&alert.event(topic), Level::Ok, self.clock) == Ok(true))
+    }
+
+    /// Decides which firing alerts a new or edited handler gets. The routing tree gets all. Other handlers get those that they
+    /// ask to catch up on, and those that a hold has kept from everybody.
+    pub(super) fn subscribe(&mut self, topic: &Name, handler: &Handler) {
+        let (catches_up, now) = (alert::catches_up(&handler.spec) == Ok(true), self.clock);
+        let matching = self.matching(topic, handler).map(|(id, alert)| (id.clone(), alert.clone()));
+        for (id, alert) in matching.collect::<Vec<_>>() {
+            if matches!(handler.role, Role::Route) && alert.phase.routed.is_none() {
+                self.edit_alerts(topic, &id, |alerts| {
+                    let own = alerts.iter_mut().filter(|other| other.source == alert.source);
+                    own.for_each(|alert| alert.phase.routed = Some(alert.tags.clone()));
+                });
+            }
+            let is_withheld = alert.origin != Origin::Imported
+                && alert.ack.is_none()
+                && alert.withheld.is_some()
+                && self.hold(topic, &alert, now).is_some();
+            let Some(key) = self.log.key(topic, &handler.spec.id, &id).filter(|_| catches_up || is_withheld)
+            else {
+                continue;
+            };
+            let entry = self.log.get(&key);
+            let has_nothing =
+                entry.has == Has::Current && entry.sent.is_none() && self.queued(&key).next().is_none();
+            if has_nothing {
+                self.fall_behind(&key, Level::Ok);
+            }
+        }
+    }
+}
+
+fn checked(topic: &Name, spec: &HandlerSpec) -> Result<Handler, Error> {
+    check_topic_name(topic)?;
+    spec.check()?;
+    Ok(Handler::new(spec.clone())?.defined())
+}

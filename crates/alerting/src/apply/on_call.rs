@@ -1,0 +1,74 @@
+//! Silences and acknowledgements.
+
+use crate::record::Selected;
+use crate::{Alerting, Error, Hold};
+use alert::{Ack, Silence, SilenceSpec, SilenceState};
+use model::{Name, Time};
+use std::collections::BTreeMap;
+
+/// Alerts that can be acknowledged at a time.
+pub const ACKS_MAX: usize = 10_000;
+
+impl Alerting {
+    pub fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Error> {
+        let mut silence = Silence::new(spec.clone())?;
+        if spec.state(now) == SilenceState::Expired {
+            return Err(alert::Error::Silence(
+                "the silence has already expired: set a later end time".into(),
+            )
+            .into());
+        }
+        let silences = &mut self.holds.silences;
+        // Extending a silence must not change what it matches.
+        if let Some(before) = silences.get(&spec.id).filter(|before| before.spec.matchers == spec.matchers) {
+            silence.sees_derived_labels = before.sees_derived_labels;
+        }
+        silences.prune(now, &silence);
+        silences.has_room(&silence)?;
+        silences.put(silence);
+        self.holds.changed.insert(Hold::Silenced(spec.id.clone()));
+        self.clock = now;
+        Ok(())
+    }
+
+    /// Removes a silence that has already expired. A missing one is no error.
+    pub fn end_silence(&mut self, id: &Name, now: Time) {
+        let silences = &mut self.holds.silences;
+        if silences.get(id).is_some_and(|silence| silence.spec.state(now) == SilenceState::Expired) {
+            silences.remove(id);
+        } else {
+            silences.end(id, now);
+        }
+        self.holds.changed.insert(Hold::Silenced(id.clone()));
+        self.clock = now;
+    }
+
+    /// Acknowledges the alerts that still have the level that the user saw.
+    pub fn acknowledge(
+        &mut self,
+        alerts: &[Selected],
+        author: &str,
+        comment: &str,
+        now: Time,
+    ) -> Result<(), Error> {
+        alert::ack::check(author, comment)?;
+        if self.topics.acks() + alerts.len() > ACKS_MAX {
+            return Err(Error::TooManyAcks(ACKS_MAX));
+        }
+        for selected @ Selected { topic, id, level, .. } in alerts {
+            let (author, comment) = (author.to_owned(), comment.to_owned());
+            let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
+            self.edit_alerts(topic, id, |alerts| {
+                let seen = alerts.iter_mut().filter(|alert| selected.is(alert));
+                seen.for_each(|alert| alert.ack = Some(Box::new(ack.clone())));
+            });
+        }
+        Ok(())
+    }
+
+    pub fn unacknowledge(&mut self, alerts: &[(Name, Name)]) {
+        for (topic, id) in alerts {
+            self.edit_alerts(topic, id, |alerts| alerts.iter_mut().for_each(|alert| alert.ack = None));
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Accepts, renews and expires received alerts.
+
+use super::{Published, Terms};
+use crate::received::{self, RECEIVED, RECEIVED_MAX};
+use crate::record::Origin;
+use crate::{Alerting, Error};
+use model::{Event, EventState, Level, Name, Time};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How long an alert may still be reported after its end: Prometheus evaluates its rules once a minute.
+const SENDER_LAG: Time = 90_000_000_000;
+
+/// Alerts that one command expires.
+const EXPIRED_MAX: usize = 1000;
+
+impl Alerting {
+    /// Takes alerts, each with the time at which it expires. Those whose level the topic has are only renewed.
+    pub fn receive(&mut self, alerts: &[(Arc<Event>, Time)], terms: Terms) -> Result<Published, Error> {
+        let is_new = |state: &EventState| {
+            state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
+        };
+        let new = alerts.iter().filter(|(event, _)| is_new(&event.state)).count();
+        if new > 0 && self.deadlines.ids().len() + new > RECEIVED_MAX {
+            return Err(Error::TooManyAlerts(RECEIVED_MAX));
+        }
+        let current = alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, terms.now));
+        let current: BTreeMap<&str, _> =
+            current.map(|(event, until)| (event.state.id.as_str(), (event, *until))).collect();
+        let (topic, mut published) = (Name::from(RECEIVED), Published::default());
+        for (id, (event, until)) in current {
+            let level = event.state.level;
+            if level != self.topics.level(RECEIVED, id) {
+                published.append(self.publish_own(Event::clone(event), terms, |_| ()));
+            } else if let Some(known) = self.topics.latest(RECEIVED, id).filter(|known| known.is_firing()) {
+                let mut renewed = known.refreshed(event);
+                renewed.phase.routed.get_or_insert_with(|| event.tags.clone());
+                if renewed != *known {
+                    self.put_alert(&topic, renewed);
+                }
+            }
+            self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
+        }
+        Ok(published)
+    }
+
+    /// Reports may overtake each other. Also, several Prometheus servers report one alert, each with its own start.
+    fn is_of_past_occurrence(&self, reported: &EventState, now: Time) -> bool {
+        let Some(known) = self.topics.latest(RECEIVED, &reported.id) else { return false };
+        let is_other_sender = reported.begun() != known.state.begun();
+        if known.is_firing() {
+            return reported.level == Level::Ok && is_other_sender && reported.time < known.state.begun();
+        }
+        let has_just_ended = now < known.state.time.saturating_add(SENDER_LAG);
+        let is_final = is_other_sender || known.origin == Origin::Reported;
+        reported.level != Level::Ok && reported.time < known.state.time && has_just_ended && is_final
+    }
+
+    /// Ends the alerts that were not renewed in time.
+    pub fn expire_received(&mut self, terms: Terms) -> Published {
+        let mut published = Published::default();
+        for (deadline, id) in self.deadlines.due(terms.now).take(EXPIRED_MAX).cloned().collect::<Vec<_>>() {
+            self.deadlines.set(&id, None);
+            let Some(alert) = self.topics.latest(RECEIVED, &id).filter(|alert| alert.is_firing()) else {
+                continue;
+            };
+            let duration = deadline.saturating_sub(alert.state.begun());
+            let state =
+                EventState { time: deadline, duration, level: Level::Ok, ..EventState::clone(&alert.state) };
+            let event = received::event(state, alert.level(), alert.tags.clone(), Vec::new());
+            published.append(self.publish_own(event, terms, |ended| ended.origin = Origin::Ended));
+        }
+        published
+    }
+}

@@ -1,0 +1,281 @@
+//! Isolation and rejoining. The cluster merges the alerts and the log of a member that was isolated, and then takes its
+//! points. Until those are processed, the merged alerts are unconfirmed.
+
+use super::{Published, Terms};
+use crate::log::{GroupKey, Has, LogEntry, Sent, digest};
+use crate::received::{self, RECEIVED};
+use crate::record::{Origin, Phase};
+use crate::rejoin::{BUILT_IN, Report};
+use crate::resets::Reset;
+use crate::{Alert, Alerting, Hold};
+use alert::{AlertKey, Delivery, Handler, Role};
+use model::{Event, EventState, Level, Name, TagSet};
+use std::collections::BTreeSet;
+
+/// Begins the ID of the alert that a member raises about its isolation.
+const ISOLATED: &str = "isolated:member=";
+
+impl Alerting {
+    /// Raises the alert about the isolation. It ends in the merge, because the cluster does not have it.
+    pub fn isolate(&mut self, member: &Name, terms: Terms) -> Published {
+        self.rejoins.fork = Some(self.revision - 1);
+        self.rejoins.members.clear();
+        let mut published = self.confirm_all(terms);
+        let state = EventState {
+            id: format!("{ISOLATED}{member}"),
+            message: format!("Farad member {member} is isolated from its cluster"),
+            details: "It alerts only on the points that it receives itself. It raises no deadman alerts for groups that \
+                      have not written to it since it became isolated. Run kapacitorctl status, and restore quorum."
+                .to_owned(),
+            time: terms.now,
+            duration: 0,
+            level: Level::Critical,
+        };
+        let tags = TagSet::new([("alertname", "isolated"), ("member", &**member)]);
+        let event =
+            Event { topics: vec![BUILT_IN.into()], ..received::event(state, Level::Ok, tags, Vec::new()) };
+        published.append(self.publish_own(event, terms, |_| ()));
+        published
+    }
+
+    /// Ends the isolation of a member that becomes a new cluster.
+    pub fn end_isolation(&mut self) {
+        (self.rejoins.fork, self.rejoins.has_changed) = (None, true);
+        let firing =
+            self.topics.iter().flat_map(|(name, topic)| topic.firing().map(move |(_, alert)| (name, alert)));
+        let own = firing.filter(|(_, alert)| is_built_in(alert) && alert.state.id.starts_with(ISOLATED));
+        for (topic, ended) in own.map(|(name, alert)| (name.clone(), alert.retracted())).collect::<Vec<_>>() {
+            self.adopt(&topic, ended);
+        }
+        for key in self.log.entries().keys().cloned().collect::<Vec<_>>() {
+            self.tidy(&key);
+        }
+    }
+
+    /// What has changed or was delivered in this isolated member after the command at `index`.
+    pub fn reports_after(&self, index: u64) -> Vec<Report> {
+        let index = index.max(self.rejoins.fork.unwrap_or(0));
+        let is_new = |entry: &LogEntry| entry.sent.is_some_and(|sent| sent.index > index);
+        let mut reports = Vec::new();
+        for (name, topic) in self.topics.iter() {
+            for (id, alert) in topic.ids().zip(topic.latest()) {
+                let keys = self.log.keys(name, id).into_iter().filter(|key| is_new(self.log.get(key)));
+                let entries: Vec<_> = keys.map(|key| (key.clone(), self.log.get(&key).clone())).collect();
+                if alert.revision > index || !entries.is_empty() {
+                    let deadline = self.deadlines.get(id).filter(|_| **name == *RECEIVED);
+                    let alert = Box::new(Alert { sample: None, ..alert.clone() });
+                    reports.push(Report::Alert { topic: name.clone(), alert, deadline, entries });
+                }
+            }
+        }
+        let groups = self.log.entries().iter().filter(|(_, entry)| entry.listing.is_some() && is_new(entry));
+        reports.extend(groups.map(|(key, entry)| Report::Group(key.clone(), entry.clone())));
+        reports
+    }
+
+    /// `fork` is the last command that both the member and the cluster had applied before the isolation.
+    pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report]) {
+        self.rejoins.set_deadline(member, None);
+        let sent = |entry: &LogEntry| entry.sent.map(|sent| Sent { member, isolated: true, ..sent });
+        for report in reports {
+            match report {
+                Report::Alert { topic, alert, deadline, entries } => {
+                    let topic = self.scripts.renames.present_name(topic, fork);
+                    if self.merge_alert(&topic, alert, fork) && *topic == *RECEIVED {
+                        self.deadlines.set(&alert.state.id.as_str().into(), *deadline);
+                    }
+                    for (key, entry) in entries {
+                        sent(entry).inspect(|sent| self.merge_handler(key, alert, *sent, fork));
+                    }
+                }
+                Report::Group(key, entry) => {
+                    _ = sent(entry).inspect(|sent| self.merge_group(key, entry, *sent, fork))
+                }
+            }
+        }
+    }
+
+    /// Backfilled points reproduce the events of tasks. The later states of received alerts, summaries and escalations are
+    /// adopted, and then the result is true.
+    fn merge_alert(&mut self, topic: &Name, alert: &Alert, fork: u64) -> bool {
+        let id = self.topics.shared_id(topic, &alert.state.id);
+        let unconfirmed = self.rejoins.mark(topic, &id);
+        unconfirmed.reported = unconfirmed.reported.max(Some(alert.state.time));
+        let is_derived =
+            (alert.source.task.is_empty() || alert.origin == Origin::Escalated) && !is_built_in(alert);
+        let is_later = self.topics.latest(topic, &id).is_none_or(|ours| ours.state.time < alert.state.time);
+        let is_adopted = is_derived && is_later && alert.revision > fork;
+        if is_adopted {
+            let phase = Phase { since: alert.phase.since.min(self.clock), ..alert.phase.clone() };
+            let mut adopted = Alert { phase, ack: None, ..alert.clone() };
+            self.topics.latest(topic, &id).inspect(|ours| adopted.succeed(ours));
+            self.adopt(topic, adopted);
+        }
+        // Each side has escalated only what it saw.
+        let escalations =
+            self.topics.handlers(topic).iter().filter(|handler| matches!(handler.role, Role::Escalate(_)));
+        for key in
+            escalations.filter_map(|handler| self.log.key(topic, &handler.spec.id, &id)).collect::<Vec<_>>()
+        {
+            self.log.edit(&key, |entry| {
+                (entry.has, entry.ended) = (Has::Unknown(0), Some(Box::new(alert.retracted())))
+            });
+        }
+        is_adopted
+    }
+
+    /// Sets a state that the topic's handlers have yet to catch up with.
+    fn adopt(&mut self, topic: &Name, alert: Alert) {
+        let id = self.topics.shared_id(topic, &alert.state.id);
+        for key in self.log.keys(topic, &id) {
+            self.fall_behind(&key, self.topics.level(topic, &id));
+        }
+        self.topics.set_open(topic, true);
+        self.put_alert(topic, Alert { revision: self.revision, ..alert });
+    }
+
+    /// The cluster's last delivery, if it may have arrived after that of the member. Their clocks cannot tell.
+    fn concurrent(&self, key: &GroupKey, theirs: &Sent, fork: u64) -> Option<Sent> {
+        let Some(ours) = self.log.get(key).sent else {
+            let may_be_pruned = self.log.receivers().get(&key.receiver)?.pruned > fork;
+            return may_be_pruned.then_some(Sent { level: Level::Ok, ..*theirs });
+        };
+        let is_earlier = ours.index <= fork || ours.member == theirs.member && ours.at <= theirs.at;
+        (!is_earlier).then_some(ours)
+    }
+
+    fn merged(&self, theirs: Sent, concurrent: Option<Sent>) -> Sent {
+        let ours = concurrent.unwrap_or(theirs);
+        let history =
+            if ours.history == theirs.history { ours.history } else { digest(ours.history, theirs.history) };
+        Sent { time: theirs.time.max(ours.time), history, index: self.revision, ..theirs }
+    }
+
+    fn merge_handler(&mut self, key: &GroupKey, alert: &Alert, theirs: Sent, fork: u64) {
+        let Some(subscription) = self.subscription(key.receiver) else { return };
+        let concurrent = self.concurrent(key, &theirs, fork);
+        // A receiver that deduplicates may have dropped the last notification of either side, if the sides have sent different
+        // sequences or events went back in time. Each side has also grouped only the alerts that it saw.
+        let is_uncertain = concurrent
+            .is_some_and(|ours| (ours.level, ours.history) != (theirs.level, theirs.history))
+            || theirs.time > alert.state.time
+            || is_grouping(subscription.handler)
+            || matches!(self.log.get(key).has, Has::Unknown(_));
+        let queued: Vec<Delivery> = self.queued(key).collect();
+        let superseded =
+            queued.iter().rposition(|one| one.event.state.time <= theirs.time).map_or(0, |last| last + 1);
+        let has = if is_uncertain && superseded == queued.len() {
+            Has::Unknown(self.revision)
+        } else {
+            Has::Level(theirs.level)
+        };
+        for delivery in &queued[..superseded] {
+            // One that is in flight is reported as late.
+            self.outbox.withdraw(delivery.id);
+            self.note_missed(key, &delivery.event, has);
+        }
+        let sent = self.merged(theirs, concurrent);
+        self.log.edit(key, |entry| {
+            (entry.sent, entry.has, entry.ended) = (Some(sent), has, Some(Box::new(alert.retracted())))
+        });
+    }
+
+    fn merge_group(&mut self, key: &GroupKey, reported: &LogEntry, theirs: Sent, fork: u64) {
+        let Some(mut listing) =
+            reported.listing.clone().filter(|_| self.subscription(key.receiver).is_some())
+        else {
+            return;
+        };
+        let concurrent = self.concurrent(key, &theirs, fork);
+        let mut ours = self.log.get(key).listed().to_vec();
+        if concurrent.is_some_and(|ours| (ours.level, ours.history) != (theirs.level, theirs.history)) {
+            listing.include(ours);
+            listing.doubt();
+        } else {
+            ours.retain(|(_, listed)| !listed.is_confirmed);
+            listing.include(ours);
+        }
+        let sent = self.merged(theirs, concurrent);
+        self.log.edit(key, |entry| (entry.sent, entry.listing) = (Some(sent), Some(listing)));
+    }
+
+    /// The points of a member are processed, or the cluster no longer waits for them.
+    pub fn end_rejoin(&mut self, member: u64, terms: Terms) -> Published {
+        self.rejoins.has_changed = true;
+        let was_last = self.rejoins.members.remove(&member).is_some() && !self.rejoins.is_active();
+        if was_last { self.confirm_all(terms) } else { Published::default() }
+    }
+
+    /// Summaries and escalations are corrected here, so that their own receivers are compared with the right state.
+    fn confirm_all(&mut self, terms: Terms) -> Published {
+        let (mut published, mut windows) = (Published::default(), BTreeSet::new());
+        let alerts: Vec<_> =
+            self.rejoins.unconfirmed.iter().map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
+        for ((topic, id), unconfirmed) in &alerts {
+            let latest = self.topics.latest(topic, id);
+            let level = latest.map_or(Level::Ok, Alert::level);
+            let is_held =
+                latest.is_some_and(|alert| alert.is_firing() && self.hold(topic, alert, terms.now).is_some());
+            if let Some((_, time)) =
+                unconfirmed.ignored.filter(|(ignored, _)| level.max(*ignored) != Level::Ok)
+            {
+                self.resets.put(topic, id, Reset::to(latest.map(|alert| &*alert.state), time, self.revision));
+            }
+            for handler in self.topics.handlers(topic).to_vec() {
+                let Some(key) = self.log.key(topic, &handler.spec.id, id) else { continue };
+                if let Role::Escalate(escalate) = &handler.role
+                    && self.topics.level(&escalate.topic, id) != level
+                {
+                    self.log.edit(&key, |entry| entry.has = Has::Unknown(0));
+                    if level == Level::Ok {
+                        published.append(self.forward(&key, level, terms));
+                    }
+                } else if is_grouping(&handler)
+                    && !is_held
+                    && self.log.get(&key).sent.is_some_and(|sent| sent.isolated)
+                {
+                    self.forward(&key, level, terms);
+                    windows.insert((topic.clone(), handler.spec.id.clone()));
+                }
+            }
+        }
+        windows.iter().for_each(|lane| published.append(self.close_window(lane, terms)));
+        self.rejoins.unconfirmed.retain(|_, _| false);
+        let closed = self
+            .log
+            .entries()
+            .iter()
+            .filter(|(_, entry)| entry.listing.is_some() && entry.listed().is_empty());
+        let keys = alerts.iter().flat_map(|((topic, id), _)| self.log.keys(topic, id));
+        for key in keys.chain(closed.map(|(key, _)| key.clone())).collect::<Vec<_>>() {
+            self.tidy(&key);
+            self.log.touched.insert(key);
+        }
+        self.rejoins.has_changed = true;
+        self.holds.changed.insert(Hold::Unconfirmed);
+        published
+    }
+
+    /// The alerts for which a receiver has another level from an isolated member than the cluster has.
+    pub fn differing(&self, member: u64) -> impl Iterator<Item = &AlertKey> {
+        self.rejoins.unconfirmed.keys().filter(move |(topic, id)| {
+            let level = self.topics.level(topic, id);
+            let differs = |key: &GroupKey| {
+                self.log
+                    .get(key)
+                    .sent
+                    .is_some_and(|sent| sent.isolated && sent.member == member && sent.level != level)
+                    && self.expected_level(key, level).is_some_and(|expected| expected != level)
+            };
+            !id.starts_with(ISOLATED) && self.log.keys(topic, id).iter().any(differs)
+        })
+    }
+}
+
+fn is_built_in(alert: &Alert) -> bool {
+    alert.source.task.is_empty() && alert.source.via.is_empty() && *alert.source.topic == *BUILT_IN
+}
+
+fn is_grouping(handler: &Handler) -> bool {
+    matches!(&handler.role, Role::Aggregate(aggregate) if aggregate.follows_alerts())
+}

@@ -1,0 +1,123 @@
+//! Replaces the routing tree. Integrations are named by receiver and position, but a log belongs to the endpoint.
+
+use crate::Alerting;
+use crate::log::Receiver;
+use crate::subscription::{Tree, compile_routes, receiver_topic};
+use alert::Role;
+use model::Name;
+use routing::Integration;
+use serde_json::Value;
+
+struct Endpoint<'a> {
+    topic: Name,
+    integration: &'a Integration,
+    settings: &'a Value,
+}
+
+fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
+    let Some(Tree { routes, .. }) = tree else { return Vec::new() };
+    let all = routes
+        .receivers
+        .iter()
+        .flat_map(|(name, integrations)| integrations.iter().map(move |one| (name, one)));
+    let endpoint = |(name, integration): (&Name, _)| Endpoint {
+        topic: receiver_topic(name),
+        integration,
+        settings: routes.settings(integration),
+    };
+    all.map(endpoint).collect()
+}
+
+/// Pairs the endpoints of one kind that are unchanged, then those whose receiver was renamed, then those that were edited.
+fn successors<'a>(
+    mut old: Vec<Endpoint<'a>>,
+    mut new: Vec<Endpoint<'a>>,
+) -> Vec<(Endpoint<'a>, Endpoint<'a>)> {
+    type Test = fn(&Endpoint<'_>, &Endpoint<'_>) -> bool;
+    let tests: [Test; 4] = [
+        |old, new| old.topic == new.topic && old.settings == new.settings,
+        |old, new| old.settings == new.settings,
+        |old, new| old.topic == new.topic && has_same_address(old.settings, new.settings),
+        |old, new| old.topic == new.topic,
+    ];
+    let mut pairs = Vec::new();
+    for is_successor in tests {
+        for candidate in std::mem::take(&mut new) {
+            match old.iter().position(|old| {
+                old.integration.kind == candidate.integration.kind && is_successor(old, &candidate)
+            }) {
+                Some(at) => pairs.push((old.remove(at), candidate)),
+                None => new.push(candidate),
+            }
+        }
+    }
+    pairs
+}
+
+fn has_same_address(one: &Value, other: &Value) -> bool {
+    let keys = [
+        "url",
+        "api_url",
+        "webhook_url",
+        "channel",
+        "to",
+        "chat_id",
+        "routing_key",
+        "service_key",
+        "api_key",
+    ];
+    keys.into_iter().all(|key| one[key] == other[key])
+}
+
+impl Alerting {
+    pub fn set_routes(&mut self, json: Option<&str>) {
+        let routes = json.map(compile_routes);
+        // The load directory applies its file at every start, which must not change what an older tree matches.
+        if routes.as_ref().map(|routes| &routes.document)
+            == self.tree.as_ref().map(|tree| &tree.routes.document)
+        {
+            return;
+        }
+        let new = routes.map(|routes| Tree::new(routes, true));
+        let mut moved = Vec::new();
+        for (old, new) in successors(endpoints(self.tree.as_ref()), endpoints(new.as_ref())) {
+            if let Some(id) = self.log.id(&old.topic, &old.integration.id)
+                && let Some(receiver) = self.log.take_receiver(id)
+            {
+                moved.push((
+                    id,
+                    Receiver { topic: new.topic, handler: new.integration.id.clone(), ..receiver },
+                ));
+            }
+        }
+        if self.tree.is_none() {
+            self.route_imported();
+        }
+        self.install_tree(None);
+        moved.into_iter().for_each(|(id, receiver)| self.log.put_receiver(id, receiver));
+        self.install_tree(new);
+    }
+
+    /// Imported alerts have had no event that a `route` handler could have seen.
+    fn route_imported(&mut self) {
+        let handlers =
+            self.topics.iter().flat_map(|(name, topic)| topic.handlers().iter().map(move |one| (name, one)));
+        let routing = handlers.filter(|(_, handler)| matches!(handler.role, Role::Route));
+        for (topic, handler) in
+            routing.map(|(name, handler)| (name.clone(), handler.clone())).collect::<Vec<_>>()
+        {
+            self.subscribe(&topic, &handler);
+        }
+    }
+
+    /// Integrations that keep their names keep their logs.
+    pub fn install_tree(&mut self, tree: Option<Tree>) {
+        let old = std::mem::replace(&mut self.tree, tree);
+        for topic in
+            old.iter().chain(&self.tree).flat_map(|tree| tree.handlers.keys()).cloned().collect::<Vec<_>>()
+        {
+            self.register_receivers(&topic);
+        }
+        self.index_groups();
+    }
+}

@@ -1,0 +1,180 @@
+//! Why each receiver did or did not get an alert. It asks `plan`, so it agrees with what is sent.
+
+use crate::log::{Failure, GroupKey, Has, Sent, fingerprint};
+use crate::plan::{self, Action, Context, Latest, Reason, plan};
+use crate::state::member_key;
+use crate::{Alert, Alerting, Hold};
+use alert::{Handler, Role};
+use model::{Level, Name, Time};
+use std::collections::BTreeMap;
+
+/// An alert in one topic.
+pub struct Explained<'a> {
+    pub topic: &'a Name,
+    pub alert: &'a Alert,
+    /// What holds it back from all receivers of the topic.
+    pub hold: Option<Hold>,
+    /// The topic's handlers, then the integrations of the routing tree.
+    pub receivers: Vec<Receiver<'a>>,
+}
+
+pub struct Receiver<'a> {
+    /// The topic, or what stands for it in the name of a routed receiver.
+    pub topic: Name,
+    pub handler: &'a Handler,
+    /// Alertmanager's `groupKey`, for a routed receiver.
+    pub group: Option<Name>,
+    /// The last notification with the alert.
+    pub sent: Option<Sent>,
+    pub reason: Reason,
+    pub hold: Option<Hold>,
+    /// Whether it lacks the alert's level, and its queue does not have that either.
+    pub is_behind: bool,
+    /// When the next notification is due.
+    pub due: Option<Time>,
+    pub pending: Option<Pending>,
+}
+
+/// The notifications that are queued or being retried.
+pub struct Pending {
+    pub count: usize,
+    /// Of the oldest, like the other fields.
+    pub level: Level,
+    pub since: Time,
+    pub attempts: u32,
+    /// Before the first attempt, the failure at the head of the queue.
+    pub error: String,
+}
+
+impl Alerting {
+    /// Explains the alerts with an ID in every topic, also in those of stopped tasks.
+    pub fn explain(&self, id: &str, now: Time) -> Vec<Explained<'_>> {
+        let id = Name::from(id);
+        let alerts = self
+            .topics
+            .iter()
+            .flat_map(|(name, topic)| topic.with_id(&id).iter().map(move |alert| (name, alert)));
+        let explained = alerts.map(|(topic, alert)| {
+            let handlers = self.topics.handlers(topic).iter();
+            let mut receivers: Vec<_> =
+                handlers.map(|handler| self.explain_handler(topic, handler, &id, alert, now)).collect();
+            receivers.extend(self.explain_routes(topic, &id, alert, now));
+            Explained { topic, alert, hold: self.hold(topic, alert, now), receivers }
+        });
+        explained.collect()
+    }
+
+    fn explain_handler<'a>(
+        &self,
+        topic: &Name,
+        handler: &'a Handler,
+        id: &Name,
+        alert: &Alert,
+        now: Time,
+    ) -> Receiver<'a> {
+        let mut receiver = self.explain_group(topic, handler, id, alert, now);
+        let has_level = receiver.sent.is_some_and(|sent| sent.level == alert.level());
+        let matches = || handler.matches(&alert.event(topic), alert.previous_level(), now) == Ok(true);
+        if receiver.reason == Reason::UpToDate && !has_level && !matches() {
+            receiver.reason = Reason::Unwanted;
+        }
+        receiver
+    }
+
+    fn explain_routes(&self, topic: &Name, id: &Name, alert: &Alert, now: Time) -> Vec<Receiver<'_>> {
+        let Some(tree) = self.tree_of(topic, alert) else { return Vec::new() };
+        let hold = plan::group::hold(self, &member_key(topic, id, alert), alert, now);
+        let fingerprint = fingerprint(id, &alert.routed_labels(self.severities()));
+        let mut receivers = Vec::new();
+        for ((name, group), definition) in tree.groups_of(alert) {
+            for handler in self.handlers(&name) {
+                let listing = self
+                    .log
+                    .key(&name, &handler.spec.id, &group)
+                    .and_then(|key| self.log.get(&key).listing.as_ref());
+                let is_listed = listing.is_some_and(|listing| listing.get(fingerprint).is_some());
+                let mut receiver = self.explain_group(&name, handler, &group, alert, now);
+                receiver.hold = hold.clone().or_else(|| tree.muted(&definition.timing, now));
+                if receiver.hold.is_some() {
+                    (receiver.reason, receiver.due) = (Reason::Held, None);
+                }
+                let sent = receiver.sent.filter(|_| is_listed);
+                receivers.push(Receiver {
+                    group: Some(group.clone()),
+                    sent,
+                    is_behind: !is_listed,
+                    ..receiver
+                });
+            }
+        }
+        receivers
+    }
+
+    fn explain_group<'a>(
+        &self,
+        topic: &Name,
+        handler: &'a Handler,
+        group: &Name,
+        alert: &Alert,
+        now: Time,
+    ) -> Receiver<'a> {
+        let idle = Receiver {
+            topic: topic.clone(),
+            handler,
+            group: None,
+            sent: None,
+            reason: Reason::UpToDate,
+            hold: None,
+            is_behind: false,
+            due: None,
+            pending: None,
+        };
+        let Some(key) = self.log.key(topic, &handler.spec.id, group) else { return idle };
+        let mut plan = plan(self, &key, Context { now, released: None, latest: &Latest::new() });
+        let due = match plan.action {
+            Action::WaitUntil(due) => Some(due),
+            Action::Send(_) => Some(now),
+            Action::Record(_) | Action::Nothing => None,
+        };
+        Receiver {
+            sent: self.log.get(&key).sent,
+            reason: plan.reason,
+            hold: plan.holds.pop(),
+            is_behind: self.expected_level(&key, alert.level()).is_some_and(|level| level != alert.level()),
+            due,
+            pending: self.pending(&key, handler, alert.level()),
+            ..idle
+        }
+    }
+
+    fn pending(&self, key: &GroupKey, handler: &Handler, level: Level) -> Option<Pending> {
+        if let Some(first) = self.queued(key).next() {
+            let (count, error) = (self.queued(key).count(), self.outbox.last_error(&first).to_owned());
+            return Some(Pending {
+                count,
+                level: first.event.state.level,
+                since: first.created,
+                attempts: first.attempts,
+                error,
+            });
+        }
+        let entry = self.log.get(key);
+        if matches!(handler.role, Role::Escalate(_)) && entry.has != Has::Current {
+            return Some(Pending { count: 1, level, since: entry.since?, attempts: 0, error: String::new() });
+        }
+        let Failure { since, attempts, error, .. } = *entry.failure.clone()?;
+        Some(Pending { count: 1, level, since, attempts, error })
+    }
+
+    /// The silence that holds an alert, and the number of events that it has withheld from each handler.
+    pub fn silenced(&self, topic: &Name, id: &Name, now: Time) -> Option<(Name, BTreeMap<Name, u64>)> {
+        let alert = self.topics.latest(topic, id).filter(|alert| alert.withheld.is_some())?;
+        let Hold::Silenced(silence) = self.hold(topic, alert, now)? else { return None };
+        let count = |key: GroupKey| {
+            (self.log.receivers()[&key.receiver].handler.clone(), self.log.get(&key).silenced.into())
+        };
+        let counts: BTreeMap<Name, u64> =
+            self.log.keys(topic, id).into_iter().map(count).filter(|(_, count)| *count > 0).collect();
+        (!counts.is_empty()).then_some((silence, counts))
+    }
+}

@@ -1,0 +1,76 @@
+//! Why a receiver is not notified of a firing alert.
+
+use alert::{Inhibitors, Silences, Source, Table};
+use model::{Inhibitor, Name, TagSet, Time};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover with it are never sent.
+pub const INHIBITOR_GRACE: Time = 2_000_000_000;
+
+/// Stored by number: new variants go to the end.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Hold {
+    Acknowledged,
+    Silenced(Name),
+    /// By an alert node.
+    Inhibited(Inhibitor),
+    /// By one of the tree's `inhibit_rules`, with these values of its `equal` labels.
+    InhibitedByRule {
+        rule: usize,
+        equal: TagSet,
+    },
+    /// By these time intervals of a route.
+    Muted(Vec<Name>),
+    /// This task is disabled or deleted, or no longer has the alert's node.
+    Stopped(Name),
+    /// A rejoining member has reported the alert, and its points are not all processed.
+    Unconfirmed,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Holds {
+    pub silences: Silences,
+    pub inhibitors: Inhibitors,
+    /// The inhibitors that have just ended, and until when they still hold.
+    pub fading: Table<Inhibitor, Time>,
+    /// The holds that may have begun or ended.
+    pub(crate) changed: BTreeSet<Hold>,
+}
+
+impl Holds {
+    /// With `now`, the inhibitors that this ends hold for [`INHIBITOR_GRACE`] more.
+    pub(crate) fn set_inhibitors(&mut self, source: Source, inhibitors: Vec<Inhibitor>, now: Option<Time>) {
+        self.changed.extend(inhibitors.iter().cloned().map(Hold::Inhibited));
+        for released in self.inhibitors.set(source, inhibitors) {
+            if let Some(now) = now {
+                self.fading.insert(released.clone(), now.saturating_add(INHIBITOR_GRACE));
+            }
+            self.changed.insert(Hold::Inhibited(released));
+        }
+    }
+
+    pub(crate) fn release_inhibitors(
+        &mut self,
+        task: &str,
+        now: Option<Time>,
+        is_chosen: impl Fn(&Source) -> bool,
+    ) {
+        let sources = self.inhibitors.of_task(task).filter(|source| is_chosen(source));
+        for source in sources.cloned().collect::<Vec<_>>() {
+            self.set_inhibitors(source, Vec::new(), now);
+        }
+    }
+
+    /// When a hold may end by the clock alone.
+    pub fn end_of(&self, hold: &Hold, now: Time) -> Option<Time> {
+        const MINUTE: Time = 60_000_000_000;
+        match hold {
+            Hold::Silenced(id) => self.silences.get(id)?.spec.active_until(now),
+            Hold::Inhibited(inhibitor) => self.fading.get(inhibitor).copied().filter(|until| *until > now),
+            // Time intervals consist of whole minutes.
+            Hold::Muted(_) => Some(now - now.rem_euclid(MINUTE) + MINUTE),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! The notification log: what each receiver has of each group. For a handler, a group is one alert ID.
+
+use crate::Alert;
+use alert::Table;
+use model::{Level, Name, TagSet, Time};
+use routing::Timing;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// Stays the same when an edit renames a receiver, so that results in flight reach its log.
+pub type ReceiverId = u64;
+
+/// A handler, or an integration of the routing tree.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receiver {
+    /// With `handler`, the name of its queue. For an integration, it begins with [`alert::RECEIVER_PREFIX`].
+    pub topic: Name,
+    pub handler: Name,
+    /// The index of the latest delivery that the log no longer shows, because its alerts have ended.
+    pub pruned: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct GroupKey {
+    pub receiver: ReceiverId,
+    /// An alert's ID, or Alertmanager's `groupKey`. Services use it as the key of the incident.
+    pub group: Name,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct LogEntry {
+    pub sent: Option<Sent>,
+    /// Only for handlers.
+    pub has: Has,
+    /// Only for routed groups.
+    pub listing: Option<Box<Listing>>,
+    /// When an escalation began to wait, or a notification was last dropped for good.
+    pub since: Option<Time>,
+    /// The number of events that the current silence has withheld.
+    pub silenced: u32,
+    /// How many notifications may have arrived since `sent`. Their keys must not be used again.
+    pub doubts: u32,
+    /// Set while the current state is being retried.
+    pub failure: Option<Box<Failure>>,
+    /// The recovery that a handler still needs after its topic has forgotten the alert.
+    pub ended: Option<Box<Alert>>,
+}
+
+/// The level that a handler's receiver has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Has {
+    /// The topic's, once its queue is delivered, as far as it wants that level.
+    #[default]
+    Current,
+    /// It has missed an event, and has this level before its queue is delivered.
+    Level(Level),
+    /// Only a notification that is made after the command at this index settles it.
+    Unknown(u64),
+}
+
+/// The last successful delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sent {
+    pub level: Level,
+    /// The time of its event, or of a later event that it corrects.
+    pub time: Time,
+    /// When it was delivered, by the clock of `member`. 0 if that is unknown.
+    pub at: Time,
+    /// The index of the command that recorded it. Unlike clocks, this tells whether it followed a member's isolation.
+    pub index: u64,
+    pub member: u64,
+    pub isolated: bool,
+    /// A digest of all notifications so far. Two sides of a partition that have the same one have sent the same sequence.
+    pub history: u64,
+}
+
+/// The alerts of a routed group whose recoveries a receiver needs. It is complete in itself, so it outlasts the alerts' topics
+/// and the route.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listing {
+    pub labels: TagSet,
+    pub timing: Timing,
+    /// By [`fingerprint`].
+    pub alerts: Vec<(u64, Listed)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listed {
+    pub key: MemberKey,
+    pub alert: routing::Alert,
+    pub recoverable: bool,
+    /// The last notification that arrived had it as firing. Otherwise it was left out, or that is unknown.
+    pub is_confirmed: bool,
+}
+
+/// An alert in one topic.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct MemberKey {
+    pub topic: Name,
+    pub id: Name,
+    pub task: Name,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    pub since: Time,
+    /// At least so many: not each attempt is recorded.
+    pub attempts: u32,
+    pub error: String,
+    /// The receiver has refused an event of its queue, and the current state follows after a backoff.
+    pub is_of_event: bool,
+}
+
+/// Identifies an alert in a notification, whichever topics have it.
+pub fn fingerprint(id: &str, labels: &TagSet) -> u64 {
+    xxh3_64_with_seed(labels.as_bytes(), xxh3_64(id.as_bytes()))
+}
+
+pub(crate) fn digest(seed: u64, value: u64) -> u64 {
+    xxh3_64_with_seed(&value.to_le_bytes(), seed)
+}
+
+impl Listing {
+    pub fn get(&self, fingerprint: u64) -> Option<&Listed> {
+        let at = self.alerts.binary_search_by_key(&fingerprint, |(key, _)| *key).ok()?;
+        Some(&self.alerts[at].1)
+    }
+
+    /// Adds the alerts of `older` that it lacks.
+    pub fn include(&mut self, older: Vec<(u64, Listed)>) {
+        self.alerts.extend(older);
+        self.alerts.sort_by_key(|(key, _)| *key);
+        self.alerts.dedup_by_key(|(key, _)| *key);
+        self.alerts.shrink_to_fit();
+    }
+
+    /// Notes that the receiver may or may not have the alerts as firing.
+    pub fn doubt(&mut self) {
+        self.alerts.iter_mut().for_each(|(_, listed)| listed.is_confirmed = false);
+    }
+}
+
+impl LogEntry {
+    /// The level that a handler's receiver has instead of the current one. If it is unknown, the result differs from `level`.
+    pub fn level_instead_of(&self, level: Level) -> Option<Level> {
+        let opposite = if level == Level::Ok { Level::Critical } else { Level::Ok };
+        match self.has {
+            Has::Current => None,
+            Has::Level(has) => Some(has),
+            Has::Unknown(_) => {
+                Some(self.sent.map(|sent| sent.level).filter(|sent| *sent != level).unwrap_or(opposite))
+            }
+        }
+    }
+
+    pub(crate) fn history(&self) -> u64 {
+        self.sent.map_or(0, |sent| sent.history) ^ (u64::from(self.doubts) << u32::BITS)
+    }
+
+    /// The [`Sent::history`] after a handler's next notification.
+    pub(crate) fn history_after(&self, level: Level, time: Time) -> u64 {
+        digest(self.history().wrapping_add(level as u64), time as u64)
+    }
+
+    /// When the interval between reminders began.
+    pub(crate) fn notified_at(&self) -> Option<Time> {
+        self.sent.map(|sent| sent.at).max(self.since)
+    }
+
+    pub fn listed(&self) -> &[(u64, Listed)] {
+        self.listing.as_ref().map_or(&[], |listing| &listing.alerts)
+    }
+}
+
+static EMPTY: LogEntry = LogEntry {
+    sent: None,
+    has: Has::Current,
+    listing: None,
+    since: None,
+    silenced: 0,
+    doubts: 0,
+    failure: None,
+    ended: None,
+};
+
+#[derive(Clone, Debug, Default)]
+pub struct Log {
+    receivers: Table<ReceiverId, Receiver>,
+    by_name: BTreeMap<Name, BTreeMap<Name, ReceiverId>>,
+    entries: Table<GroupKey, LogEntry>,
+    failing: BTreeSet<GroupKey>,
+    /// The groups that must be planned again.
+    pub(crate) touched: BTreeSet<GroupKey>,
+}
+
+impl Log {
+    pub fn receivers(&self) -> &BTreeMap<ReceiverId, Receiver> {
+        &self.receivers
+    }
+
+    pub fn entries(&self) -> &BTreeMap<GroupKey, LogEntry> {
+        &self.entries
+    }
+
+    pub fn id(&self, topic: &str, handler: &str) -> Option<ReceiverId> {
+        self.by_name.get(topic)?.get(handler).copied()
+    }
+
+    pub fn key(&self, topic: &str, handler: &str, group: &Name) -> Option<GroupKey> {
+        Some(GroupKey { receiver: self.id(topic, handler)?, group: group.clone() })
+    }
+
+    pub(crate) fn ids_of(&self, topic: &str) -> Vec<ReceiverId> {
+        self.by_name.get(topic).into_iter().flat_map(BTreeMap::values).copied().collect()
+    }
+
+    /// The keys of a group for all receivers of a topic.
+    pub(crate) fn keys(&self, topic: &str, group: &Name) -> Vec<GroupKey> {
+        self.ids_of(topic).into_iter().map(|receiver| GroupKey { receiver, group: group.clone() }).collect()
+    }
+
+    pub fn get(&self, key: &GroupKey) -> &LogEntry {
+        self.entries.get(key).unwrap_or(&EMPTY)
+    }
+
+    pub(crate) fn of_receiver(&self, receiver: ReceiverId) -> impl Iterator<Item = (&GroupKey, &LogEntry)> {
+        let first = GroupKey { receiver, group: Name::default() };
+        self.entries.range(first..).take_while(move |(key, _)| key.receiver == receiver)
+    }
+
+    pub(crate) fn failures(&self) -> impl Iterator<Item = (&GroupKey, &Failure)> {
+        self.failing.iter().filter_map(|key| Some((key, self.get(key).failure.as_deref()?)))
+    }
+
+    /// The number follows from the name, so that the sides of a partition agree when each converts its own state.
+    pub(crate) fn register(&mut self, topic: &Name, handler: &Name) {
+        if self.id(topic, handler).is_none() {
+            let mut id = xxh3_64_with_seed(handler.as_bytes(), xxh3_64(topic.as_bytes()));
+            while self.receivers.contains_key(&id) {
+                id = id.wrapping_add(1);
+            }
+            self.put_receiver(id, Receiver { topic: topic.clone(), handler: handler.clone(), pruned: 0 });
+        }
+    }
+
+    pub fn put_receiver(&mut self, id: ReceiverId, receiver: Receiver) {
+        self.by_name.entry(receiver.topic.clone()).or_default().insert(receiver.handler.clone(), id);
+        self.receivers.insert(id, receiver);
+    }
+
+    /// Takes a receiver out to rename it. Its entries stay.
+    pub(crate) fn take_receiver(&mut self, id: ReceiverId) -> Option<Receiver> {
+        let receiver = self.receivers.remove(&id)?;
+        let of_topic = self.by_name.get_mut(&receiver.topic)?;
+        of_topic.remove(&receiver.handler);
+        if of_topic.is_empty() {
+            self.by_name.remove(&receiver.topic);
+        }
+        Some(receiver)
+    }
+
+    pub(crate) fn unregister(&mut self, id: ReceiverId) {
+        self.take_receiver(id);
+        for key in self.of_receiver(id).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.remove(&key);
+        }
+    }
+
+    pub fn edit(&mut self, key: &GroupKey, change: impl FnOnce(&mut LogEntry)) {
+        let mut entry = self.entries.remove(key).unwrap_or_default();
+        change(&mut entry);
+        if entry.failure.is_some() {
+            self.failing.insert(key.clone());
+        } else {
+            self.failing.remove(key);
+        }
+        if entry != EMPTY {
+            self.entries.insert(key.clone(), entry);
+        }
+        self.touched.insert(key.clone());
+    }
+
+    pub(crate) fn remove(&mut self, key: &GroupKey) {
+        if let Some(sent) = self.get(key).sent {
+            self.note_pruned(key.receiver, sent.index);
+        }
+        self.edit(key, |entry| *entry = LogEntry::default());
+    }
+
+    pub fn note_pruned(&mut self, id: ReceiverId, index: u64) {
+        if let Some(receiver) = self.receivers.get_mut(&id) {
+            receiver.pruned = receiver.pruned.max(index);
+        }
+    }
+
+    pub fn take_changed(&mut self) -> (Vec<ReceiverId>, Vec<GroupKey>) {
+        (self.receivers.take_changed().collect(), self.entries.take_changed().collect())
+    }
+}

@@ -1,0 +1,148 @@
+//! Decides what one receiver needs of one group, from the facts and the time. It runs outside of `apply`, so it can change
+//! without a cluster version.
+
+pub(crate) mod group;
+mod handler;
+
+use crate::log::{GroupKey, MemberKey};
+use crate::results::{Content, Outcome};
+use crate::subscription::Mode;
+use crate::{Alert, Alerting, Hold};
+use alert::AlertKey;
+use model::{Event, Level, Name, Time};
+use routing::Notification;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A time that is further ahead comes from a wrong clock, and delays nothing.
+const SKEW_MAX: Time = 60_000_000_000;
+
+/// What the latest points of firing alerts would report, by task and alert ID. It is not replicated.
+pub type Latest = BTreeMap<(Name, Name), Event>;
+
+#[derive(Clone, Copy)]
+pub struct Context<'a> {
+    pub now: Time,
+    /// When the planner saw a hold of the group end. A delay starts again from there.
+    pub released: Option<Time>,
+    pub latest: &'a Latest,
+}
+
+#[derive(Clone, Debug)]
+pub struct Plan {
+    pub action: Action,
+    pub reason: Reason,
+    /// One for each alert that is held.
+    pub holds: Vec<Hold>,
+    /// Alerts outside of the group whose recoveries the receiver needs.
+    pub awaited: Vec<AlertKey>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Action {
+    Send(Box<Planned>),
+    /// Commit this without contacting the receiver.
+    Record(Outcome),
+    WaitUntil(Time),
+    Nothing,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Reason {
+    #[default]
+    UpToDate,
+    /// Events of the alert are in the receiver's queue.
+    Queued,
+    Held,
+    /// The receiver does not match the alert, or takes no recoveries.
+    Unwanted,
+    /// The receiver lacks a firing alert or its level.
+    Firing,
+    Resolved,
+    Reminder,
+    Escalation,
+}
+
+/// A notification of the current state.
+#[derive(Clone, Debug)]
+pub struct Planned {
+    pub event: Arc<Event>,
+    pub previous_level: Level,
+    /// See [`alert::Delivery::variant`].
+    pub variant: u64,
+    pub group: Option<Arc<Notification>>,
+    pub content: Content,
+}
+
+pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
+    let Some(subscription) = state.subscription(key.receiver) else { return Plan::nothing(Reason::Unwanted) };
+    if state.queued(key).next().is_some() {
+        return Plan::nothing(Reason::Queued);
+    }
+    match subscription.mode {
+        Mode::Routed { send_resolved } => group::plan(state, subscription.topic, key, send_resolved, context),
+        Mode::EveryEvent | Mode::Escalation(_) => handler::plan(state, subscription, key, context),
+    }
+}
+
+/// The firing alerts of a group.
+pub fn members<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
+    let Some(receiver) = state.log.receivers().get(&key.receiver) else { return Vec::new() };
+    let group = state.groups.all().get(&(receiver.topic.clone(), key.group.clone()));
+    let routed = group.into_iter().flat_map(|group| &group.members);
+    let routed = routed.filter_map(|MemberKey { topic, id, task }| state.topics.alert(topic, id, task));
+    routed.chain(state.topics.latest(&receiver.topic, &key.group).filter(|alert| alert.is_firing())).collect()
+}
+
+impl Reason {
+    pub fn name(self) -> &'static str {
+        match self {
+            Reason::UpToDate => "up-to-date",
+            Reason::Queued => "queued",
+            Reason::Held => "held",
+            Reason::Unwanted => "unwanted",
+            Reason::Firing => "firing",
+            Reason::Resolved => "resolved",
+            Reason::Reminder => "reminder",
+            Reason::Escalation => "escalation",
+        }
+    }
+
+    /// Whether the receiver lacks a change.
+    pub fn is_change(self) -> bool {
+        matches!(self, Reason::Firing | Reason::Resolved | Reason::Escalation)
+    }
+}
+
+impl Plan {
+    fn new(action: Action, reason: Reason) -> Plan {
+        Plan { action, reason, holds: Vec::new(), awaited: Vec::new() }
+    }
+
+    fn nothing(reason: Reason) -> Plan {
+        Plan::new(Action::Nothing, reason)
+    }
+
+    fn held(hold: Hold) -> Plan {
+        Plan { holds: vec![hold], ..Plan::nothing(Reason::Held) }
+    }
+}
+
+impl Context<'_> {
+    fn at(&self, due: Time, reason: Reason, act: impl FnOnce() -> Action) -> Plan {
+        Plan::new(if due <= self.now { act() } else { Action::WaitUntil(due) }, reason)
+    }
+
+    /// A time of another member's clock.
+    fn plausible(&self, time: Time) -> Time {
+        if time > self.now.saturating_add(SKEW_MAX) { Time::MIN } else { time }
+    }
+
+    fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {
+        let report = self.latest.get(&(alert.source.task.clone(), alert.state.id.as_str().into()));
+        let report = report
+            .filter(|report| report.state.level == alert.level() && report.state.time >= alert.state.time);
+        report.map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
+    }
+}

@@ -1,0 +1,298 @@
+//! The plan for one routed group and one integration. A group notifies `group_wait` after its first alert, and then at
+//! multiples of `group_interval` after its last notification.
+
+use super::{Action, Context, Plan, Planned, Reason};
+use crate::groups::Group;
+use crate::log::{GroupKey, Listed, Listing, LogEntry, MemberKey, digest, fingerprint};
+use crate::record::Origin;
+use crate::results::{Content, Outcome};
+use crate::{Alert, Alerting, Hold};
+use alert::RECEIVER_PREFIX;
+use model::{Identity, Level, Name, TagSet, Time};
+use routing::{Notification, Timing};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A firing alert of the group.
+struct Member<'a> {
+    key: &'a MemberKey,
+    alert: &'a Alert,
+    labels: TagSet,
+    hold: Option<Hold>,
+    /// What the receiver has of it.
+    listed: Option<&'a Listed>,
+}
+
+/// What became of an alert that the receiver has, and that is no member.
+enum Fate<'a> {
+    /// Its end would be a false recovery. Without a hold, an edit has routed it elsewhere.
+    Firing(Option<Hold>),
+    /// With the alert's next state, unless its topic has forgotten it.
+    Ended(Option<&'a Alert>),
+    /// Its rule sends no recoveries.
+    EndedSilently,
+}
+
+/// The group beside its log entry. Both maps are by fingerprint.
+struct Survey<'a> {
+    members: BTreeMap<u64, Member<'a>>,
+    former: BTreeMap<u64, (&'a Listed, Fate<'a>)>,
+    entry: &'a LogEntry,
+    labels: &'a TagSet,
+    timing: &'a Timing,
+    revision: u64,
+    context: Context<'a>,
+}
+
+pub(super) fn plan(
+    state: &Alerting,
+    topic: &Name,
+    key: &GroupKey,
+    send_resolved: bool,
+    context: Context<'_>,
+) -> Plan {
+    let Some(survey) = Survey::of(state, topic, key, context) else { return Plan::nothing(Reason::UpToDate) };
+    if let Some(hold) = state.tree.as_ref().and_then(|tree| tree.muted(survey.timing, context.now)) {
+        return Plan::held(hold);
+    }
+    let holds = survey.holds();
+    let plan = match survey.next(send_resolved) {
+        Some((due, Reason::Unwanted)) => context.at(due, Reason::Unwanted, || survey.forget(send_resolved)),
+        Some((due, reason)) => context.at(due, reason, || survey.send(topic, key)),
+        None if holds.is_empty() => Plan::nothing(Reason::UpToDate),
+        None => Plan::nothing(Reason::Held),
+    };
+    let awaited = survey.former.values().filter(|(_, fate)| matches!(fate, Fate::Firing(_)));
+    Plan {
+        holds,
+        awaited: awaited.map(|(listed, _)| (listed.key.topic.clone(), listed.key.id.clone())).collect(),
+        ..plan
+    }
+}
+
+/// What holds an alert back from every route.
+pub(crate) fn hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Hold> {
+    if is_unconfirmed(state, key) {
+        return Some(Hold::Unconfirmed);
+    }
+    state.hold(&key.topic, alert, now).or_else(|| Some(state.inhibiting_rule(&key.topic, alert)?.0))
+}
+
+/// Whether a rejoining member has a later state, which its points have not produced here yet.
+fn is_unconfirmed(state: &Alerting, MemberKey { topic, id, .. }: &MemberKey) -> bool {
+    let known = || state.topics.latest(topic, id).map(|alert| alert.state.time);
+    state.rejoins.get(topic, id).is_some_and(|unconfirmed| unconfirmed.reported > known())
+}
+
+pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
+    let (annotations, level, starts) = (alert.routed_annotations(), alert.level(), alert.starts());
+    let shown = routing::Alert { labels, annotations, level, starts, ends: None };
+    let recoverable = alert.source.recoverable || !alert.source.via.is_empty();
+    Listed { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
+}
+
+fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Time) -> Fate<'a> {
+    let key = &listed.key;
+    if is_unconfirmed(state, key) {
+        return Fate::Firing(Some(Hold::Unconfirmed));
+    }
+    let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else {
+        return if listed.recoverable { Fate::Ended(None) } else { Fate::EndedSilently };
+    };
+    if alert.origin == Origin::Silent {
+        return Fate::EndedSilently;
+    }
+    // Another level has other labels. The old ones end only together with the notification of the new ones.
+    if group.is_some_and(|group| group.members.contains(key)) {
+        return hold(state, key, alert, now)
+            .map_or(Fate::Ended(Some(alert)), |hold| Fate::Firing(Some(hold)));
+    }
+    let is_unchanged = alert.level() == listed.alert.level && alert.starts() == listed.alert.starts;
+    if is_unchanged { Fate::Firing(None) } else { Fate::Ended(Some(alert)) }
+}
+
+impl Member<'_> {
+    fn is_news(&self) -> bool {
+        let is_known =
+            self.listed.is_some_and(|listed| listed.is_confirmed && listed.alert.level == self.alert.level());
+        self.hold.is_none() && !is_known
+    }
+}
+
+impl<'a> Survey<'a> {
+    fn of(state: &'a Alerting, topic: &Name, key: &GroupKey, context: Context<'a>) -> Option<Survey<'a>> {
+        let (group, entry) =
+            (state.groups.all().get(&(topic.clone(), key.group.clone())), state.log.get(key));
+        let listing = entry.listing.as_deref();
+        let logged = listing.map(|listing| (&listing.labels, &listing.timing));
+        let (labels, timing) = group.map(|group| (&group.labels, &group.timing)).or(logged)?;
+        let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
+        for key in group.into_iter().flat_map(|group| &group.members) {
+            let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else { continue };
+            let labels = alert.routed_labels(state.severities());
+            let id = fingerprint(&key.id, &labels);
+            // An alert in several topics is held only if all of them hold it.
+            if members.get(&id).is_none_or(|other| other.hold.is_some()) {
+                let (hold, listed) =
+                    (hold(state, key, alert, context.now), listing.and_then(|listing| listing.get(id)));
+                members.insert(id, Member { key, alert, labels, hold, listed });
+            }
+        }
+        let former = entry.listed().iter().filter(|(id, _)| !members.contains_key(id));
+        let former =
+            former.map(|(id, listed)| (*id, (listed, fate(state, group, listed, context.now)))).collect();
+        Some(Survey { members, former, entry, labels, timing, revision: state.revision, context })
+    }
+
+    fn holds(&self) -> Vec<Hold> {
+        let former = self
+            .former
+            .values()
+            .filter_map(|(_, fate)| if let Fate::Firing(hold) = fate { hold.clone() } else { None });
+        self.members.values().filter_map(|member| member.hold.clone()).chain(former).collect()
+    }
+
+    fn has_unheld(&self) -> bool {
+        self.members.values().any(|member| member.hold.is_none())
+    }
+
+    /// The next thing to do. Of those that are due together, the first in this list counts.
+    fn next(&self, send_resolved: bool) -> Option<(Time, Reason)> {
+        let now = self.context.now;
+        let news = self.members.values().filter(|member| member.is_news());
+        let recoveries = self.former.values().filter_map(|(_, fate)| match fate {
+            Fate::Ended(next) => {
+                Some(next.map_or(Time::MIN, |alert| self.context.plausible(alert.phase.since)))
+            }
+            _ => None,
+        });
+        let reminder =
+            self.notified_at().filter(|_| self.has_unheld()).map(|at| at.saturating_add(self.timing.repeat));
+        let has_silent = self.former.values().any(|(_, fate)| matches!(fate, Fate::EndedSilently));
+        let candidates = [
+            (news.map(|member| self.ready_at(member.alert)).min(), Reason::Firing),
+            (recoveries.min(), if send_resolved { Reason::Resolved } else { Reason::Unwanted }),
+            (reminder, Reason::Reminder),
+        ];
+        let candidates = candidates
+            .into_iter()
+            .filter_map(|(ready, reason)| Some((self.flush_after(ready?).max(now), reason)));
+        candidates.chain(has_silent.then_some((now, Reason::Unwanted))).min_by_key(|(due, _)| *due)
+    }
+
+    /// When the open incident had its last notification.
+    fn notified_at(&self) -> Option<Time> {
+        self.entry.notified_at().filter(|_| !self.entry.listed().is_empty())
+    }
+
+    fn ready_at(&self, alert: &Alert) -> Time {
+        let (since, wait) = (self.context.plausible(alert.phase.since), self.timing.wait);
+        // The times of a task's events lag behind the clock, which must not shorten `group_wait`.
+        let has_waited = alert.source.is_received() && alert.starts().saturating_add(wait) < since;
+        if has_waited || self.notified_at().is_some() { since } else { since.saturating_add(wait) }
+    }
+
+    /// The group's first flush at or after a time. After a hold, that lets alerts recover together with what inhibited them.
+    fn flush_after(&self, ready: Time) -> Time {
+        let interval = self.timing.interval;
+        let first =
+            self.notified_at().map_or(ready, |at| self.context.plausible(at).saturating_add(interval));
+        let late = ready.max(self.context.released.unwrap_or(Time::MIN)).saturating_sub(first).max(0);
+        let intervals = late / interval + i64::from(late % interval != 0);
+        first.saturating_add(intervals.saturating_mul(interval))
+    }
+
+    fn content(&self, alerts: Vec<(u64, Listed)>) -> Content {
+        Content::of_group(
+            self.revision,
+            Listing { labels: self.labels.clone(), timing: self.timing.clone(), alerts },
+        )
+    }
+
+    /// Takes the recoveries that the receiver does not get out of the log.
+    fn forget(&self, send_resolved: bool) -> Action {
+        let is_unwanted = |fate: &Fate<'_>| {
+            matches!(fate, Fate::EndedSilently) || matches!(fate, Fate::Ended(_)) && !send_resolved
+        };
+        let unwanted = self.former.iter().filter(|(_, (_, fate))| is_unwanted(fate));
+        let alerts = unwanted.map(|(id, (listed, _))| (*id, self.ended(listed, None)));
+        Action::Record(Outcome::Skipped(self.content(alerts.collect())))
+    }
+
+    fn ended(&self, listed: &Listed, next: Option<&Alert>) -> Listed {
+        let mut ended = Listed { is_confirmed: true, ..listed.clone() };
+        ended.alert.ends = Some(next.map_or(self.context.now, |alert| alert.phase.event_time));
+        // A sender's recovery has its own annotations, and one without a report says why.
+        let has_own_text = |alert: &&Alert| {
+            !alert.is_firing()
+                && (alert.source.is_received() || matches!(alert.origin, Origin::Ended | Origin::Orphaned))
+        };
+        if let Some(recovery) = next.filter(has_own_text) {
+            ended.alert.annotations =
+                TagSet::new(listed.alert.annotations.iter().chain(recovery.routed_annotations().iter()));
+        }
+        ended
+    }
+
+    /// The log entry after a notification. The confirmed alerts are in that notification.
+    fn listing(&self) -> Vec<(u64, Listed)> {
+        // Held alerts are left out, unless the group would then look resolved.
+        let has_unheld = self.has_unheld();
+        let held = |listed: &Listed, hold: &Option<Hold>| {
+            let is_shown = !has_unheld || matches!(hold, Some(Hold::Acknowledged | Hold::Unconfirmed));
+            Listed { is_confirmed: is_shown, ..listed.clone() }
+        };
+        let members = self.members.iter().filter_map(|(id, member)| match member.hold {
+            None => Some((
+                *id,
+                listed(member.key, &self.context.with_latest_values(member.alert), member.labels.clone()),
+            )),
+            Some(_) => Some((*id, held(member.listed?, &member.hold))),
+        });
+        let former = self.former.iter().map(|(id, (listed, fate))| match fate {
+            Fate::Firing(hold) => (*id, held(listed, hold)),
+            Fate::Ended(next) => (*id, self.ended(listed, *next)),
+            Fate::EndedSilently => (*id, Listed { is_confirmed: false, ..self.ended(listed, None) }),
+        });
+        members.chain(former).collect()
+    }
+
+    /// Digests what both sides of a partition share of a notification, for its idempotency key.
+    fn history(&self, shown: &[&(u64, Listed)]) -> u64 {
+        let parts = shown.iter().flat_map(|(id, Listed { alert, .. })| {
+            let phase = self
+                .members
+                .get(id)
+                .map(|member| digest(member.alert.occurrence, member.alert.phase.event_time as u64));
+            [*id, u64::from(alert.ends.is_some()), phase.unwrap_or(alert.starts as u64)]
+        });
+        parts.fold(self.entry.history(), digest)
+    }
+
+    fn send(&self, topic: &str, key: &GroupKey) -> Action {
+        let alerts = self.listing();
+        let mut shown: Vec<&(u64, Listed)> =
+            alerts.iter().filter(|(_, listed)| listed.is_confirmed).collect();
+        shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
+        let entry = |(_, Listed { key, alert, .. }): &&(u64, Listed)| {
+            ((key.topic.clone(), key.id.clone()), alert.clone())
+        };
+        let notification = Notification {
+            receiver: topic.strip_prefix(RECEIVER_PREFIX).unwrap_or(topic).into(),
+            key: key.group.to_string(),
+            labels: self.labels.clone(),
+            alerts: shown.iter().map(entry).collect(),
+            time: self.context.now,
+        };
+        let (level, time, history) = (notification.level(), notification.time, self.history(&shown));
+        let previous_level =
+            self.entry.listed().iter().map(|(_, listed)| listed.alert.level).max().unwrap_or(Level::Ok);
+        Action::Send(Box::new(Planned {
+            event: Arc::new(notification.summary(Identity::default(), previous_level)),
+            previous_level,
+            variant: history,
+            group: Some(Arc::new(notification)),
+            content: Content { level, time, history, ..self.content(alerts) },
+        }))
+    }
+}

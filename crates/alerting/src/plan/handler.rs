@@ -1,0 +1,134 @@
+//! The plan for one alert ID and one handler: catch up, remind or escalate.
+
+use super::{Action, Context, Plan, Planned, Reason};
+use crate::log::{GroupKey, LogEntry};
+use crate::record::Origin;
+use crate::results::{Content, Outcome};
+use crate::subscription::{Mode, Subscription};
+use crate::{Alert, Alerting, Hold};
+use alert::aggregate::via;
+use alert::{Escalate, Matching, Role};
+use model::{Level, Time};
+use std::sync::Arc;
+
+struct Case<'a> {
+    state: &'a Alerting,
+    subscription: Subscription<'a>,
+    alert: &'a Alert,
+    entry: &'a LogEntry,
+    context: Context<'a>,
+}
+
+pub(super) fn plan(
+    state: &Alerting,
+    subscription: Subscription<'_>,
+    key: &GroupKey,
+    context: Context<'_>,
+) -> Plan {
+    let (topic, entry) = (subscription.topic, state.log.get(key));
+    let Some(alert) = state.topics.latest(topic, &key.group).or(entry.ended.as_deref()) else {
+        return Plan::nothing(Reason::UpToDate);
+    };
+    let case = Case { state, subscription, alert, entry, context };
+    let has = entry.level_instead_of(alert.level());
+    let repeat = subscription
+        .handler
+        .repeat
+        .filter(|_| alert.is_firing() && matches!(subscription.handler.role, Role::Deliver));
+    if has.is_none() && repeat.is_none() {
+        return Plan::nothing(Reason::UpToDate);
+    }
+    if state.rejoins.get(topic, &key.group).is_some() {
+        return Plan::held(Hold::Unconfirmed);
+    }
+    if alert.is_firing()
+        && let Some(hold) = state.hold(topic, alert, context.now)
+    {
+        return Plan::held(hold);
+    }
+    if let Mode::Escalation(escalate) = subscription.mode {
+        return case.escalate(escalate);
+    }
+    has.map_or_else(|| case.remind(repeat.unwrap_or(Time::MAX)), |has| case.catch_up(has))
+}
+
+impl Case<'_> {
+    fn catch_up(&self, has: Level) -> Plan {
+        let (alert, handler) = (self.alert, self.subscription.handler);
+        if has == alert.level() {
+            return self.skip(Reason::UpToDate);
+        }
+        let is_own_summary = alert.source.via.contains(&via(self.subscription.topic, &handler.spec.id));
+        if alert.origin == Origin::Silent || is_own_summary || !self.matches(has) {
+            return self.skip(Reason::Unwanted);
+        }
+        let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
+        if matches!(handler.role, Role::Aggregate(_)) {
+            return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);
+        }
+        // The event's own key may have been used.
+        let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
+        Plan::new(self.send(alert, has, is_correction), reason)
+    }
+
+    fn remind(&self, interval: i64) -> Plan {
+        if !self.matches_change() {
+            return Plan::nothing(Reason::Unwanted);
+        }
+        let last = self.entry.notified_at().unwrap_or(self.alert.phase.since);
+        self.context.at(last.saturating_add(interval), Reason::Reminder, || {
+            self.send(&self.context.with_latest_values(self.alert), self.alert.level(), true)
+        })
+    }
+
+    fn escalate(&self, escalate: &Escalate) -> Plan {
+        let Case { state, alert, context, .. } = self;
+        let forward = || Action::Record(Outcome::Forward(alert.level()));
+        if state.topics.level(&escalate.topic, &alert.state.id) == alert.level() {
+            return self.skip(Reason::UpToDate);
+        }
+        if !alert.is_firing() {
+            return Plan::new(forward(), Reason::Resolved);
+        }
+        if !self.matches_change() {
+            return self.skip(Reason::Unwanted);
+        }
+        let began = context.plausible(self.entry.since.unwrap_or(alert.phase.since));
+        let silenced =
+            state.holds.silences.last_covered(&state.labels(self.subscription.topic, alert), context.now);
+        let unattended_since = silenced.into_iter().chain(context.released).fold(began, Time::max);
+        context.at(unattended_since.saturating_add(escalate.after), Reason::Escalation, forward)
+    }
+
+    fn matches(&self, previous_level: Level) -> bool {
+        let Subscription { topic, handler, .. } = self.subscription;
+        matches!(handler.matching, Matching::All)
+            || handler.matches(&self.alert.event(topic), previous_level, self.context.now) == Ok(true)
+    }
+
+    /// Whether the handler wants the alert's level, as a change or as a repeated event.
+    fn matches_change(&self) -> bool {
+        self.matches(Level::Ok) || self.matches(self.alert.level())
+    }
+
+    fn content(&self) -> Content {
+        let (level, time) = (self.alert.level(), self.alert.state.time);
+        Content {
+            revision: self.state.revision,
+            level,
+            time,
+            history: self.entry.history_after(level, time),
+            listing: None,
+        }
+    }
+
+    fn skip(&self, reason: Reason) -> Plan {
+        Plan::new(Action::Record(Outcome::Skipped(self.content())), reason)
+    }
+
+    fn send(&self, alert: &Alert, previous_level: Level, needs_new_key: bool) -> Action {
+        let (event, content) = (Arc::new(alert.event(self.subscription.topic)), self.content());
+        let variant = if needs_new_key { content.history } else { alert.occurrence };
+        Action::Send(Box::new(Planned { event, previous_level, variant, group: None, content }))
+    }
+}

@@ -1,0 +1,353 @@
+//! Runs `plan` for the receivers that a member owns, whenever a group's inputs change or its timer is due. A group has at most
+//! one pending notification. The sender retries it, and the planner replaces it when the state changes.
+
+mod agenda;
+mod takeover;
+
+use crate::log::{Failure, GroupKey, ReceiverId};
+use crate::plan::{Action, Context, Latest, Plan, Planned, Reason, members, plan};
+use crate::results::{Content, Outcome, PlanResult};
+use crate::{Alert, Alerting, Changes};
+use agenda::{Agenda, Trigger, Watch};
+use alert::{Delivery, DeliveryId, DropReason};
+use model::Time;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Groups that one run plans, so that it does not keep commands from being applied.
+const PLANNED_MAX: usize = 1000;
+
+/// While a group waits to notify, further changes are planned after this time for each of its alerts. A storm would otherwise
+/// cost the square of its size.
+const DEFERRAL_PER_ALERT: Time = 100_000;
+
+/// Due whatever the clock says.
+const IMMEDIATELY: Time = Time::MIN;
+
+pub trait Sender {
+    /// Whether this member makes the deliveries of a topic.
+    fn owns(&self, topic: &str) -> bool;
+
+    fn submit(&mut self, delivery: Delivery);
+
+    /// Takes a delivery back. Returns false if an attempt is in flight or has not been reported to the planner.
+    fn withdraw(&mut self, delivery: &Delivery) -> bool;
+}
+
+/// The end of an attempt.
+#[derive(Clone, Debug)]
+pub enum Attempt {
+    Delivered,
+    /// The sender retries it.
+    Failed {
+        attempts: u32,
+        next_at: Time,
+        error: String,
+        may_have_arrived: bool,
+    },
+    Dropped(DropReason, String),
+}
+
+#[derive(Debug)]
+struct Pending {
+    delivery: Delivery,
+    content: Content,
+    may_have_arrived: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Planner {
+    agenda: Agenda,
+    pending: BTreeMap<GroupKey, Pending>,
+    by_id: BTreeMap<DeliveryId, GroupKey>,
+    /// The groups with results that the state does not have yet, and the number of those. They are not planned meanwhile.
+    committing: BTreeMap<GroupKey, usize>,
+    results: Vec<PlanResult>,
+    owned: BTreeSet<ReceiverId>,
+    submitted: u64,
+}
+
+impl Planner {
+    /// Plans everything again, after a start or a change of owners.
+    pub fn reassign(&mut self, state: &Alerting, now: Time, sender: &mut impl Sender) {
+        let owned = state.log.receivers().iter().filter(|(_, receiver)| sender.owns(&receiver.topic));
+        let before = std::mem::replace(&mut self.owned, owned.map(|(id, _)| *id).collect());
+        let gained: BTreeSet<ReceiverId> = self.owned.difference(&before).copied().collect();
+        for key in self.agenda.keys().cloned().collect::<Vec<_>>() {
+            self.agenda.wake(&key, IMMEDIATELY);
+        }
+        for key in self.owned.iter().flat_map(|id| takeover::groups_of(state, *id)) {
+            self.agenda.wake(&key, IMMEDIATELY).is_inherited |= gained.contains(&key.receiver);
+        }
+        for PlanResult { key, outcome, .. } in takeover::doubts(state, &gained, now) {
+            self.record(&key, outcome, now);
+        }
+        self.withdraw_misdirected(state, now, sender);
+    }
+
+    /// Takes what commands have changed.
+    pub fn note(&mut self, state: &Alerting, changes: Changes, now: Time, sender: &mut impl Sender) {
+        let Changes { mut groups, receivers, holds, alerts } = changes;
+        for id in &receivers {
+            if state.subscription(*id).is_some_and(|subscription| sender.owns(subscription.topic)) {
+                self.owned.insert(*id);
+                groups.extend(takeover::groups_of(state, *id));
+            } else {
+                self.owned.remove(id);
+            }
+        }
+        if !receivers.is_empty() {
+            self.withdraw_misdirected(state, now, sender);
+        }
+        if !holds.is_empty() {
+            groups.extend(self.pending.keys().cloned());
+        }
+        for trigger in holds.into_iter().map(Trigger::Hold).chain(alerts.into_iter().map(Trigger::Alert)) {
+            groups.extend(self.agenda.waiting_for(&trigger));
+        }
+        for key in groups {
+            if self.owned.contains(&key.receiver) || self.agenda.get(&key).is_some() {
+                self.agenda.wake(&key, self.replan_at(state, &key, now));
+            }
+        }
+    }
+
+    fn replan_at(&self, state: &Alerting, key: &GroupKey, now: Time) -> Time {
+        let is_waiting = !self.pending.contains_key(key)
+            && self.agenda.get(key).is_some_and(|watch| watch.reason.is_change());
+        let receiver = state.log.receivers().get(&key.receiver).filter(|_| is_waiting);
+        let group = receiver
+            .and_then(|receiver| state.groups.all().get(&(receiver.topic.clone(), key.group.clone())));
+        group
+            .map_or(IMMEDIATELY, |group| now.saturating_add(group.members.len() as Time * DEFERRAL_PER_ALERT))
+    }
+
+    /// Takes back the deliveries whose receivers were renamed, removed or given to another member.
+    fn withdraw_misdirected(&mut self, state: &Alerting, now: Time, sender: &mut impl Sender) {
+        let misdirected =
+            self.pending.iter().filter(|(key, pending)| !self.is_addressed(state, key, &pending.delivery));
+        for key in misdirected.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.withdraw(&key, now, sender);
+            self.agenda.wake(&key, IMMEDIATELY);
+        }
+    }
+
+    fn is_addressed(&self, state: &Alerting, key: &GroupKey, delivery: &Delivery) -> bool {
+        let receiver =
+            state.log.receivers().get(&key.receiver).filter(|_| self.owned.contains(&key.receiver));
+        receiver.is_some_and(|receiver| {
+            receiver.topic == delivery.topic && receiver.handler == delivery.handler.id
+        })
+    }
+
+    /// When [`Self::run`] has something to do.
+    pub fn next(&self) -> Option<Time> {
+        self.agenda.next()
+    }
+
+    /// The alerts of tasks that the next run reminds of. It should get their latest values.
+    pub fn reminded<'a>(&self, state: &'a Alerting, now: Time) -> Vec<&'a Alert> {
+        let is_reminder =
+            |key: &&GroupKey| self.agenda.get(key).is_some_and(|watch| watch.reason == Reason::Reminder);
+        let context = Context { now, released: None, latest: &Latest::new() };
+        let sends = |key: &&GroupKey| {
+            !self.pending.contains_key(key) && matches!(plan(state, key, context).action, Action::Send(_))
+        };
+        let due = self.agenda.due(now).take(PLANNED_MAX).filter(is_reminder).filter(sends);
+        due.flat_map(|key| members(state, key)).filter(|alert| !alert.source.task.is_empty()).collect()
+    }
+
+    /// Plans groups that are due.
+    pub fn run(&mut self, state: &Alerting, now: Time, latest: &Latest, sender: &mut impl Sender) {
+        for key in self.agenda.due(now).take(PLANNED_MAX).cloned().collect::<Vec<_>>() {
+            let before = self.agenda.take(&key);
+            if !self.owned.contains(&key.receiver) {
+                self.withdraw(&key, now, sender);
+                continue;
+            }
+            if self.committing.contains_key(&key) && !self.pending.contains_key(&key) {
+                self.agenda.put(&key, Watch { due: None, ..before });
+                continue;
+            }
+            let (action, watch) =
+                decide(state, &key, &before, Context { now, released: before.released, latest });
+            self.act(state, &key, action, now, sender);
+            if let Some(pending) = self.pending.get_mut(&key) {
+                pending.may_have_arrived |= before.is_inherited;
+            }
+            if watch.due.is_some() || !watch.triggers.is_empty() || self.pending.contains_key(&key) {
+                self.agenda.put(&key, watch);
+            }
+        }
+    }
+
+    fn act(&mut self, state: &Alerting, key: &GroupKey, action: Action, now: Time, sender: &mut impl Sender) {
+        let mut replaced = None;
+        if let Some(pending) = self.pending.get(key) {
+            let is_unchanged =
+                matches!(&action, Action::Send(new) if new.content.history == pending.content.history);
+            if is_unchanged && self.is_addressed(state, key, &pending.delivery) {
+                return;
+            }
+            replaced = self.withdraw(key, now, sender);
+            // The end of the attempt, or the commit of its result, wakes the group again.
+            if replaced.is_none() || self.committing.contains_key(key) {
+                return;
+            }
+        }
+        match action {
+            Action::Send(planned) => self.submit(state, key, *planned, replaced, now, sender),
+            Action::Record(outcome) => self.record(key, outcome, now),
+            _ if state.log.get(key).failure.is_some() && state.queued(key).next().is_none() => {
+                self.record(key, Outcome::Failing(None), now)
+            }
+            Action::WaitUntil(_) | Action::Nothing => {}
+        }
+    }
+
+    /// A notification keeps the backoff of the one that it replaces.
+    fn submit(
+        &mut self,
+        state: &Alerting,
+        key: &GroupKey,
+        planned: Planned,
+        replaced: Option<Delivery>,
+        now: Time,
+        sender: &mut impl Sender,
+    ) {
+        let Some(subscription) = state.subscription(key.receiver) else { return };
+        let Planned { event, previous_level, variant, group, content } = planned;
+        let refusals = state
+            .log
+            .get(key)
+            .failure
+            .as_ref()
+            .filter(|failure| failure.is_of_event)
+            .map_or(0, |failure| failure.attempts);
+        let (created, attempts, next_at) =
+            replaced.map_or((now, refusals, 0), |old| (old.created, old.attempts, old.next_at));
+        let (topic, handler) = (subscription.topic.clone(), subscription.handler.spec.clone());
+        let id = DeliveryId(DeliveryId::FIRST_PLANNED.0 + self.submitted);
+        self.submitted += 1;
+        let delivery = Delivery {
+            id,
+            event,
+            topic,
+            handler,
+            previous_level,
+            created,
+            attempts,
+            next_at,
+            provisional: false,
+            variant,
+            group,
+        };
+        sender.submit(delivery.clone());
+        self.by_id.insert(id, key.clone());
+        self.pending.insert(key.clone(), Pending { delivery, content, may_have_arrived: false });
+    }
+
+    fn withdraw(&mut self, key: &GroupKey, now: Time, sender: &mut impl Sender) -> Option<Delivery> {
+        if !sender.withdraw(&self.pending.get(key)?.delivery) {
+            return None;
+        }
+        let Pending { delivery, content, may_have_arrived } = self.pending.remove(key)?;
+        self.by_id.remove(&delivery.id);
+        if may_have_arrived {
+            self.record(key, Outcome::Uncertain(content), now);
+        }
+        Some(delivery)
+    }
+
+    pub fn attempted(&mut self, id: DeliveryId, attempt: Attempt, now: Time) {
+        let Some((key, mut pending)) = self.by_id.remove(&id).and_then(|key| self.pending.remove_entry(&key))
+        else {
+            return;
+        };
+        match attempt {
+            Attempt::Delivered => self.record(&key, Outcome::Delivered(pending.content), now),
+            Attempt::Dropped(reason, error) => {
+                self.record(&key, Outcome::Dropped(pending.content, reason, error), now)
+            }
+            Attempt::Failed { attempts, next_at, error, may_have_arrived } => {
+                // A dead receiver must not fill the replicated log.
+                if attempts.is_power_of_two() {
+                    self.record(
+                        &key,
+                        Outcome::Failing(Some(Failure {
+                            since: pending.delivery.created,
+                            attempts,
+                            error,
+                            is_of_event: false,
+                        })),
+                        now,
+                    );
+                }
+                pending.delivery = Delivery { attempts, next_at, ..pending.delivery };
+                pending.may_have_arrived |= may_have_arrived;
+                self.agenda.wake(&key, IMMEDIATELY);
+                self.by_id.insert(id, key.clone());
+                self.pending.insert(key, pending);
+            }
+        }
+    }
+
+    fn record(&mut self, key: &GroupKey, outcome: Outcome, at: Time) {
+        *self.committing.entry(key.clone()).or_default() += 1;
+        self.results.push(PlanResult { key: key.clone(), at, outcome });
+    }
+
+    /// The results that must be committed, in order.
+    pub fn results(&self) -> &[PlanResult] {
+        &self.results
+    }
+
+    /// Notes that the state has the first `count` results.
+    pub fn committed(&mut self, count: usize) {
+        for PlanResult { key, .. } in self.results.drain(..count) {
+            self.agenda.wake(&key, IMMEDIATELY);
+            if let Some(left @ 2..) = self.committing.remove(&key) {
+                self.committing.insert(key, left - 1);
+            }
+        }
+    }
+
+    /// Whether nothing is in flight or uncommitted for receivers that other members own.
+    pub fn has_handed_over(&self) -> bool {
+        self.pending.keys().chain(self.committing.keys()).all(|key| self.owned.contains(&key.receiver))
+    }
+}
+
+/// Plans a group, and notes what the plan waits for.
+fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context<'_>) -> (Action, Watch) {
+    let now = context.now;
+    let mut planned = plan(state, key, context);
+    if planned.holds.len() < before.held && !before.reason.is_change() {
+        context.released = Some(now);
+        planned = plan(state, key, context);
+    }
+    let Plan { mut action, reason, holds, awaited } = planned;
+    if reason == Reason::Reminder && before.reason != reason && matches!(action, Action::Send(_)) {
+        // The next run has the latest values.
+        action = Action::WaitUntil(now);
+    }
+    let (held, holds) = (holds.len(), BTreeSet::from_iter(holds));
+    let timer = if let Action::WaitUntil(due) = action { Some(due) } else { None };
+    let due = holds.iter().filter_map(|hold| state.holds.end_of(hold, now)).chain(timer).min();
+    let triggers =
+        holds.into_iter().map(Trigger::Hold).chain(awaited.into_iter().map(Trigger::Alert)).collect();
+    (action, Watch { due, triggers, reason, held, released: context.released, is_inherited: false })
+}
+
+impl Alerting {
+    pub fn may_need_plans(&self, receiver: ReceiverId) -> bool {
+        !takeover::groups_of(self, receiver).is_empty()
+    }
+
+    /// The groups whose receivers lack a change, now or once a hold ends. It plans all groups.
+    pub fn unsettled(&self, now: Time) -> Vec<GroupKey> {
+        let context = Context { now, released: None, latest: &Latest::new() };
+        let groups = self.log.receivers().keys().flat_map(|id| takeover::groups_of(self, *id));
+        let is_behind = |key: &GroupKey| self.log.get(key).has != crate::log::Has::Current;
+        groups.filter(|key| is_behind(key) || plan(self, key, context).reason.is_change()).collect()
+    }
+}

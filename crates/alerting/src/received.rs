@@ -1,0 +1,80 @@
+//! Alerts that other programs send, such as Prometheus. They are in one topic, and end unless their senders renew them.
+
+use alert::Table;
+use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
+use std::collections::BTreeSet;
+
+/// The topic of received alerts.
+pub const RECEIVED: &str = "alertmanager";
+
+/// Received alerts that last.
+pub const RECEIVED_MAX: usize = 50_000;
+
+/// When received alerts end unless they are renewed, by event id.
+#[derive(Clone, Debug, Default)]
+pub struct Deadlines {
+    by_event: Table<Name, Time>,
+    in_order: BTreeSet<(Time, Name)>,
+}
+
+impl Deadlines {
+    pub fn get(&self, id: &Name) -> Option<Time> {
+        self.by_event.get(id).copied()
+    }
+
+    pub fn ids(&self) -> impl ExactSizeIterator<Item = &Name> {
+        self.by_event.keys()
+    }
+
+    pub fn take_changed(&mut self) -> impl Iterator<Item = Name> + use<> {
+        self.by_event.take_changed()
+    }
+
+    /// The deadlines up to `now`, the earliest first.
+    pub fn due(&self, now: Time) -> impl Iterator<Item = &(Time, Name)> {
+        self.in_order.iter().take_while(move |(deadline, _)| *deadline <= now)
+    }
+
+    pub fn set(&mut self, id: &Name, deadline: Option<Time>) {
+        if let Some(before) = self.by_event.remove(id) {
+            self.in_order.remove(&(before, id.clone()));
+        }
+        if let Some(deadline) = deadline {
+            self.by_event.insert(id.clone(), deadline);
+            self.in_order.insert((deadline, id.clone()));
+        }
+    }
+}
+
+/// The event of a received alert. The annotations are sorted by name.
+pub fn event(
+    state: EventState,
+    previous_level: Level,
+    tags: TagSet,
+    annotations: Vec<(Name, Value)>,
+) -> Event {
+    let name: Name = tags.get("alertname").unwrap_or_default().into();
+    let (mut columns, mut values) = (vec!["time".into()], vec![Some(Value::Time(state.time))]);
+    for (name, value) in &annotations {
+        columns.push(name.clone());
+        values.push(Some(value.clone()));
+    }
+    Event {
+        identity: Identity::default(),
+        topics: vec![RECEIVED.into()],
+        state,
+        previous_level,
+        recoverable: true,
+        data: vec![Row { name: name.clone(), tags: tags.clone(), columns, values: vec![values] }],
+        name,
+        task: "".into(),
+        group: "".into(),
+        category: "".into(),
+        tags,
+        fields: annotations,
+        node: "".into(),
+        purpose: Purpose::Alert,
+        inhibits: None,
+        via: Vec::new(),
+    }
+}

@@ -1,0 +1,293 @@
+//! The record of an alert.
+
+use crate::Hold;
+use crate::received::{self, RECEIVED};
+use alert::notification::texts;
+use alert::{Ack, Labels, event_bytes};
+use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
+use routing::Severities;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// What raises alerts: an alert node, an `aggregate`, another program or Farad itself. Its alerts share it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    /// With the ID, it identifies an alert in a topic. Empty without a task, and for imported alerts.
+    pub task: Name,
+    pub node: Name,
+    /// The topic that the source names, or else its anonymous one.
+    pub topic: Name,
+    pub measurement: Name,
+    pub category: Name,
+    /// See [`Event::via`].
+    pub via: Vec<Name>,
+    pub recoverable: bool,
+}
+
+/// The points of an alert's latest event.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Sample {
+    pub fields: Vec<(Name, Value)>,
+    pub data: Vec<Row>,
+    pub bytes: u64,
+}
+
+/// The period in which an alert has one level.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Phase {
+    pub level: Level,
+    /// When it began, by the cluster's clock.
+    pub since: Time,
+    /// The time of its first event.
+    pub event_time: Time,
+    /// The tags with which it entered the routing tree. Those outside of a task's grouping may change with each point.
+    pub routed: Option<TagSet>,
+}
+
+/// How an alert got its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Origin {
+    Reported,
+    /// A recovery of which nobody is notified.
+    Silent,
+    /// From another server, which has notified the receivers.
+    Imported,
+    /// Resolved or expired, without a report of its source.
+    Ended,
+    /// Passed on by an `escalate` handler.
+    Escalated,
+    /// Ended because its source is gone. Each topic is judged by itself, so handlers do not pass this on.
+    Orphaned,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Alert {
+    pub source: Arc<Source>,
+    pub state: Arc<EventState>,
+    /// The ID of the task's group.
+    pub group: Name,
+    pub tags: TagSet,
+    pub annotations: TagSet,
+    /// Kept only where a notification may follow later.
+    pub sample: Option<Arc<Sample>>,
+    pub phase: Phase,
+    /// The preceding phase, if the alert was firing in it.
+    pub previous: Option<Box<Phase>>,
+    /// Unless 0, it distinguishes this occurrence from an earlier one with the same times.
+    pub occurrence: u64,
+    /// The index of the command that set the state.
+    pub revision: u64,
+    pub origin: Origin,
+    pub ack: Option<Box<Ack>>,
+    /// What held back its latest event.
+    pub withheld: Option<Box<Hold>>,
+}
+
+/// A firing alert as a user saw it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Selected {
+    pub topic: Name,
+    pub id: Name,
+    /// `None` selects every source.
+    pub task: Option<Name>,
+    pub level: Level,
+}
+
+impl Selected {
+    pub(crate) fn is(&self, alert: &Alert) -> bool {
+        alert.is_firing()
+            && alert.level() == self.level
+            && self.task.as_ref().is_none_or(|task| *task == alert.source.task)
+    }
+}
+
+impl Source {
+    fn of(event: &Event) -> Source {
+        Source {
+            task: event.task.clone(),
+            node: event.node.clone(),
+            topic: event.topics.last().cloned().unwrap_or_default(),
+            measurement: event.name.clone(),
+            category: event.category.clone(),
+            via: event.via.clone(),
+            recoverable: event.recoverable,
+        }
+    }
+
+    pub fn is_received(&self) -> bool {
+        self.task.is_empty() && *self.topic == *RECEIVED
+    }
+
+    fn annotations(&self, event: &Event) -> TagSet {
+        if self.is_received() {
+            texts(event.fields.iter().map(|(name, value)| (name, Some(value))))
+        } else {
+            TagSet::new(event.annotations())
+        }
+    }
+}
+
+impl Alert {
+    /// An alert without a past and without a sample.
+    pub fn new(event: &Event, revision: u64, now: Time) -> Alert {
+        let source = Source::of(event);
+        Alert {
+            annotations: source.annotations(event),
+            source: Arc::new(source),
+            state: Arc::new(event.state.clone()),
+            group: event.group.clone(),
+            tags: event.tags.clone(),
+            sample: None,
+            phase: Phase { level: event.state.level, since: now, event_time: event.state.time, routed: None },
+            previous: None,
+            occurrence: 0,
+            revision,
+            origin: if alert::is_silent(event) { Origin::Silent } else { Origin::Reported },
+            ack: None,
+            withheld: None,
+        }
+    }
+
+    pub fn level(&self) -> Level {
+        self.state.level
+    }
+
+    pub fn is_firing(&self) -> bool {
+        self.level() != Level::Ok
+    }
+
+    pub fn previous_level(&self) -> Level {
+        self.previous.as_ref().map_or(Level::Ok, |phase| phase.level)
+    }
+
+    /// Takes over what outlasts an event.
+    pub(crate) fn succeed(&mut self, before: &Alert) {
+        if before.level() == self.level() {
+            self.phase = before.phase.clone();
+            self.previous.clone_from(&before.previous);
+            self.occurrence = before.occurrence;
+            self.ack.clone_from(&before.ack);
+        } else {
+            self.previous = before.is_firing().then(|| Box::new(before.phase.clone()));
+        }
+    }
+
+    pub fn keep_sample(&mut self, event: &Event) {
+        // The data of a received alert is its annotations.
+        if !self.source.is_received() {
+            let (fields, data) = (event.fields.clone(), event.data.clone());
+            self.sample = Some(Arc::new(Sample { fields, data, bytes: event_bytes(event) }));
+        }
+    }
+
+    /// The alert with the texts and values of a later report. Its times stay, because they identify it to receivers.
+    pub(crate) fn refreshed(&self, report: &Event) -> Alert {
+        let state =
+            EventState { time: self.state.time, duration: self.state.duration, ..report.state.clone() };
+        let mut alert =
+            Alert { state: Arc::new(state), annotations: self.source.annotations(report), ..self.clone() };
+        alert.keep_sample(report);
+        alert
+    }
+
+    /// The recovery of an alert that turns out not to exist.
+    pub(crate) fn retracted(&self) -> Alert {
+        let (id, message) = (self.state.id.clone(), format!("{} is OK", self.state.id));
+        let state = EventState { id, message, details: String::new(), level: Level::Ok, ..*self.state };
+        let phase = Phase { level: Level::Ok, routed: None, ..self.phase };
+        Alert {
+            state: Arc::new(state),
+            phase,
+            sample: None,
+            origin: Origin::Ended,
+            ack: None,
+            ..self.clone()
+        }
+    }
+
+    /// What matchers see.
+    pub fn labels<'a>(&'a self, topic: &'a str, severities: &'a Severities) -> Labels<'a> {
+        let severity = if self.source.is_received() { "" } else { severities.label(self.level()) };
+        Labels {
+            task: &self.source.task,
+            severity,
+            ..Labels::new(topic, &self.state.id, self.level(), &self.tags)
+        }
+    }
+
+    /// The labels in routed notifications. Tags take precedence over `alertname` and `severity`.
+    pub fn routed_labels(&self, severities: &Severities) -> TagSet {
+        let tags = self.phase.routed.as_ref().unwrap_or(&self.tags);
+        if self.source.is_received() {
+            return tags.clone();
+        }
+        let name = if self.source.task.is_empty() { self.state.id.as_str() } else { &self.source.task };
+        filled([("alertname", name), ("severity", severities.label(self.level()))], tags)
+    }
+
+    pub fn routed_annotations(&self) -> TagSet {
+        if self.source.is_received() {
+            return self.annotations.clone();
+        }
+        filled(
+            [("summary", &self.state.message), ("description", self.state.description())],
+            &self.annotations,
+        )
+    }
+
+    /// An alert that began while flapping has no known start.
+    pub fn starts(&self) -> Time {
+        if self.state.duration == i64::MAX { self.phase.event_time } else { self.state.begun() }
+    }
+
+    /// The current state, for Kapacitor's handlers.
+    pub fn event(&self, topic: &Name) -> Event {
+        let (source, state, topics) = (&*self.source, EventState::clone(&self.state), vec![topic.clone()]);
+        let as_fields = |prefix: &str| {
+            let field = |(name, text): (&str, &str)| (format!("{prefix}{name}").into(), Value::str(text));
+            self.annotations.iter().map(field).collect()
+        };
+        if source.is_received() {
+            return Event {
+                topics,
+                ..received::event(state, self.previous_level(), self.tags.clone(), as_fields(""))
+            };
+        }
+        let (fields, data) = match &self.sample {
+            Some(sample) => (sample.fields.clone(), sample.data.clone()),
+            None => (as_fields(Event::ANNOTATION_PREFIX), Vec::new()),
+        };
+        Event {
+            identity: Identity::default(),
+            topics,
+            state,
+            previous_level: self.previous_level(),
+            recoverable: source.recoverable,
+            name: source.measurement.clone(),
+            task: source.task.clone(),
+            group: self.group.clone(),
+            category: source.category.clone(),
+            tags: self.tags.clone(),
+            fields,
+            data,
+            node: source.node.clone(),
+            purpose: Purpose::Alert,
+            inhibits: None,
+            via: source.via.clone(),
+        }
+    }
+
+    pub fn text_bytes(&self) -> usize {
+        let pairs = self.tags.as_bytes().len() + self.annotations.as_bytes().len();
+        self.state.message.len() + self.state.details.len() + pairs
+    }
+
+    pub fn sample_bytes(&self) -> u64 {
+        self.sample.as_ref().map_or(0, |sample| sample.bytes)
+    }
+}
+
+/// The pairs that have a value. `own` takes precedence.
+fn filled(defaults: [(&str, &str); 2], own: &TagSet) -> TagSet {
+    TagSet::new(defaults.into_iter().chain(own.iter()).filter(|(_, value)| !value.is_empty()))
+}

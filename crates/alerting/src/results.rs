@@ -1,0 +1,76 @@
+//! What a receiver's owner commits after it has acted on a plan.
+
+use crate::log::{Failure, GroupKey, Listed, Listing};
+use alert::DropReason;
+use model::{Level, TagSet, Time};
+use serde::{Deserialize, Serialize};
+
+/// A listing above this size is recorded without annotations, so that it fits into a command.
+const LISTING_BYTES_MAX: u64 = 8 << 20;
+
+/// What a planned notification says.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Content {
+    /// The index of the last command that the plan saw.
+    pub revision: u64,
+    pub level: Level,
+    pub time: Time,
+    /// The entry's history once it is delivered.
+    pub history: u64,
+    /// The alerts of a routed group. Those with an end leave the log.
+    pub listing: Option<Box<Listing>>,
+}
+
+/// Stored by number: new variants go to the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    Delivered(Content),
+    /// It may have arrived: an attempt timed out, or the previous owner may have made one.
+    Uncertain(Content),
+    /// It is not retried, because its service is disabled or its attempts are used up.
+    Dropped(Content, DropReason, String),
+    /// The receiver does not want it.
+    Skipped(Content),
+    /// The alert is to go to the handler's topic or window, if it still has this level.
+    Forward(Level),
+    /// It is being retried or, with `None`, no longer needed.
+    Failing(Option<Failure>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanResult {
+    pub key: GroupKey,
+    pub at: Time,
+    pub outcome: Outcome,
+}
+
+impl PlanResult {
+    /// Approximate size in a command.
+    pub fn bytes(&self) -> u64 {
+        use Outcome::*;
+        let listing = match &self.outcome {
+            Delivered(content) | Uncertain(content) | Dropped(content, ..) | Skipped(content) => {
+                &content.listing
+            }
+            Forward(_) | Failing(_) => &None,
+        };
+        self.key.group.len() as u64 + listing.as_ref().map_or(0, |listing| listed_bytes(&listing.alerts))
+    }
+}
+
+pub(crate) fn listed_bytes(alerts: &[(u64, Listed)]) -> u64 {
+    const FIXED: usize = 64;
+    let bytes = |(_, Listed { key, alert, .. }): &(u64, Listed)| {
+        FIXED + key.id.len() + alert.labels.as_bytes().len() + alert.annotations.as_bytes().len()
+    };
+    alerts.iter().map(bytes).sum::<usize>() as u64
+}
+
+impl Content {
+    pub(crate) fn of_group(revision: u64, mut listing: Listing) -> Content {
+        if listed_bytes(&listing.alerts) > LISTING_BYTES_MAX {
+            listing.alerts.iter_mut().for_each(|(_, listed)| listed.alert.annotations = TagSet::empty());
+        }
+        Content { revision, listing: Some(Box::new(listing)), ..Content::default() }
+    }
+}

@@ -1,0 +1,231 @@
+//! The replicated facts, and the operations that keep their parts consistent with each other.
+
+use crate::groups::Groups;
+use crate::hold::Holds;
+use crate::log::{GroupKey, Has, Log, MemberKey, ReceiverId};
+use crate::marks::Marks;
+use crate::outbox::Outbox;
+use crate::received::{Deadlines, RECEIVED};
+use crate::rejoin::Rejoins;
+use crate::resets::PendingResets;
+use crate::scripts::Scripts;
+use crate::subscription::{Subscription, Tree};
+use crate::{Alert, Hold, Topics};
+use alert::{AlertKey, Delivery, Handler, History, Labels, Role};
+use model::{Level, Name, Time};
+use routing::Severities;
+use std::collections::BTreeSet;
+use std::mem::take;
+use std::sync::LazyLock;
+
+#[derive(Clone, Debug, Default)]
+pub struct Alerting {
+    /// The index of the command that is being applied, or else of the last one.
+    pub revision: u64,
+    /// The time of the last command that had one.
+    pub clock: Time,
+    pub topics: Topics,
+    pub holds: Holds,
+    pub log: Log,
+    pub outbox: Outbox,
+    pub history: History,
+    pub marks: Marks,
+    pub resets: PendingResets,
+    pub deadlines: Deadlines,
+    pub scripts: Scripts,
+    pub rejoins: Rejoins,
+    pub tree: Option<Tree>,
+    pub groups: Groups,
+    pub(crate) changes: Changes,
+}
+
+/// The inputs of `plan` that have changed.
+#[derive(Clone, Debug, Default)]
+pub struct Changes {
+    pub(crate) groups: BTreeSet<GroupKey>,
+    pub(crate) receivers: BTreeSet<ReceiverId>,
+    pub(crate) holds: BTreeSet<Hold>,
+    /// Routed alerts. A group that an edit has taken them from may still list them.
+    pub(crate) alerts: BTreeSet<AlertKey>,
+}
+
+impl Changes {
+    pub fn append(&mut self, other: Changes) {
+        self.groups.extend(other.groups);
+        self.receivers.extend(other.receivers);
+        self.holds.extend(other.holds);
+        self.alerts.extend(other.alerts);
+    }
+}
+
+impl Alerting {
+    pub fn take_changes(&mut self) -> Changes {
+        let mut changes = take(&mut self.changes);
+        changes.groups = take(&mut self.log.touched);
+        for (topic, group) in take(&mut self.groups.changed) {
+            changes.groups.extend(self.log.keys(&topic, &group));
+        }
+        changes.holds.extend(take(&mut self.holds.changed));
+        changes.holds.extend(take(&mut self.groups.changed_holds));
+        changes
+    }
+
+    pub fn severities(&self) -> &Severities {
+        static DEFAULT: LazyLock<Severities> = LazyLock::new(Severities::default);
+        self.tree.as_ref().map_or(&DEFAULT, |tree| &tree.routes.severities)
+    }
+
+    pub fn labels<'a>(&'a self, topic: &'a str, alert: &'a Alert) -> Labels<'a> {
+        alert.labels(topic, self.severities())
+    }
+
+    /// What holds an alert back from every receiver of a topic. Nothing holds back a recovery from one that has the alert.
+    pub fn hold(&self, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
+        if alert.ack.is_some() {
+            return Some(Hold::Acknowledged);
+        }
+        if let Some(inhibitor) = self.holds.inhibitors.holding(&alert.source.category, &alert.tags) {
+            return Some(Hold::Inhibited(inhibitor));
+        }
+        if let Some((silence, _)) = self.holds.silences.covering(&self.labels(topic, alert), now) {
+            return Some(Hold::Silenced(silence.clone()));
+        }
+        if let Some(fading @ Hold::Inhibited(_)) = alert.withheld.as_deref()
+            && self.holds.end_of(fading, now).is_some()
+        {
+            return Some(fading.clone());
+        }
+        let is_closed = self.topics.get(topic).is_some_and(|topic| !topic.is_open());
+        let task = &alert.source.task;
+        (is_closed || self.scripts.is_stopped(task)).then(|| Hold::Stopped(task.clone()))
+    }
+
+    /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
+    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &MemberKey)> {
+        self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
+    }
+
+    /// The routing tree, if the alert is in it.
+    pub fn tree_of(&self, topic: &str, alert: &Alert) -> Option<&Tree> {
+        self.tree.as_ref().filter(|_| alert.phase.routed.is_some() && self.is_routed(topic))
+    }
+
+    pub(crate) fn is_routed(&self, topic: &str) -> bool {
+        topic == RECEIVED
+            || self.topics.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route))
+    }
+
+    /// The handlers of a topic, or the integrations of a routed receiver.
+    pub fn handlers(&self, topic: &str) -> &[Handler] {
+        let integrations = self.tree.as_ref().and_then(|tree| tree.handlers.get(topic));
+        integrations.map_or_else(|| self.topics.handlers(topic), Vec::as_slice)
+    }
+
+    pub fn handler(&self, topic: &str, id: &str) -> Option<&Handler> {
+        self.handlers(topic).iter().find(|handler| *handler.spec.id == *id)
+    }
+
+    pub fn subscription(&self, id: ReceiverId) -> Option<Subscription<'_>> {
+        let receiver = self.log.receivers().get(&id)?;
+        let routed =
+            self.tree.as_ref().and_then(|tree| tree.subscription(&receiver.topic, &receiver.handler));
+        routed.or_else(|| {
+            Subscription::of_handler(&receiver.topic, self.handler(&receiver.topic, &receiver.handler)?)
+        })
+    }
+
+    /// The events of a group that wait in its receiver's queue, the oldest first.
+    pub fn queued(&self, key: &GroupKey) -> impl DoubleEndedIterator<Item = Delivery> {
+        let receiver = self.log.receivers().get(&key.receiver).into_iter();
+        receiver.flat_map(|receiver| self.outbox.pending(&receiver.topic, &receiver.handler, &key.group))
+    }
+
+    /// The level that a handler which has missed an event will have after its queue. `level` is the one to compare with.
+    pub(crate) fn expected_level(&self, key: &GroupKey, level: Level) -> Option<Level> {
+        let has = self.log.get(key).level_instead_of(level)?;
+        Some(self.queued(key).next_back().map_or(has, |last| last.event.state.level))
+    }
+
+    /// Replaces the handlers of a topic. Those that keep their IDs keep their logs.
+    pub fn set_handlers(&mut self, topic: &Name, handlers: Vec<Handler>) {
+        let was_routed = self.is_routed(topic);
+        self.topics.set_handlers(topic, handlers);
+        self.register_receivers(topic);
+        if self.is_routed(topic) != was_routed {
+            self.index_groups();
+        }
+    }
+
+    /// Has the log follow the handlers or integrations of a topic.
+    pub(crate) fn register_receivers(&mut self, topic: &Name) {
+        let mut affected = self.log.ids_of(topic);
+        for id in &affected {
+            if self.subscription(*id).is_none() {
+                self.log.unregister(*id);
+            }
+        }
+        let subscriptions =
+            self.handlers(topic).iter().filter_map(|handler| Subscription::of_handler(topic, handler));
+        for handler in
+            subscriptions.map(|subscription| subscription.handler.spec.id.clone()).collect::<Vec<_>>()
+        {
+            self.log.register(topic, &handler);
+        }
+        affected.extend(self.log.ids_of(topic));
+        self.changes.receivers.extend(affected);
+    }
+
+    /// Builds the index of the routed alerts from scratch.
+    pub fn index_groups(&mut self) {
+        let mut groups = Groups::default();
+        for (name, topic) in self.topics.iter().filter(|(name, _)| self.is_routed(name)) {
+            for (id, alert) in topic.firing() {
+                if let Some(tree) = self.tree_of(name, alert) {
+                    groups.add(tree, &member_key(name, id, alert), alert);
+                }
+            }
+        }
+        self.groups = groups;
+        let topics = self.tree.iter().flat_map(|tree| tree.handlers.keys());
+        self.changes.receivers.extend(topics.flat_map(|topic| self.log.ids_of(topic)));
+    }
+
+    /// Replaces the alerts with one ID, without notifying anybody.
+    pub fn set_alerts(&mut self, topic: &Name, id: &Name, alerts: Vec<Alert>) {
+        let before = self.topics.replace(topic, id, alerts);
+        for handler in self.topics.handlers(topic) {
+            let key = self.log.key(topic, &handler.spec.id, id);
+            let key = key.filter(|key| handler.repeat.is_some() || self.log.get(key).has != Has::Current);
+            self.log.touched.extend(key);
+        }
+        let Some(tree) = &self.tree else { return };
+        let (after, is_routed) = (self.topics.with_id(topic, id), self.is_routed(topic));
+        for alert in routed_changes(&before, after) {
+            self.groups.remove(tree, &member_key(topic, id, alert), alert);
+            self.changes.alerts.insert((topic.clone(), id.clone()));
+        }
+        for alert in routed_changes(after, &before).filter(|_| is_routed) {
+            self.groups.add(tree, &member_key(topic, id, alert), alert);
+        }
+    }
+
+    pub(crate) fn edit_alerts(&mut self, topic: &Name, id: &Name, change: impl FnOnce(&mut Vec<Alert>)) {
+        let mut alerts = self.topics.with_id(topic, id).to_vec();
+        if !alerts.is_empty() {
+            change(&mut alerts);
+            self.set_alerts(topic, id, alerts);
+        }
+    }
+}
+
+pub(crate) fn member_key(topic: &Name, id: &Name, alert: &Alert) -> MemberKey {
+    MemberKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
+}
+
+/// The routed alerts that have no counterpart in `others`. A repeated event is no change to a group.
+fn routed_changes<'a>(alerts: &'a [Alert], others: &'a [Alert]) -> impl Iterator<Item = &'a Alert> {
+    let view = |alert: &'a Alert| (&alert.source, &alert.phase, &alert.withheld, alert.ack.is_some());
+    alerts.iter().filter(move |alert| {
+        alert.phase.routed.is_some() && others.iter().all(|other| view(other) != view(alert))
+    })
+}

@@ -1,0 +1,229 @@
+//! The keys and values of the alert state. Its parts track their own changes.
+
+use crate::key::Key;
+use crate::{Error, codec};
+use alert::silence::Zone;
+use alert::{SilenceSpec, Source};
+use alerting::log::GroupKey;
+use alerting::outbox::Row;
+use alerting::subscription::{Tree, compile_routes};
+use alerting::{Alerting, TopicDefinition};
+use model::Name;
+use std::mem::take;
+use std::sync::Arc;
+
+/// A silence is stored under one of these.
+fn of_silence(id: Name) -> [Key; 3] {
+    [Key::Silence(id.clone()), Key::ZonedSilence(id.clone()), Key::LabelSilence(id)]
+}
+
+fn of_source(Source { task, node, group }: Source) -> Key {
+    Key::Inhibitor(task, node, group)
+}
+
+fn of_group(GroupKey { receiver, group }: GroupKey) -> Key {
+    Key::LogEntry(receiver, group)
+}
+
+fn pair(key: fn(Name, Name) -> Key) -> impl Fn((Name, Name)) -> Key {
+    move |(first, second)| key(first, second)
+}
+
+pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
+    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
+        state;
+    let ([changes, losses, causes], (receivers, entries)) = (history.take_changed(), log.take_changed());
+    let mut keys: Vec<Key> =
+        take(&mut topics.changed_definitions).into_iter().map(Key::TopicDefinition).collect();
+    keys.extend(take(&mut topics.changed_counts).into_iter().map(Key::TopicCount));
+    keys.extend(take(&mut topics.changed_alerts).into_iter().map(pair(Key::Alerts)));
+    keys.extend(holds.silences.take_changed().flat_map(of_silence));
+    keys.extend(holds.inhibitors.take_changed().map(of_source));
+    keys.extend(holds.fading.take_changed().next().map(|_| Key::Fading));
+    keys.extend(receivers.into_iter().map(Key::Receiver).chain(entries.into_iter().map(of_group)));
+    keys.extend(take(&mut outbox.changed).into_iter().map(|row| match row {
+        Row::Event(number) => Key::OutboxEvent(number),
+        Row::Delivery(number) => Key::Delivery(number),
+        Row::Lane(topic, handler) => Key::Lane(topic, handler),
+    }));
+    keys.extend(outbox.closed.take_changed().map(pair(Key::WindowClosed)));
+    keys.extend(outbox.variants.take_changed().map(Key::Variant));
+    keys.extend(changes.into_iter().map(Key::Change));
+    keys.extend(losses.into_iter().map(Key::Lost).chain(causes.into_iter().map(Key::Cause)));
+    keys.extend(marks.taken.take_changed().map(Key::Taken).chain(marks.ahead.take_changed().map(Key::Ahead)));
+    keys.extend(take(&mut resets.changed).into_iter().map(pair(Key::Reset)));
+    keys.extend(deadlines.take_changed().map(Key::Deadline));
+    keys.extend(scripts.tasks.take_changed().map(Key::TaskState));
+    keys.extend(take(&mut scripts.renames.has_changed).then_some(Key::Renamed));
+    keys.extend(rejoins.unconfirmed.take_changed().map(pair(Key::Unconfirmed)));
+    if take(&mut rejoins.has_changed) {
+        keys.extend([Key::Rejoining, Key::Fork]);
+    }
+    keys
+}
+
+/// Some have no value.
+pub fn keys(state: &Alerting) -> Vec<Key> {
+    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
+        state;
+    let mut keys = vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork];
+    for (name, topic) in topics.iter() {
+        keys.extend([Key::TopicDefinition(name.clone()), Key::TopicCount(name.clone())]);
+        keys.extend(topic.ids().map(|id| Key::Alerts(name.clone(), id.clone())));
+    }
+    keys.extend(holds.silences.iter().flat_map(|silence| of_silence(silence.spec.id.clone())));
+    keys.extend(holds.inhibitors.iter().map(|(source, _)| of_source(source.clone())));
+    keys.extend(log.receivers().keys().copied().map(Key::Receiver));
+    keys.extend(log.entries().keys().cloned().map(of_group));
+    keys.extend(outbox.events.keys().copied().map(Key::OutboxEvent));
+    keys.extend(outbox.deliveries.keys().copied().map(Key::Delivery));
+    keys.extend(outbox.variants.keys().copied().map(Key::Variant));
+    keys.extend(outbox.lanes.keys().cloned().map(pair(Key::Lane)));
+    keys.extend(outbox.closed.keys().cloned().map(pair(Key::WindowClosed)));
+    keys.extend(history.iter().flat_map(|(number, _)| [Key::Change(number), Key::Cause(number)]));
+    keys.extend(history.with_losses().map(|(number, ..)| Key::Lost(number)));
+    keys.extend(
+        marks.taken.keys().copied().map(Key::Taken).chain(marks.ahead.keys().copied().map(Key::Ahead)),
+    );
+    keys.extend(resets.all().keys().cloned().map(pair(Key::Reset)));
+    keys.extend(deadlines.ids().cloned().map(Key::Deadline));
+    keys.extend(scripts.tasks.keys().cloned().map(Key::TaskState));
+    keys.extend(rejoins.unconfirmed.keys().cloned().map(pair(Key::Unconfirmed)));
+    keys
+}
+
+/// Encodes a collection, unless it is empty.
+fn filled<'a, T: serde::Serialize + ?Sized>(items: &'a T) -> Option<Vec<u8>>
+where
+    &'a T: IntoIterator,
+{
+    items.into_iter().next().map(|_| codec::encode(&items))
+}
+
+pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
+    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
+        state;
+    let silence = |id: Name, sees_derived_labels| {
+        Some(
+            &holds
+                .silences
+                .get(&id)
+                .filter(|silence| silence.sees_derived_labels == sees_derived_labels)?
+                .spec,
+        )
+    };
+    match key.clone() {
+        Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
+        Key::Tree => state
+            .tree
+            .as_ref()
+            .map(|tree| codec::encode(&(tree.routes.document.to_string(), tree.sees_derived_labels))),
+        Key::TopicDefinition(name) => Some(codec::encode(&topics.get(&name)?.definition())),
+        Key::TopicCount(name) => {
+            Some(topics.get(&name)?.collected()).filter(|count| *count > 0).as_ref().map(codec::encode)
+        }
+        Key::Alerts(topic, id) => filled(topics.with_id(&topic, &id)),
+        Key::Silence(id) => silence(id, false).filter(|spec| spec.zone.is_none()).map(codec::encode),
+        Key::ZonedSilence(id) => {
+            silence(id, false).and_then(|spec| Some(codec::encode(&(spec, spec.zone.as_ref()?))))
+        }
+        Key::LabelSilence(id) => silence(id, true).map(|spec| codec::encode(&(spec, &spec.zone))),
+        Key::Inhibitor(task, node, group) => filled(holds.inhibitors.of(&Source { task, node, group })),
+        Key::Fading => filled(&*holds.fading),
+        Key::Receiver(id) => log.receivers().get(&id).map(codec::encode),
+        Key::LogEntry(receiver, group) => log.entries().get(&GroupKey { receiver, group }).map(codec::encode),
+        Key::OutboxEvent(number) => Some(codec::encode(&outbox.events.get(&number)?.event)),
+        Key::Delivery(number) => outbox.deliveries.get(&number).map(codec::encode),
+        Key::Variant(number) => outbox.variants.get(&number).map(codec::encode),
+        Key::Lane(topic, handler) => filled(&outbox.lanes.get(&(topic, handler))?.dropped),
+        Key::WindowClosed(topic, handler) => outbox.closed.get(&(topic, handler)).map(codec::encode),
+        Key::Change(number) => history.get(number).map(codec::encode),
+        Key::Lost(number) => filled(history.lost(number)),
+        Key::Cause(number) => history.cause(number).map(codec::encode),
+        Key::Taken(shard) => marks.taken.get(&shard).map(codec::encode),
+        Key::Ahead(shard) => marks.ahead.get(&shard).map(codec::encode),
+        Key::Reset(topic, id) => resets.all().get(&(topic, id)).map(codec::encode),
+        Key::Deadline(id) => deadlines.get(&id).as_ref().map(codec::encode),
+        Key::TaskState(task) => scripts.tasks.get(&task).map(codec::encode),
+        Key::Renamed => filled(&scripts.renames.all),
+        Key::Rejoining => filled(&rejoins.members),
+        Key::Fork => rejoins.fork.as_ref().map(codec::encode),
+        Key::Unconfirmed(topic, id) => rejoins.get(&topic, &id).map(codec::encode),
+        _ => unreachable!("{key:?} is not a key of the alert state"),
+    }
+}
+
+/// A delivery must follow its event. All other keys may come in any order.
+pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
+    use codec::decode;
+    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
+        state;
+    match key {
+        Key::Clock => state.clock = decode("the clock", value)?,
+        Key::Tree => {
+            let (json, sees_derived_labels): (String, _) = decode("the routing tree", value)?;
+            state.tree = Some(Tree::new(compile_routes(&json), sees_derived_labels));
+        }
+        Key::TopicDefinition(name) => {
+            let definition: TopicDefinition = decode("a topic", value)?;
+            topics.set_open(&name, definition.open);
+            topics.set_handlers(&name, definition.handlers());
+        }
+        Key::TopicCount(name) => topics.set_collected(&name, decode("the count of a topic", value)?),
+        Key::Alerts(topic, id) => _ = topics.replace(&topic, &id, decode("an alert", value)?),
+        Key::Silence(_) => holds.silences.load(decode("a silence", value)?, false),
+        Key::ZonedSilence(_) => {
+            let (spec, zone): (SilenceSpec, _) = decode("a silence", value)?;
+            holds.silences.load(SilenceSpec { zone: Some(zone), ..spec }, false);
+        }
+        Key::LabelSilence(_) => {
+            let (spec, zone): (SilenceSpec, Option<Arc<Zone>>) = decode("a silence", value)?;
+            holds.silences.load(SilenceSpec { zone, ..spec }, true);
+        }
+        Key::Inhibitor(task, node, group) => {
+            _ = holds.inhibitors.set(Source { task, node, group }, decode("an inhibitor", value)?)
+        }
+        Key::Fading => {
+            for (inhibitor, until) in decode::<Vec<_>>("ended inhibitors", value)? {
+                holds.fading.insert(inhibitor, until);
+            }
+        }
+        Key::Receiver(id) => log.put_receiver(id, decode("a receiver", value)?),
+        Key::LogEntry(receiver, group) => {
+            let stored = decode("an entry of the notification log", value)?;
+            log.edit(&GroupKey { receiver, group }, |entry| *entry = stored);
+        }
+        Key::OutboxEvent(number) => outbox.hold(number, decode("an event", value)?),
+        Key::Delivery(number) => {
+            if !outbox.place(number, decode("a delivery", value)?) {
+                return Err(Error::damaged(
+                    "a delivery",
+                    format!("the event of delivery {number} is missing"),
+                ));
+            }
+        }
+        Key::Variant(number) => _ = outbox.variants.insert(number, decode("an idempotency key", value)?),
+        Key::Lane(topic, handler) => {
+            outbox.lanes.entry((topic, handler)).or_default().dropped = decode("counts", value)?
+        }
+        Key::WindowClosed(topic, handler) => {
+            _ = outbox.closed.insert((topic, handler), decode("the time of an aggregate", value)?)
+        }
+        Key::Change(number) => history.put(number, decode("a change of an alert", value)?),
+        Key::Lost(number) => history.put_lost(number, decode("lost deliveries", value)?),
+        Key::Cause(number) => history.put_cause(number, decode("the cause of a change", value)?),
+        Key::Taken(shard) => _ = marks.taken.insert(shard, decode("an identity", value)?),
+        Key::Ahead(shard) => _ = marks.ahead.insert(shard, decode("the identities of tasks", value)?),
+        Key::Reset(topic, id) => resets.put(&topic, &id, decode("a reset of an alert", value)?),
+        Key::Deadline(id) => deadlines.set(&id, Some(decode("the end of a received alert", value)?)),
+        Key::TaskState(task) => _ = scripts.tasks.insert(task, decode("the state of a task", value)?),
+        Key::Renamed => scripts.renames.all = decode("renamed topics", value)?,
+        Key::Rejoining => rejoins.members = decode("the rejoining members", value)?,
+        Key::Fork => rejoins.fork = Some(decode("the start of an isolation", value)?),
+        Key::Unconfirmed(topic, id) => {
+            _ = rejoins.unconfirmed.insert((topic, id), decode("an unconfirmed alert", value)?)
+        }
+        _ => unreachable!("{key:?} is not a key of the alert state"),
+    }
+    Ok(())
+}

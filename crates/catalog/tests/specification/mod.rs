@@ -1,0 +1,106 @@
+//! Checks the five properties of notifications after every step of random sequences.
+//!
+//! `FARAD_SEQUENCES=100000` runs more than usual, and `FARAD_SEED` draws others.
+
+mod model;
+mod world;
+
+use self::model::Property;
+use catalog::version::SUPPORTED;
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
+use world::{ENDPOINTS, RECEIVED_RULE, Response, Step, World};
+
+fn step() -> impl Strategy<Value = Step> {
+    use Response::*;
+    let (task, host) = (|| 0..RECEIVED_RULE, || 0..2usize);
+    let alert = || (0..=RECEIVED_RULE, host());
+    prop_oneof![
+        20 => (alert(), select(&[0, 0, 2, 3])).prop_map(|(id, level)| Step::Level(id, level)),
+        10 => (1..6u8).prop_map(Step::Wait),
+        3 => (host(), select(&[0, 8, 60])).prop_map(|(host, seconds)| Step::Silence(host, seconds)),
+        2 => (host(), any::<bool>()).prop_map(|(host, is_on)| Step::Inhibit(host, is_on)),
+        2 => alert().prop_map(Step::Acknowledge),
+        1 => host().prop_map(Step::Unacknowledge),
+        2 => alert().prop_map(Step::Resolve),
+        1 => task().prop_map(Step::Disable),
+        3 => (task(), 2..4u8).prop_map(|(rule, node)| Step::Start(rule, node)),
+        1 => task().prop_map(Step::Delete),
+        2 => any::<bool>().prop_map(Step::LateHandler),
+        2 => any::<[bool; 3]>().prop_map(|[is_renamed, is_reordered, by_host]| Step::Tree { is_renamed, is_reordered, by_host }),
+        8 => (select(&ENDPOINTS), select(&[Accept, Accept, Refuse, Unavailable, TimeOut]))
+            .prop_map(|(endpoint, response)| Step::Respond(endpoint, response)),
+        2 => prop::option::of(alert()).prop_map(Step::Crash),
+        1 => Just(Step::Restore),
+    ]
+}
+
+/// At the end all receivers work, for longer than any delay.
+fn play(version: u32, steps: &[Step]) -> World {
+    let mut world = World::new(version);
+    let ending = ENDPOINTS.map(|endpoint| Step::Respond(endpoint, Response::Accept));
+    steps.iter().chain(&ending).chain([&Step::Wait(6)]).for_each(|step| world.step(step));
+    world
+}
+
+fn check(version: u32, cases: u32, sequences: impl Strategy<Value = Vec<Step>>) {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u32>().unwrap());
+    let (cases, seed) = (number("FARAD_SEQUENCES").unwrap_or(cases), number("FARAD_SEED").unwrap_or(0));
+    let rng_seed = RngSeed::Fixed(seed.into());
+    let config =
+        Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
+    let result = TestRunner::new(config).run(&sequences, |steps| {
+        let World { model, member, trace, .. } = play(version, &steps);
+        prop_assert!(model.violations.is_empty(), "{:#?}\n{}", model.violations, trace.join("\n"));
+        prop_assert!(member.catalog.entries() == Vec::from_iter(member.store), "a change was not stored");
+        Ok(())
+    });
+    if let Err(TestError::Fail(why, steps)) = &result {
+        panic!("{why}\n{steps:?}");
+    }
+    result.unwrap();
+}
+
+#[test]
+fn the_five_properties_hold_after_every_step() {
+    check(SUPPORTED, 1000, prop::collection::vec(step(), 1..50));
+}
+
+#[test]
+fn an_upgrade_repeats_nothing_loses_nothing_and_closes_what_was_open() {
+    // Before the upgrade, only what version 3 gets right. It resolves a group around a held alert, so each has its own.
+    let before = prop_oneof![
+        5 => (select(&[(0, 0), (RECEIVED_RULE, 1)]), select(&[0, 2, 3])).prop_map(|(id, level)| Step::Level(id, level)),
+        3 => (1..4u8).prop_map(Step::Wait),
+        1 => Just(Step::Silence(0, 60)),
+        1 => Just(Step::Inhibit(0, true)),
+        1 => Just(Step::Acknowledge((0, 0))),
+        1 => Just(Step::Disable(0)),
+        1 => select(&["script", "escalated"]).prop_map(|endpoint| Step::Respond(endpoint, Response::Unavailable)),
+    ];
+    let sequences = (prop::collection::vec(before, 1..12), prop::collection::vec(step(), 0..12));
+    check(3, 300, sequences.prop_map(|(before, after)| [before, vec![Step::Upgrade], after].concat()));
+}
+
+/// The model must be able to fail.
+#[test]
+fn version_3_breaks_each_property() {
+    use Step::*;
+    let (a, b, fire, wait) = ((0, 0), (0, 1), |id| Level(id, 3), || Wait(3));
+    let renamed = Tree { is_renamed: true, is_reordered: false, by_host: false };
+    for (property, steps) in [
+        (Property::MissedPage, vec![Respond("script", Response::Refuse), fire(a)]),
+        (Property::MissedPage, vec![fire(a), fire((1, 0))]),
+        (Property::MissedPage, vec![fire(a), Restore]),
+        (Property::MissedPage, vec![fire(a), LateHandler(true)]),
+        (Property::FalsePage, vec![Respond("first", Response::Unavailable), fire(a), wait(), Level(a, 0)]),
+        (Property::FalseRecovery, vec![fire(a), fire(b), wait(), Acknowledge(a), Level(b, 0)]),
+        (Property::Orphan, vec![fire(a), wait(), Delete(0)]),
+        (Property::Orphan, vec![fire(a), wait(), Respond("first", Response::Refuse), Level(a, 0), wait()]),
+        (Property::Duplicate, vec![fire(a), wait(), renamed]),
+    ] {
+        assert!(play(3, &steps).model.violations.contains_key(&property), "{property:?}: {steps:?}");
+        assert_eq!(play(SUPPORTED, &steps).model.violations, [].into(), "{steps:?}");
+    }
+}

@@ -1,0 +1,179 @@
+//! The five properties of `docs/manual/guarantees.md`, over what users did and what receivers got. It shares no code with the
+//! product. Times are seconds, and level 0 is OK.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Rule and host.
+pub type AlertId = (usize, usize);
+
+/// The time between two attempts.
+pub const RETRY: i64 = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Property {
+    MissedPage,
+    FalsePage,
+    FalseRecovery,
+    Orphan,
+    Duplicate,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Alert {
+    pub level: u8,
+    /// When the level last changed, or something last held the alert.
+    since: i64,
+    /// How often it has begun to fire.
+    occurrence: u32,
+    pub is_acknowledged: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Endpoint {
+    /// It gets all rules through the routing tree. A handler gets only rule 0.
+    pub is_routed: bool,
+    pub delay: i64,
+    pub repeat: Option<i64>,
+    pub is_failing: bool,
+    /// When it last failed, or was edited.
+    pub disturbed: i64,
+    /// A crash or a timeout may cause duplicates until it has worked for a while.
+    pub is_in_doubt: bool,
+    pub keys: BTreeSet<String>,
+    pub incidents: BTreeMap<String, Incident>,
+}
+
+#[derive(Debug, Default)]
+pub struct Incident {
+    /// Level and occurrence of the alerts that it has as firing.
+    open: BTreeMap<AlertId, (u8, u32)>,
+    last: Vec<(AlertId, u8)>,
+    at: i64,
+    /// An edit has changed the grouping since it was opened.
+    pub is_replaced: bool,
+}
+
+#[derive(Debug)]
+pub struct Notification {
+    pub key: String,
+    pub incident: String,
+    pub firing: Vec<(AlertId, u8)>,
+    pub resolved: Vec<AlertId>,
+    pub is_reminder: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Model {
+    pub now: i64,
+    pub alerts: BTreeMap<AlertId, Alert>,
+    /// By host, until when.
+    pub silences: BTreeMap<usize, i64>,
+    /// The hosts on which an alert node inhibits rule 0.
+    pub inhibited: BTreeSet<usize>,
+    pub stopped: BTreeSet<usize>,
+    pub endpoints: BTreeMap<String, Endpoint>,
+    pub violations: BTreeMap<Property, String>,
+}
+
+impl Model {
+    pub fn level(&self, id: AlertId) -> u8 {
+        self.alerts.get(&id).map_or(0, |alert| alert.level)
+    }
+
+    pub fn set_level(&mut self, id: AlertId, level: u8) {
+        let alert = self.alerts.entry(id).or_default();
+        if alert.level != level {
+            let occurrence = alert.occurrence + u32::from(alert.level == 0);
+            *alert = Alert { level, since: self.now, occurrence, is_acknowledged: false };
+        }
+    }
+
+    /// In the routing tree, rule 2 inhibits rule 1 on the same host.
+    fn is_held(&self, id @ (rule, host): AlertId) -> bool {
+        self.alerts[&id].is_acknowledged
+            || self.silences.get(&host).is_some_and(|until| *until > self.now)
+            || self.stopped.contains(&rule)
+            || rule == 0 && self.inhibited.contains(&host)
+            || rule == 1 && self.level((2, host)) > 0
+    }
+
+    /// The receiver discards a notification whose key it has seen.
+    pub fn receive(&mut self, name: &str, got: Notification) {
+        let (now, alerts) = (self.now, &self.alerts);
+        let Some(endpoint) = self.endpoints.get_mut(name) else { return };
+        let mut violate =
+            |property| _ = self.violations.entry(property).or_insert(format!("{name} at {now}: {got:?}"));
+        let incident = endpoint.incidents.entry(got.incident.clone()).or_default();
+
+        let is_new = endpoint.keys.insert(got.key.clone());
+        let is_reminder_due =
+            !got.firing.is_empty() && endpoint.repeat.is_some_and(|repeat| now >= incident.at + repeat);
+        let has_news = got.firing != incident.last || endpoint.is_routed && !got.resolved.is_empty();
+        // A handler gets every event, even if it has refused the one before, or was added after it.
+        let has_gap = !endpoint.is_routed && endpoint.disturbed >= incident.at;
+        if !(endpoint.is_in_doubt || is_new && (has_news || is_reminder_due || has_gap)) {
+            violate(Property::Duplicate);
+        }
+        if !is_new {
+            return;
+        }
+
+        // A handler that was failing gets its old events.
+        let may_be_old = !endpoint.is_routed && !got.is_reminder && endpoint.disturbed + RETRY >= now;
+        if !may_be_old && got.firing.iter().any(|(id, _)| alerts[id].level == 0) {
+            violate(Property::FalsePage);
+        }
+        let still_fires = |(id, (_, occurrence)): (&AlertId, &(u8, u32))| {
+            alerts[id].level > 0 && alerts[id].occurrence == *occurrence
+        };
+        if !may_be_old
+            && got.firing.is_empty()
+            && !incident.is_replaced
+            && incident.open.iter().any(still_fires)
+        {
+            violate(Property::FalseRecovery);
+        }
+
+        incident.open.retain(|id, _| !got.firing.is_empty() && !got.resolved.contains(id));
+        incident.open.extend(got.firing.iter().map(|(id, level)| (*id, (*level, alerts[id].occurrence))));
+        incident.is_replaced &= !got.firing.is_empty();
+        (incident.last, incident.at) = (got.firing, now);
+    }
+
+    /// Checks the properties that have a deadline.
+    pub fn check(&mut self) {
+        let now = self.now;
+        for id in self
+            .alerts
+            .keys()
+            .copied()
+            .filter(|id| self.level(*id) > 0 && self.is_held(*id))
+            .collect::<Vec<_>>()
+        {
+            self.alerts.get_mut(&id).unwrap().since = now;
+        }
+        for (name, endpoint) in &mut self.endpoints {
+            if endpoint.is_failing {
+                endpoint.disturbed = now;
+            }
+            // One retry, and the end of a hold or of a failure is noticed one check late.
+            let deadline = endpoint.delay + 2 * RETRY;
+            let mut has_all = true;
+            for (id, alert) in self.alerts.iter().filter(|((rule, _), _)| endpoint.is_routed || *rule == 0) {
+                if now <= alert.since.max(endpoint.disturbed) + deadline {
+                    has_all = false;
+                    continue;
+                }
+                let mut open = endpoint.incidents.values().filter_map(|incident| incident.open.get(id));
+                let broken = match alert.level {
+                    0 => open.next().map(|_| Property::Orphan),
+                    level => (!open.any(|(has, _)| *has == level)).then_some(Property::MissedPage),
+                };
+                if let Some(property) = broken {
+                    self.violations.entry(property).or_insert(format!("{name} at {now}: {id:?} {alert:?}"));
+                }
+            }
+            endpoint.is_in_doubt &= !has_all || endpoint.is_failing;
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! What topics keep of alerts, their bounds, and which labels select an alert.
+
+use crate::common::owner::Owner;
+use crate::common::{Member, event, handler, silence};
+use alert::{DropReason, HandlerSpec};
+use alerting::received::{self, RECEIVED, RECEIVED_MAX};
+use alerting::{Alerting, Order, Published, RECOVERED_MAX, Terms, Verdict};
+use catalog::{Command, OutboxLimits};
+use model::Level::{self, Critical, Ok, Warning};
+use model::{Event, Purpose, TagSet};
+use std::sync::Arc;
+
+fn terms() -> Terms {
+    Terms { now: 100, limits: OutboxLimits::default() }
+}
+
+fn report(state: &mut Alerting, id: &str, level: Level, change: impl FnOnce(&mut Event)) -> Published {
+    state.revision += 1;
+    let mut event = event(0, state.revision, &["t"], id, level);
+    change(Arc::make_mut(&mut event));
+    state.publish(Order::Shard, &[event], terms())
+}
+
+fn with_handlers(topics: &[&str]) -> Alerting {
+    let mut state = Alerting::default();
+    topics.iter().for_each(|topic| state.define_handler(&(*topic).into(), &handler("h")).unwrap());
+    state
+}
+
+#[test]
+fn each_topic_gets_an_event_once_with_its_own_previous_level() {
+    let mut state = with_handlers(&["t", "u"]);
+    report(&mut state, "e", Warning, |_| ());
+    let made = report(&mut state, "e", Critical, |event| event.topics.extend(["u".into(), "t".into()]));
+    assert_eq!(Vec::from_iter(made.deliveries.iter().map(|one| one.previous_level)), [Warning, Ok]);
+}
+
+#[test]
+fn a_silent_recovery_reaches_only_the_topic() {
+    let mut state = with_handlers(&["t"]);
+    report(&mut state, "e", Critical, |_| ());
+    report(&mut state, "other", Warning, |_| ());
+    assert_eq!(report(&mut state, "e", Ok, |event| event.purpose = Purpose::Recover).deliveries, []);
+    let topic = state.topics.get("t").unwrap();
+    assert_eq!((topic.level(), topic.collected(), state.unsettled(100)), (Warning, 2, vec![]));
+    state.close_topic(&"t".into());
+    assert_eq!(state.topics.ids("t"), ["other".into()]);
+}
+
+#[test]
+fn handlers_get_what_they_match() {
+    let mut state = Alerting::default();
+    for (id, matching) in [("a", "changed()"), ("b", "level() == WARNING"), ("c", r#""rack" == 'r'"#)] {
+        state.define_handler(&"t".into(), &HandlerSpec { matching: matching.into(), ..handler(id) }).unwrap();
+    }
+    let handlers = report(&mut state, "e", Critical, |_| ()).decisions.remove(0).topics.remove(0).handlers;
+    assert!(matches!(
+        handlers[..],
+        [(_, Verdict::Notify), (_, Verdict::NoMatch), (_, Verdict::MatchFailed(_))]
+    ));
+    assert_eq!(report(&mut state, "e", Critical, |_| ()).deliveries, []);
+}
+
+#[test]
+fn texts_are_cut_when_a_topic_has_too_many() {
+    let mut state = Alerting::default();
+    for id in 0..70 {
+        report(&mut state, &id.to_string(), Critical, |event| event.state.details = "x".repeat(1 << 20));
+    }
+    let topic = state.topics.get("t").unwrap();
+    assert_eq!(["0", "69"].map(|id| topic.event(id).unwrap().details.len()), [1 << 20, 0]);
+    assert_eq!(topic.event("69").unwrap().message, "69 is CRITICAL");
+}
+
+#[test]
+fn recovered_alerts_are_evicted_first_and_then_the_oldest() {
+    let mut state = Alerting::default();
+    for (id, level) in [("old", Critical), ("new", Critical), ("recovered", Ok)] {
+        report(&mut state, id, level, |_| ());
+    }
+    state.forget_alerts(state.topics.bytes() as u64 / 2);
+    assert_eq!(state.topics.ids("t"), ["new".into()]);
+}
+
+#[test]
+fn a_receiver_that_refuses_everything_keeps_only_the_recoveries_that_it_needs() {
+    let mut state = with_handlers(&["t"]);
+    let paged = report(&mut state, "0", Critical, |_| ()).deliveries[0].id;
+    state.delivered(&[paged], 1, 100);
+    for id in 0..RECOVERED_MAX + 500 {
+        for level in [Critical, Ok] {
+            let refused = report(&mut state, &id.to_string(), level, |_| ()).deliveries[0].id;
+            state.drop_delivery(refused, DropReason::Refused, Some("404"));
+        }
+    }
+    assert_eq!(state.topics.ids("t").len(), RECOVERED_MAX);
+    assert!(state.log.entries().len() <= RECOVERED_MAX + 1);
+    assert_eq!(Vec::from_iter(state.unsettled(100).iter().map(|key| &*key.group)), ["0"]);
+}
+
+fn received(id: &str, start: i64, end: Option<i64>) -> (Arc<Event>, i64) {
+    let mut state = event(0, 0, &[], id, end.map_or(Critical, |_| Ok)).state.clone();
+    (state.time, state.duration) = end.map_or((start, 0), |end| (end, end - start));
+    (received::event(state, Ok, TagSet::empty(), Vec::new()).into(), i64::MAX)
+}
+
+#[test]
+fn a_late_report_of_an_ended_occurrence_is_ignored() {
+    let mut state = Alerting::default();
+    for (start, end, expected) in
+        [(10, None, Critical), (10, Some(20), Ok), (10, None, Ok), (30, None, Critical)]
+    {
+        state.receive(&[received("e", start, end)], terms()).unwrap();
+        assert_eq!(state.topics.level(RECEIVED, "e"), expected, "{start} {end:?}");
+    }
+}
+
+#[test]
+fn renewals_and_recoveries_are_accepted_at_the_limit() {
+    let mut state = Alerting::default();
+    state.receive(&[received("a", 1, None), received("b", 1, None)], terms()).unwrap();
+    (2..RECEIVED_MAX).for_each(|id| state.deadlines.set(&id.to_string().into(), Some(i64::MAX)));
+    assert!(state.receive(&[received("new", 1, None)], terms()).is_err());
+    state
+        .receive(&[received("a", 1, None), received("b", 1, Some(2)), received("gone", 1, Some(2))], terms())
+        .unwrap();
+    assert_eq!(["a", "b"].map(|id| state.topics.level(RECEIVED, id)), [Critical, Ok]);
+}
+
+/// A catalog in which a command was applied before or after the upgrade, and which then gets the alert `e` of the task `a`.
+fn upgraded(version: u32, command: &Command) -> Member {
+    let mut member = Member::default();
+    let route = Command::DefineHandler {
+        topic: "t".into(),
+        handler: HandlerSpec::new("tree", "route", Default::default()),
+    };
+    let raise = |version| Command::RaiseVersion { version };
+    // Applying it again, as the load directory does, changes nothing.
+    for command in [&raise(version), command, &raise(4), command, &route] {
+        member.apply(command).unwrap();
+    }
+    member.restart();
+    member.publish(vec![event(0, 1, &["t"], "e", Critical)], OutboxLimits::default());
+    member
+}
+
+#[test]
+fn new_silences_see_the_labels_of_notifications_and_stored_ones_match_as_before() {
+    for (matcher, expected) in [
+        ("alertname=a", [false, true]),
+        ("alertname=e", [true, true]),
+        ("alertname!=a", [true, false]),
+        ("alertname!=e", [false, false]),
+        ("alertname!=b", [true, true]),
+        ("severity=critical", [false, true]),
+        ("task=a", [false, true]),
+    ] {
+        let mut silence = silence(matcher, 0, 1000);
+        silence.matchers.push("host=x".into());
+        let command = Command::PutSilence { silence, now: 0 };
+        let is_held =
+            |version| upgraded(version, &command).catalog.alerting().explain("e", 10)[0].hold.is_some();
+        assert_eq!([3, 4].map(is_held), expected, "{matcher}");
+    }
+}
+
+#[test]
+fn new_routes_match_the_task_which_enters_no_notification() {
+    let tree = serde_json::json!({
+        "route": {"receiver": "all", "group_by": ["..."], "group_wait": "0s", "routes": [{"matchers": ["task=a"], "receiver": "own"}]},
+        "receivers": [{"name": "all", "webhook_configs": [{}]}, {"name": "own", "webhook_configs": [{}]}],
+    });
+    for (version, receiver) in [(3, "all"), (4, "own")] {
+        let (mut member, mut owner) =
+            (upgraded(version, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 }), Owner::new(1));
+        owner.plan(&mut member, 100);
+        let group = owner.deliveries(&member).remove(0).group.unwrap();
+        assert_eq!(
+            (&*group.receiver, group.labels.get("task"), group.common_labels().get("task")),
+            (receiver, None, None)
+        );
+    }
+}

@@ -1,0 +1,116 @@
+//! Alerts end with their sources, and reminders have current values.
+
+use crate::support::receivers::handler;
+use crate::support::{Member, lines, until};
+use engine::TaskChange;
+use model::Level;
+use serde_json::json;
+use std::path::Path;
+use std::time::Duration;
+
+async fn open(dir: &Path) -> Member {
+    Member::open_with(dir, |options| options.orphan_grace = Duration::from_secs(1)).await
+}
+
+fn script(topic: &str) -> String {
+    format!(
+        "stream|from().groupBy('host')|alert().crit(lambda: \"v\" > 80).stateChangesOnly().topic('{topic}')"
+    )
+}
+
+/// The messages of a topic's alerts at one level.
+fn messages(member: &Member, topic: &str, level: Level) -> Vec<String> {
+    let catalog = member.engine.catalog();
+    let states = catalog.topic(topic).into_iter().flat_map(|topic| topic.events(level));
+    states.filter(|state| state.level == level).map(|state| state.message.clone()).collect()
+}
+
+async fn expect_recovery(member: &Member, topic: &str, reason: &str) {
+    until(topic, || !messages(member, topic, Level::Ok).is_empty()).await;
+    let messages = messages(member, topic, Level::Ok);
+    assert!(messages[0].ends_with(reason), "{messages:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_edits_that_remove_the_source_resolve_an_alert() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = open(dir.path()).await;
+    let edits = [
+        ("threshold", "80", "81", None),
+        ("renumbered", "|alert", "|default().field('x', 1)|alert", None),
+        ("pending", "|alert()", "|alert().id('new').for(1h)", None),
+        ("excluded", "|alert", ".where(lambda: \"host\" != 'a')|alert", Some("the task's filter")),
+        ("id", "|alert()", "|alert().id('new')", Some("this alert ID")),
+        ("moved", "moved", "other", Some("another topic")),
+    ];
+    let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
+    member.engine.define_handler("renumbered", publish).await.expect("a valid handler");
+    for task in edits.iter().map(|edit| edit.0).chain(["disabled", "deleted"]) {
+        member.define(task, &script(task)).await;
+    }
+    member.write("m,host=a v=95 1\n").await;
+    member.delivered().await;
+    let disable = TaskChange { status: Some(catalog::Status::Disabled), ..TaskChange::default() };
+    member.engine.update_task("disabled", disable).await.expect("it exists");
+    for (task, old, new, _) in edits {
+        let change = TaskChange { script: Some(script(task).replace(old, new)), ..TaskChange::default() };
+        member.engine.update_task(task, change).await.expect("a valid script");
+        member.engine.reload_task(task, false).await.expect("it starts");
+    }
+    // This timer starts last.
+    member.engine.delete_task("deleted").await.expect("it exists");
+    expect_recovery(&member, "deleted", "its task was deleted").await;
+    for (topic, reason) in
+        edits.iter().map(|edit| (edit.0, edit.3)).chain([("disabled", None), ("copy", None)])
+    {
+        match reason {
+            Some(reason) => expect_recovery(&member, topic, reason).await,
+            None => assert_eq!(messages(&member, topic, Level::Critical).len(), 1, "{topic}"),
+        }
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_summary_ends_with_its_aggregate() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = open(dir.path()).await;
+    let define = async |topic: &str, by: &str| {
+        let options = json!({ "by": [by], "interval": "10ms", "topic": topic });
+        member
+            .engine
+            .define_handler("t", handler(topic, "aggregate", options))
+            .await
+            .expect("a valid handler");
+    };
+    let topics = ["kept", "regrouped", "deleted"];
+    for topic in topics {
+        define(topic, "dc").await;
+    }
+    member.define("t", &script("t")).await;
+    member.write("m,dc=eu,host=a v=95 1\n").await;
+    let is_firing = |topic: &str| messages(&member, topic, Level::Critical).len() == 1;
+    until("the summaries", || topics.into_iter().all(is_firing)).await;
+    for topic in &topics[1..] {
+        member.engine.delete_handler("t", topic).await.expect("it exists");
+    }
+    define("regrouped", "host").await;
+    for topic in &topics[1..] {
+        expect_recovery(&member, topic, "its aggregate was changed or deleted").await;
+    }
+    assert!(is_firing("kept"));
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reminder_has_the_latest_value() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (member, file) = (open(&dir.path().join("data")).await, dir.path().join("events"));
+    let log = handler("h", "log", json!({ "path": file, "repeat-interval": "1s" }));
+    member.engine.define_handler("t", log).await.expect("a valid handler");
+    member.define("t", &(script("t") + ".message('at {{ .Fields.v }}')")).await;
+    member.write("m,host=a v=86 1\nm,host=a v=94 2\n").await;
+    until("a current reminder", || lines(&file).iter().any(|line| line.contains("at 94"))).await;
+    assert_eq!(messages(&member, "t", Level::Critical), ["at 86"]);
+    member.stop().await;
+}

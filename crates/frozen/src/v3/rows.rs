@@ -1,0 +1,62 @@
+//! Version 3 queues the notification of a group as an event with a data row for each alert.
+
+use alert::AlertKey;
+use alert::notification::{Alert, Notification, texts};
+use model::{Event, Identity, Level, Name, Row, TagSet, Value};
+
+/// The columns of an alert's row. Its annotations follow.
+const COLUMNS: [&str; 5] = ["time", "endsAt", "level", "topic", "id"];
+
+fn row(alert: &Alert, (topic, id): &AlertKey) -> Row {
+    let text = |text: &str| Some(Value::Str(text.into()));
+    let own = [
+        Some(Value::Time(alert.starts)),
+        alert.ends.map(Value::Time),
+        text(alert.level.name()),
+        text(topic),
+        text(id),
+    ];
+    Row {
+        name: alert.status().into(),
+        tags: alert.labels.clone(),
+        columns: COLUMNS
+            .into_iter()
+            .chain(alert.annotations.iter().map(|(name, _)| name))
+            .map(Name::from)
+            .collect(),
+        values: vec![own.into_iter().chain(alert.annotations.iter().map(|(_, value)| text(value))).collect()],
+    }
+}
+
+fn of_row(row: &Row) -> Option<(AlertKey, Alert)> {
+    use Value::{Str, Time};
+    let [Some(Time(starts)), ends, Some(Str(level)), Some(Str(topic)), Some(Str(id)), rest @ ..] =
+        &row.values.first()?[..]
+    else {
+        return None;
+    };
+    let alert = Alert {
+        labels: row.tags.clone(),
+        annotations: texts(row.columns.iter().skip(COLUMNS.len()).zip(rest.iter().map(Option::as_ref))),
+        level: Level::parse(level)?,
+        starts: *starts,
+        ends: if let Some(Time(ends)) = ends { Some(*ends) } else { None },
+    };
+    Some((((**topic).into(), (**id).into()), alert))
+}
+
+pub fn encode(notification: &Notification, identity: Identity, previous_level: Level) -> Event {
+    let data = notification.alerts.iter().map(|(key, alert)| row(alert, key)).collect();
+    Event { data, ..notification.summary(identity, previous_level) }
+}
+
+/// If the event has lost its data, the group itself is the only alert.
+pub fn decode(event: &Event) -> Notification {
+    let mut alerts: Vec<_> = event.data.iter().filter_map(of_row).collect();
+    if alerts.is_empty() {
+        let alert = Alert::new(event, event.tags.clone(), TagSet::new([("summary", &event.state.message)]));
+        alerts.push((AlertKey::default(), alert));
+    }
+    let (receiver, key, labels) = (event.name.clone(), event.state.id.clone(), event.tags.clone());
+    Notification { receiver, key, labels, alerts, time: event.state.time }
+}

@@ -1,0 +1,93 @@
+//! Logs of versions 2 and 3 lead to the same bytes as in the released builds.
+
+mod commands;
+
+use catalog::version::OLDEST;
+use catalog::{Catalog, Command};
+use std::collections::BTreeMap;
+
+/// Commands between two digests.
+const STRIDE: usize = 20;
+
+/// A member that restarts after each batch.
+#[derive(Default)]
+struct Store(BTreeMap<Vec<u8>, Vec<u8>>);
+
+impl Store {
+    fn catalog(&self) -> Catalog {
+        frozen::load(&self.0).unwrap()
+    }
+
+    /// Returns how many of the commands were applied.
+    fn apply(&mut self, commands: &[(u64, Command)]) -> usize {
+        let mut catalog = self.catalog();
+        let applied = frozen::apply_outdated(&mut catalog, commands).len();
+        self.save(&mut catalog);
+        applied
+    }
+
+    fn save(&mut self, catalog: &mut Catalog) {
+        for (key, value) in catalog.take_changes() {
+            match value {
+                Some(value) => self.0.insert(key, value),
+                None => self.0.remove(&key),
+            };
+        }
+    }
+}
+
+#[test]
+fn logs_and_their_conversion_give_the_released_catalogs() {
+    let recorded: Vec<&str> = include_str!("v2.txt").lines().filter(|line| !line.starts_with('#')).collect();
+    assert_eq!(recorded.len(), 200);
+    for (seed, expected) in recorded.into_iter().enumerate() {
+        let (log, mut store, mut digests) = (commands::log(seed as u64), Store::default(), 0);
+        for commands in log.chunks(STRIDE) {
+            let (first, second) = commands.split_at(seed % STRIDE);
+            assert_eq!(store.apply(first) + store.apply(second), STRIDE);
+            digests ^= store.catalog().digest();
+        }
+        store.apply(&[(log.len() as u64 + 1, Command::RaiseVersion { version: OLDEST })]);
+        assert_eq!(format!("{digests:016x} {:016x}", store.catalog().digest()), expected, "seed {seed}");
+    }
+}
+
+#[test]
+fn commands_after_the_raise_are_left_to_the_caller() {
+    let (mut log, mut store) = (commands::log(0), Store::default());
+    log[99] = (100, Command::RaiseVersion { version: OLDEST });
+    assert_eq!(store.apply(&log), 100);
+    assert_eq!((store.apply(&log[100..]), store.catalog().applied()), (0, 100));
+}
+
+#[test]
+fn a_replayed_log_changes_nothing() {
+    let (log, mut store) = (commands::log(0), Store::default());
+    store.apply(&log);
+    let digest = store.catalog().digest();
+    store.apply(&log);
+    assert_eq!(store.catalog().digest(), digest);
+}
+
+#[test]
+fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
+    let recorded: Vec<&str> = include_str!("v3.txt").lines().filter(|line| !line.starts_with('#')).collect();
+    assert_eq!(recorded.len(), 200);
+    for (seed, expected) in recorded.into_iter().enumerate() {
+        let (mut store, mut catalog, mut digests) = (Store::default(), Catalog::new(), 0);
+        for commands in commands::log_of_version_3(seed as u64).chunks(STRIDE) {
+            catalog = store.catalog();
+            commands.iter().for_each(|(index, command)| _ = frozen::apply(&mut catalog, *index, command));
+            store.save(&mut catalog);
+            digests ^= catalog.digest();
+        }
+        assert_eq!(format!("{digests:016x}"), expected, "seed {seed}");
+        let (index, raise, mut restarted) =
+            (catalog.applied() + 1, Command::RaiseVersion { version: 4 }, store.catalog());
+        frozen::apply(&mut catalog, index, &raise).unwrap();
+        frozen::apply(&mut restarted, index, &raise).unwrap();
+        store.save(&mut catalog);
+        assert_eq!(store.catalog().digest(), restarted.digest(), "seed {seed}");
+        assert!(store.catalog().retired.records.is_empty());
+    }
+}

@@ -1,0 +1,139 @@
+//! Drives this member's [`Planner`]: gives it the catalog's changes and the clock, and sends what it plans. The module `reports`
+//! commits the results.
+
+use alert::{Delivery, DeliveryId};
+use alerting::plan::Latest;
+use alerting::planner::{Attempt, Sender};
+use alerting::results::PlanResult;
+use alerting::{Alert, Alerting, Changes, Planner};
+use catalog::{Catalog, Duty, MemberId};
+use handler::Deliverer;
+use model::Time;
+use parking_lot::Mutex;
+use shard::clock::Clock;
+use std::sync::Arc;
+use tokio::sync::Notify;
+
+/// Methods that take the catalog need its read lock for the whole call, so that no later event overtakes what they submit.
+pub struct Notifier {
+    me: MemberId,
+    deliverer: Deliverer,
+    pub clock: Arc<Clock>,
+    state: Mutex<State>,
+    /// Notified when a group may be due earlier.
+    pub due: Notify,
+    pub has_results: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    planner: Planner,
+    changes: Changes,
+    /// This member may deliver, and no earlier cluster version decides.
+    is_active: bool,
+}
+
+struct Owner<'a> {
+    notifier: &'a Notifier,
+    catalog: &'a Catalog,
+    is_active: bool,
+}
+
+impl Sender for Owner<'_> {
+    fn owns(&self, topic: &str) -> bool {
+        self.is_active && self.catalog.is_owner(self.notifier.me, Duty::Topic(topic))
+    }
+
+    fn submit(&mut self, delivery: Delivery) {
+        self.notifier.deliverer.submit(delivery);
+    }
+
+    fn withdraw(&mut self, delivery: &Delivery) -> bool {
+        self.notifier.deliverer.withdraw(delivery)
+    }
+}
+
+impl Notifier {
+    pub fn new(me: MemberId, deliverer: Deliverer, clock: Arc<Clock>) -> Notifier {
+        Notifier {
+            me,
+            deliverer,
+            clock,
+            state: Mutex::default(),
+            due: Notify::new(),
+            has_results: Notify::new(),
+        }
+    }
+
+    /// Takes the changes of commands before anybody can read them.
+    pub fn collect(&self, catalog: &mut Catalog) {
+        self.state.lock().changes.append(catalog.take_plan_inputs());
+    }
+
+    /// Passes on what was collected.
+    pub fn follow(&self, catalog: &Catalog) {
+        self.with_catalog(catalog, |_, _, _| ());
+    }
+
+    /// Plans everything again, because owners or the whole catalog may have changed.
+    pub fn reassign(&self, catalog: &Catalog, may_deliver: bool) {
+        self.with_state(|State { planner, is_active, .. }| {
+            *is_active = may_deliver && !frozen::is_active(catalog);
+            planner.reassign(
+                catalog.alerting(),
+                self.clock.wall(),
+                &mut Owner { notifier: self, catalog, is_active: *is_active },
+            );
+        });
+        self.follow(catalog);
+    }
+
+    pub fn reminded(&self, catalog: &Catalog, now: Time) -> Vec<Alert> {
+        self.state.lock().planner.reminded(catalog.alerting(), now).into_iter().cloned().collect()
+    }
+
+    /// Returns when to run next.
+    pub fn run(&self, catalog: &Catalog, now: Time, latest: &Latest) -> Option<Time> {
+        self.with_catalog(catalog, |planner, state, owner| planner.run(state, now, latest, owner));
+        self.state.lock().planner.next()
+    }
+
+    pub fn attempted(&self, id: DeliveryId, attempt: Attempt) {
+        self.with_state(|state| state.planner.attempted(id, attempt, self.clock.wall()));
+    }
+
+    pub fn results(&self) -> Vec<PlanResult> {
+        self.state.lock().planner.results().to_vec()
+    }
+
+    /// Notes that this member's catalog has the first `count` results.
+    pub fn committed(&self, count: usize) {
+        self.with_state(|state| state.planner.committed(count));
+    }
+
+    pub fn has_handed_over(&self) -> bool {
+        self.state.lock().planner.has_handed_over()
+    }
+
+    fn with_catalog(&self, catalog: &Catalog, act: impl FnOnce(&mut Planner, &Alerting, &mut Owner<'_>)) {
+        self.with_state(|State { planner, changes, is_active }| {
+            let mut owner = Owner { notifier: self, catalog, is_active: *is_active };
+            planner.note(catalog.alerting(), std::mem::take(changes), self.clock.wall(), &mut owner);
+            // Only now: a new tree may have given the name of one endpoint to another.
+            self.deliverer.set_routes(catalog.routes());
+            act(planner, catalog.alerting(), &mut owner);
+        });
+    }
+
+    fn with_state(&self, act: impl FnOnce(&mut State)) {
+        let mut state = self.state.lock();
+        let before = state.planner.next().unwrap_or(Time::MAX);
+        act(&mut state);
+        if state.planner.next().is_some_and(|next| next < before) {
+            self.due.notify_one();
+        }
+        if !state.planner.results().is_empty() {
+            self.has_results.notify_one();
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Resolves the alerts whose sources are gone, after a grace period. The timers are in memory, so a new owner of
+//! [`Duty::Reconciler`] starts them again.
+
+mod evidence;
+
+use crate::host::Host;
+use crate::membership::Membership;
+use alert::HandlerSpec;
+use alerting::Orphan;
+use alerting::log::MemberKey;
+use alerting::scripts::TaskState;
+use catalog::{Catalog, Command, Duty};
+use evidence::Evidence;
+use model::Name;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::block_in_place;
+use tokio::time::{Instant, sleep, timeout};
+
+/// Orphans in one command.
+const BATCH_MAX: usize = 500;
+
+/// Shortest time between two searches.
+const PAUSE: Duration = Duration::from_secs(1);
+
+pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
+    if host.options.orphan_grace.is_zero() || host.options.provisional.is_some() {
+        return;
+    }
+    let mut defined = host.replicated.defined.subscribe();
+    let mut timers = Timers::default();
+    loop {
+        let index = *defined.borrow_and_update();
+        host.wait_routed(index).await;
+        if may_act(&host) {
+            let due = timers.check(&host);
+            propose(&host, &*membership, &timers.definitions, &due).await;
+        } else {
+            // An owner catches up without any change of the catalog.
+            timers = Timers { next: is_responsible(&host).then(Instant::now), ..Timers::default() };
+        }
+        sleep(PAUSE).await;
+        // The sender lives as long as `host`.
+        match timers.next {
+            Some(next) => {
+                _ = timeout(next.saturating_duration_since(Instant::now()), defined.changed()).await
+            }
+            None => _ = defined.changed().await,
+        }
+    }
+}
+
+fn is_responsible(host: &Host) -> bool {
+    let catalog = host.catalog();
+    !frozen::is_active(&catalog) && catalog.is_owner(host.replicated.me, Duty::Reconciler)
+}
+
+fn may_act(host: &Host) -> bool {
+    if !is_responsible(host) || host.is_isolated() {
+        return false;
+    }
+    let catalog = host.catalog();
+    host.replicated.owns(&catalog, Duty::Reconciler) && !catalog.alerting().rejoins.is_active()
+}
+
+/// Does not retry, because the evidence may become outdated. The next search finds what is left.
+async fn propose(host: &Host, membership: &dyn Membership, judged: &Definitions, orphans: &[Orphan]) {
+    for batch in orphans.chunks(BATCH_MAX) {
+        if Definitions::of(&host.catalog()) != *judged {
+            return;
+        }
+        let (now, limits) = (host.options.clock.wall(), host.replicated.outbox_limits());
+        if let Err(why) =
+            membership.change(Command::EndOrphans { orphans: batch.to_vec(), now, limits }).await
+        {
+            tracing::warn!(%why, "cannot resolve alerts whose source is gone; retrying");
+            return;
+        }
+    }
+}
+
+/// What must change for an alert to lose its source.
+#[derive(Default, PartialEq)]
+struct Definitions {
+    /// Each with the revision of its run.
+    tasks: Vec<(Name, TaskState, Option<u64>)>,
+    /// The handlers that feed other topics, each with its own topic.
+    handlers: Vec<(Name, Arc<HandlerSpec>)>,
+}
+
+impl Definitions {
+    fn of(catalog: &Catalog) -> Definitions {
+        let tasks = catalog.alerting().scripts.tasks.iter();
+        let handlers = evidence::feeding_handlers(catalog);
+        Definitions {
+            tasks: tasks
+                .map(|(id, state)| (id.clone(), *state, catalog.run(id).map(|run| run.revision)))
+                .collect(),
+            handlers: handlers.map(|(topic, handler)| (topic.clone(), handler.spec.clone())).collect(),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Timers {
+    /// As of the last search.
+    definitions: Definitions,
+    /// When each revision of an alert was first found without a source.
+    since: BTreeMap<(MemberKey, u64), Instant>,
+    /// The window and pending period of each task, which are still needed after it is deleted.
+    periods: BTreeMap<Name, Duration>,
+    /// The converted summaries that have had a source since the upgrade. The others are only listed.
+    converted: BTreeSet<MemberKey>,
+    /// When to search again for the last events of replaced runs, which follow the edit.
+    follow_up: Option<Instant>,
+    next: Option<Instant>,
+}
+
+impl Timers {
+    /// Returns the orphans that are due.
+    fn check(&mut self, host: &Host) -> Vec<Orphan> {
+        let (now, grace) = (Instant::now(), host.options.orphan_grace);
+        let tasks = host.runs.known.lock().tasks.clone();
+        let catalog = host.catalog();
+        self.periods.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
+        self.periods.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), task.time_to_fire())));
+        let definitions = Definitions::of(&catalog);
+        if definitions != self.definitions {
+            (self.definitions, self.follow_up) = (definitions, now.checked_add(grace));
+        } else if self.next.is_none_or(|next| next > now) {
+            return Vec::new();
+        }
+        self.next = self.follow_up.filter(|at| *at > now);
+        let before = std::mem::take(&mut self.since);
+        let mut orphans = block_in_place(|| Evidence::new(&catalog, &tasks).orphans(&mut self.converted));
+        orphans.retain(|orphan| {
+            let key = (orphan.key.clone(), orphan.revision);
+            let since = before.get(&key).copied().unwrap_or(now);
+            self.since.insert(key, since);
+            let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();
+            let due = since.checked_add(grace.saturating_add(period));
+            self.next = self.next.into_iter().chain(due).min();
+            due.is_some_and(|due| due <= now)
+        });
+        orphans
+    }
+}

@@ -1,0 +1,134 @@
+//! Finds the firing alerts that nothing can report any more. In doubt, an alert has a source.
+
+use alert::{Handler, Role};
+use alerting::log::MemberKey;
+use alerting::record::Origin;
+use alerting::scripts::{DELETED, TaskState, task_of_topic};
+use alerting::{Alert, Orphan};
+use catalog::Catalog;
+use model::Name;
+use pipeline::Task;
+use pipeline::nodes::alert::{Mismatch, Reach, Recorded};
+use shard::definition::Run;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub struct Evidence<'a> {
+    catalog: &'a Catalog,
+    /// The alert nodes of the running tasks that have firing alerts.
+    nodes: BTreeMap<&'a Name, Vec<Reach<'a>>>,
+    handlers: Vec<(&'a Name, &'a Handler)>,
+}
+
+/// The handlers that feed other topics, each with its own topic.
+pub fn feeding_handlers(catalog: &Catalog) -> impl Iterator<Item = (&Name, &Handler)> {
+    let topics = catalog.alerting().topics.iter();
+    let handlers =
+        topics.flat_map(|(name, topic)| topic.handlers().iter().map(move |handler| (name, handler)));
+    handlers.filter(|(_, handler)| !matches!(handler.role, Role::Deliver | Role::Route))
+}
+
+impl<'a> Evidence<'a> {
+    pub fn new(catalog: &'a Catalog, tasks: &'a BTreeMap<Name, (Arc<Run>, Arc<Task>)>) -> Evidence<'a> {
+        let current = tasks.iter().filter(|(id, (built, _))| {
+            catalog.alerting().topics.has_firing(id)
+                && catalog.run(id).is_some_and(|run| run.revision == built.revision)
+        });
+        let nodes = current.filter_map(|(id, (_, task))| Some((id, Reach::of_nodes(task)?))).collect();
+        Evidence { catalog, nodes, handlers: feeding_handlers(catalog).collect() }
+    }
+
+    /// `converted` collects the summaries from before the upgrade that were seen with a source.
+    pub fn orphans(&self, converted: &mut BTreeSet<MemberKey>) -> Vec<Orphan> {
+        let mut topics: Vec<_> = self
+            .catalog
+            .alerting()
+            .topics
+            .iter()
+            .map(|(name, topic)| (name, topic, self.upstream(name)))
+            .collect();
+        // A recovery also ends the alert's copies, which would get two if they came first.
+        topics.sort_by_key(|(.., upstream)| upstream.len());
+        let mut orphans = Vec::new();
+        for (name, topic, upstream) in topics {
+            for (id, alert) in topic.firing() {
+                let key = MemberKey { topic: name.clone(), id: id.clone(), task: alert.source.task.clone() };
+                let is_converted = alert.revision == 0;
+                let reason = if alert.source.via.is_empty() {
+                    self.judge(name, &upstream, alert)
+                } else if self.has_aggregate(&upstream, alert) {
+                    converted.extend(is_converted.then(|| key.clone()));
+                    None
+                } else {
+                    (!is_converted || converted.contains(&key))
+                        .then_some("its aggregate was changed or deleted")
+                };
+                orphans.extend(reason.map(|reason| Orphan {
+                    key,
+                    revision: alert.revision,
+                    reason: reason.into(),
+                }));
+            }
+        }
+        orphans
+    }
+
+    /// A topic, and those whose alerts are published or escalated to it.
+    fn upstream(&self, topic: &'a Name) -> BTreeSet<&'a str> {
+        let (mut found, mut waiting) = (BTreeSet::from([&**topic]), vec![topic]);
+        while let Some(target) = waiting.pop() {
+            for &(from, handler) in &self.handlers {
+                let copies = !matches!(handler.role, Role::Aggregate(_));
+                if copies && handler.role.topics().contains(target) && found.insert(from) {
+                    waiting.push(from);
+                }
+            }
+        }
+        found
+    }
+
+    /// Any aggregate counts, because the one that made the summary may have been renamed.
+    fn has_aggregate(&self, upstream: &BTreeSet<&str>, summary: &Alert) -> bool {
+        self.handlers.iter().any(|&(topic, handler)| {
+            let Role::Aggregate(role) = &handler.role else { return false };
+            if role.topic != summary.source.topic && !upstream.contains(&*role.topic) {
+                return false;
+            }
+            let name: &str = if role.id.is_empty() { topic } else { &role.id };
+            let group = pipeline::group::Group { tags: summary.tags.project(&role.by), name: None };
+            format!("{name} {}", group.id()).trim() == summary.state.id
+        })
+    }
+
+    /// Why the source of a task's alert is gone, if it is.
+    fn judge(&self, topic: &str, upstream: &BTreeSet<&str>, alert: &Alert) -> Option<&'static str> {
+        let source = &alert.source;
+        let nodes = match self.catalog.alerting().scripts.tasks.get(&source.task)? {
+            TaskState::Deleted => return Some("its task was deleted"),
+            TaskState::Stopped | TaskState::Abandoned => return None,
+            TaskState::Running => self.nodes.get(&source.task)?,
+        };
+        let is_complete = !source.node.is_empty() && !source.measurement.is_empty();
+        let is_anonymous = topic.starts_with(DELETED) || task_of_topic(topic) == Some(&*source.task);
+        // The source has the name that an anonymous topic had before it was renumbered.
+        let is_any_node =
+            !is_complete || alert.origin == Origin::Escalated || task_of_topic(&source.topic).is_some();
+        let feeds =
+            |name: &str| upstream.contains(name) || !is_anonymous && (is_any_node || *name == *source.topic);
+        let recorded = Recorded {
+            id: &alert.state.id,
+            measurement: &source.measurement,
+            group: &alert.group,
+            tags: &alert.tags,
+        };
+        let mut closest = None;
+        for node in nodes.iter().filter(|node| node.topics().any(feeds)) {
+            closest = closest.max(Some(node.mismatch(recorded).filter(|_| is_complete)?));
+        }
+        Some(match closest {
+            None => "its alert node was deleted or has another topic",
+            Some(Mismatch::Id) => "its task no longer yields this alert ID",
+            Some(Mismatch::Filter) => "its tags no longer pass the task's filter",
+        })
+    }
+}

@@ -1,0 +1,78 @@
+//! The latest point or batch of a firing group, if it made no event. Reminders take their values from it. It is not state: it
+//! is never saved, no event depends on it, and it uses the memory for traces.
+
+use crate::budget::Reservation;
+use crate::edge::Batch;
+use crate::node::Cx;
+use crate::rowshape::batch_row;
+use model::{Name, Row, Rows, SeriesTable, TagColumn, TagSet, Time, Value};
+use std::cell::OnceCell;
+use std::iter::once;
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub(super) struct Suppressed {
+    pub name: Name,
+    pub tags: TagSet,
+    pub time: Time,
+    pub fields: Vec<(Name, Value)>,
+    /// The alert's ID, rendered for the first request.
+    pub id: OnceCell<Option<String>>,
+    /// Its rows have tags instead of series numbers, which the shard may reuse.
+    batch: Option<Box<Batch>>,
+    memory: Reservation,
+}
+
+/// The point that decides the level of a group.
+#[derive(Clone, Copy)]
+pub(super) struct Observed<'a> {
+    pub name: &'a Name,
+    pub tags: &'a TagSet,
+    pub time: Time,
+    pub rows: &'a Rows,
+    pub row: usize,
+    pub batch: Option<&'a Batch>,
+}
+
+impl Suppressed {
+    /// Reuses the buffers of the point `before`. Returns `None` if there is no memory.
+    pub fn keep(cx: &Cx<'_>, before: Option<Box<Self>>, point: Observed<'_>) -> Option<Box<Self>> {
+        let Observed { name, tags, time, rows, row, batch } = point;
+        let mut kept = before.or_else(|| {
+            let memory =
+                Reservation::new(cx.budget.filter(|budget| budget.has_trace_capacity(true))?.clone());
+            let (name, tags, fields, id) = (name.clone(), tags.clone(), Vec::new(), OnceCell::new());
+            Some(Box::new(Suppressed { name, tags, time, fields, id, batch: None, memory }))
+        })?;
+        if kept.name != *name || kept.tags != *tags {
+            (kept.name, kept.tags, kept.id) = (name.clone(), tags.clone(), OnceCell::new());
+        }
+        kept.time = time;
+        kept.fields.clear();
+        kept.fields.extend(rows.values(row).map(|(name, value)| (name.clone(), value)));
+        let texts =
+            kept.fields.iter().map(|(_, value)| if let Value::Str(text) = value { text.len() } else { 0 });
+        let point_bytes = size_of_val(&*kept.fields) + texts.sum::<usize>();
+        let points = 1 + batch.map_or(0, |batch| batch.rows.len());
+        if !kept.memory.resize(size_of::<Suppressed>() + points * point_bytes) {
+            return None;
+        }
+        kept.batch = batch.map(|batch| {
+            let mut batch = Box::new(batch.clone());
+            let tags = (0..rows.len()).map(|row| rows.tags.get(row, cx.series).clone());
+            batch.rows.tags = TagColumn::Sets(Arc::new(tags.collect()));
+            batch
+        });
+        Some(kept)
+    }
+
+    /// The data of its event.
+    pub fn data(&self) -> Row {
+        if let Some(batch) = &self.batch {
+            return batch_row(batch, &SeriesTable::default());
+        }
+        let cells = once(("time".into(), Value::Time(self.time))).chain(self.fields.iter().cloned());
+        let (columns, values) = cells.map(|(name, value)| (name, Some(value))).unzip();
+        Row { name: self.name.clone(), tags: self.tags.clone(), columns, values: vec![values] }
+    }
+}
