@@ -40,7 +40,7 @@ pub use role::{
 };
 pub use silence::{Silence, SilenceSpec, SilenceState, Silences};
 pub use spec::HandlerSpec;
-pub use table::Table;
+pub use table::{Table, Tracked};
 
 /// Topic and alert ID.
 pub type AlertKey = (model::Name, model::Name);

@@ -1,4 +1,4 @@
-//! A map that records which of its rows must be stored again.
+//! A map and a single value that record what must be stored again.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,8 +58,37 @@ impl<K: Ord + Clone, V> Table<K, V> {
         self.changed.extend(removed.map(|(key, _)| key));
     }
 
+    pub fn changed(&self) -> impl Iterator<Item = &K> {
+        self.changed.iter()
+    }
+
     /// The keys that were inserted, changed or removed since the last call.
     pub fn take_changed(&mut self) -> impl Iterator<Item = K> + use<K, V> {
         std::mem::take(&mut self.changed).into_iter()
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Tracked<T> {
+    value: T,
+    has_changed: bool,
+}
+
+impl<T> Deref for Tracked<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T> Tracked<T> {
+    pub fn edit(&mut self) -> &mut T {
+        self.has_changed = true;
+        &mut self.value
+    }
+
+    pub fn take_changed(&mut self) -> bool {
+        std::mem::take(&mut self.has_changed)
     }
 }

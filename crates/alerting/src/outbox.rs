@@ -251,6 +251,9 @@ impl Outbox {
                 self.hold(stored.event, delivery.event.clone());
             }
             self.place(delivery.id.0, Stored { topic: to.clone(), ..stored });
+            if delivery.variant != 0 {
+                self.variants.insert(delivery.id.0, delivery.variant);
+            }
         }
         self.withdrawn.extend(deliveries.iter().map(|delivery| (from.clone(), handler.clone(), delivery.id)));
     }

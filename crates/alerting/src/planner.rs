@@ -113,7 +113,7 @@ impl Planner {
 
     fn replan_at(&self, state: &Alerting, key: &GroupKey, now: Time) -> Time {
         let is_waiting = !self.pending.contains_key(key)
-            && self.agenda.get(key).is_some_and(|watch| watch.reason.is_change());
+            && self.agenda.get(key).is_some_and(|watch| watch.reason.is_change() || watch.held > 0);
         let receiver = state.log.receivers().get(&key.receiver).filter(|_| is_waiting);
         let group = receiver
             .and_then(|receiver| state.groups.all().get(&(receiver.topic.clone(), key.group.clone())));

@@ -38,6 +38,8 @@ pub struct Phase {
     pub level: Level,
     /// When it began, by the cluster's clock.
     pub since: Time,
+    /// Like `since`, but an alert that alternates between two levels keeps it, so that `group_wait` ends.
+    pub first_since: Time,
     /// The time of its first event.
     pub event_time: Time,
     /// The tags with which it entered the routing tree. Those outside of a task's grouping may change with each point.
@@ -138,7 +140,13 @@ impl Alert {
             group: event.group.clone(),
             tags: event.tags.clone(),
             sample: None,
-            phase: Phase { level: event.state.level, since: now, event_time: event.state.time, routed: None },
+            phase: Phase {
+                level: event.state.level,
+                since: now,
+                first_since: now,
+                event_time: event.state.time,
+                routed: None,
+            },
             previous: None,
             occurrence: 0,
             revision,
@@ -167,7 +175,14 @@ impl Alert {
             self.previous.clone_from(&before.previous);
             self.occurrence = before.occurrence;
             self.ack.clone_from(&before.ack);
+            // An import has no tags.
+            self.phase.routed.take_if(|tags| before.origin == Origin::Imported && tags.is_empty());
         } else {
+            if let Some(earlier) =
+                before.previous.as_ref().filter(|phase| before.is_firing() && phase.level == self.level())
+            {
+                self.phase.first_since = earlier.first_since;
+            }
             self.previous = before.is_firing().then(|| Box::new(before.phase.clone()));
         }
     }

@@ -113,7 +113,7 @@ impl Catalog {
     fn publish_of_runs(&mut self, order: Order, events: &[(Arc<Event>, u64)], terms: Terms) -> Published {
         let with_present_name = |(event, revision): &(Arc<Event>, u64)| {
             let mut event = event.clone();
-            if self.runs.get(&event.task).is_none_or(|run| run.revision != *revision)
+            if self.run(&event.task).is_none_or(|run| run.revision != *revision)
                 && let Some(name) = event.topics.first()
                 && let present = self.alerting.scripts.renames.present_name(name, *revision)
                 && present != *name

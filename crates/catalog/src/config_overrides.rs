@@ -1,7 +1,6 @@
 //! Overrides of the configuration files, set over the API.
 
-use crate::key::Key;
-use crate::{Catalog, Outcome, Rejection};
+use crate::{Outcome, Rejection};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,7 +11,7 @@ pub struct ConfigOverrides {
     pub json: String,
 }
 
-impl Catalog {
+impl ConfigOverrides {
     /// Two changes that are made at the same time may not fit together, so the later one is rejected.
     pub(crate) fn set_config_overrides(
         &mut self,
@@ -20,15 +19,10 @@ impl Catalog {
         before: u64,
         json: &str,
     ) -> Result<Outcome, Rejection> {
-        if self.config_overrides.revision != before {
+        if self.revision != before {
             return Err(Rejection::ConfigChanged);
         }
-        self.config_overrides = ConfigOverrides { revision, json: json.to_owned() };
-        self.dirty.insert(Key::ConfigOverrides);
+        *self = ConfigOverrides { revision, json: json.to_owned() };
         Ok(Outcome::Done)
-    }
-
-    pub fn config_overrides(&self) -> &ConfigOverrides {
-        &self.config_overrides
     }
 }

@@ -1,7 +1,6 @@
 //! Assigns the work that exactly one member does for the whole cluster.
 
-use crate::key::Key;
-use crate::{Catalog, Member, MemberId, MemberStatus, Outcome};
+use crate::{Catalog, Member, MemberId, MemberStatus};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -43,30 +42,24 @@ impl Catalog {
     /// Whether a member can own duties. One that cannot save the catalog learns of no new work.
     pub fn is_available(&self, id: MemberId) -> bool {
         self.member(id).is_some_and(|member| member.status == MemberStatus::Alive)
-            && !self.stalled.contains(&id)
+            && !self.roster.stalled.contains(&id)
     }
 
     /// The members that run, but cannot write to their disks.
     pub fn stalled(&self) -> &BTreeSet<MemberId> {
-        &self.stalled
-    }
-
-    pub(crate) fn set_stalled(&mut self, members: &BTreeSet<MemberId>) -> Outcome {
-        self.stalled.clone_from(members);
-        self.dirty.insert(Key::Stalled);
-        Outcome::Done
+        &self.roster.stalled
     }
 
     /// Like [`Self::owner`], for a member without quorum, whose catalog cannot say who is live.
     pub fn owner_among(&self, duty: Duty<'_>, is_live: impl Fn(&Member) -> bool) -> Option<MemberId> {
-        let candidates = self.members.values().filter(|member| !member.is_witness());
+        let candidates = self.roster.members.values().filter(|member| !member.is_witness());
         let rank = |member: &&Member| (is_live(member), duty.rank(member), member.id);
         candidates.max_by_key(rank).map(|member| member.id)
     }
 
     /// A single server owns every duty.
     pub fn is_owner(&self, member: MemberId, duty: Duty<'_>) -> bool {
-        self.owner(duty).map_or(self.members.is_empty(), |owner| owner == member)
+        self.owner(duty).map_or(self.roster.members.is_empty(), |owner| owner == member)
     }
 }
 
@@ -90,7 +83,9 @@ mod tests {
             status_since: 0,
         };
         let mut catalog = Catalog::new();
-        catalog.members.extend((1..=4).map(|id| (id, member(id))));
+        for id in 1..=4 {
+            catalog.roster.members.insert(id, member(id));
+        }
         catalog
     }
 
@@ -98,10 +93,10 @@ mod tests {
     fn a_stalled_member_owns_nothing_and_stays_alive() {
         let (mut catalog, duty) = (cluster(&[1, 2, 3]), Duty::Topic("cpu"));
         let owner = catalog.owner(duty).expect("an owner");
-        catalog.set_stalled(&[owner].into());
+        catalog.roster.set_stalled(&[owner].into());
         assert_ne!(catalog.owner(duty), Some(owner));
         assert_eq!(catalog.member(owner).map(|member| member.status), Some(MemberStatus::Alive));
-        catalog.set_stalled(&BTreeSet::new());
+        catalog.roster.set_stalled(&BTreeSet::new());
         assert_eq!(catalog.owner(duty), Some(owner));
     }
 

@@ -1,7 +1,7 @@
 //! Flux tasks and their latest runs. Older runs are in a bucket of InfluxDB.
 
-use crate::key::Key;
-use crate::{Catalog, MemberId, Outcome, Rejection};
+use crate::{MemberId, Outcome, Rejection};
+use alert::Table;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -161,45 +161,40 @@ impl FluxRuns {
     }
 }
 
-impl Catalog {
-    /// The Flux tasks with their runs, the oldest first.
-    pub fn flux_tasks(&self) -> impl Iterator<Item = (&Arc<FluxTask>, &Arc<FluxRuns>)> {
-        self.flux_tasks.values().filter_map(|task| Some((task, self.flux_runs.get(&task.id)?)))
-    }
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Flux {
+    pub tasks: Table<u64, Arc<FluxTask>>,
+    /// By task.
+    pub runs: Table<u64, Arc<FluxRuns>>,
+}
 
-    pub fn flux_task(&self, id: u64) -> Option<(&Arc<FluxTask>, &Arc<FluxRuns>)> {
-        Some((self.flux_tasks.get(&id)?, self.flux_runs.get(&id)?))
-    }
-
+impl Flux {
     pub(crate) fn put_flux_task(
         &mut self,
         index: u64,
         task: &FluxTask,
         now: Time,
     ) -> Result<Outcome, Rejection> {
-        let before = self.flux_tasks.get(&task.id);
+        let before = self.tasks.get(&task.id);
         if before.map_or(0, |before| before.revision) != task.revision {
             return Err(Rejection::FluxTaskChanged);
         }
-        if before.is_none() && self.flux_tasks.len() >= TASKS_MAX {
+        if before.is_none() && self.tasks.len() >= TASKS_MAX {
             return Err(Rejection::TooManyFluxTasks);
         }
         // What was due while it was inactive is not made up for.
         if !before.is_some_and(|before| before.active) {
-            let runs = Arc::make_mut(self.flux_runs.entry(task.id).or_default());
+            let runs = Arc::make_mut(self.runs.get_or_default(task.id));
             let now = now - now.rem_euclid(SECOND);
             (runs.scheduled, runs.completed) = (runs.scheduled.max(now), runs.completed.max(now));
-            self.dirty.insert(Key::FluxRuns(task.id));
         }
-        self.flux_tasks.insert(task.id, Arc::new(FluxTask { revision: index, ..task.clone() }));
-        self.dirty.insert(Key::FluxTask(task.id));
+        self.tasks.insert(task.id, Arc::new(FluxTask { revision: index, ..task.clone() }));
         Ok(Outcome::Done)
     }
 
     pub(crate) fn delete_flux_task(&mut self, id: u64) -> Outcome {
-        if self.flux_tasks.remove(&id).is_some() {
-            self.flux_runs.remove(&id);
-            self.dirty.extend([Key::FluxTask(id), Key::FluxRuns(id)]);
+        if self.tasks.remove(&id).is_some() {
+            self.runs.remove(&id);
         }
         Outcome::Done
     }
@@ -210,15 +205,14 @@ impl Catalog {
         run: &FluxRun,
         before: Option<(FluxStatus, Option<MemberId>)>,
     ) -> Result<Outcome, Rejection> {
-        let runs = self.flux_runs.get_mut(&task).ok_or(Rejection::NoFluxTask)?;
+        let runs = self.runs.get(&task).ok_or(Rejection::NoFluxTask)?;
         if runs.runs.get(&run.id).map(|known| (known.status, known.member)) != before {
             return Err(Rejection::FluxRunChanged);
         }
         if before.is_none() {
             runs.check_new(run)?;
         }
-        Arc::make_mut(runs).put(run.clone());
-        self.dirty.insert(Key::FluxRuns(task));
+        Arc::make_mut(self.runs.get_or_default(task)).put(run.clone());
         Ok(Outcome::Done)
     }
 }

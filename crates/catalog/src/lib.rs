@@ -18,6 +18,7 @@ mod load;
 pub mod load_dir;
 pub mod members;
 pub mod placement;
+mod queries;
 pub mod recordings;
 pub mod retired;
 pub mod runs;

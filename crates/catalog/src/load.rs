@@ -4,10 +4,7 @@ mod alerts;
 
 use crate::key::Key;
 use crate::version::SUPPORTED;
-use crate::{
-    Catalog, Change, Cluster, Error, FluxRuns, FluxTask, Member, Recording, Removed, Replay, Run, ShardPlace,
-    Task, Template, User, codec,
-};
+use crate::{Catalog, Change, Error, Task, codec};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -21,18 +18,41 @@ pub(crate) struct Meta {
 impl Catalog {
     /// Returns what changed since the last call, for the store to write in one batch.
     pub fn take_changes(&mut self) -> Vec<Change> {
-        let mut keys = alerts::take_changed(&mut self.alerting);
-        keys.extend(std::mem::take(&mut self.dirty).into_iter().chain(self.retired.records.take_changed()));
+        let mut keys = self.take_changed();
         keys.retain(|key| !self.retired.hides(key));
         keys.into_iter().map(|key| (key.encode(), self.value(&key))).collect()
     }
 
     /// For a catalog that is not stored: otherwise its changes would pile up.
     pub fn forget_changes(&mut self) {
-        alerts::take_changed(&mut self.alerting);
-        self.retired.records.take_changed().for_each(drop);
-        self.dirty.clear();
+        self.take_changed();
         self.alerting.outbox.withdrawn.clear();
+    }
+
+    fn take_changed(&mut self) -> Vec<Key> {
+        let mut keys = alerts::take_changed(&mut self.alerting);
+        keys.extend(std::mem::take(&mut self.dirty).into_iter().chain(self.retired.records.take_changed()));
+        keys.extend(std::mem::take(&mut self.tables.changed).into_iter().map(Key::Table));
+        keys.extend(self.definitions.tasks.take_changed().map(Key::Task));
+        keys.extend(self.definitions.templates.take_changed().map(Key::Template));
+        keys.extend(self.definitions.runs.take_changed().map(Key::Run));
+        keys.extend(self.definitions.ending.take_changed().map(Key::Ending));
+        keys.extend(self.roster.members.take_changed().map(Key::Member));
+        keys.extend(self.roster.removed.take_changed().map(Key::Removed));
+        keys.extend(self.roster.places.take_changed().map(Key::Place));
+        keys.extend(self.accounts.users.take_changed().map(Key::User));
+        keys.extend(self.jobs.recordings.take_changed().map(Key::Recording));
+        keys.extend(self.jobs.replays.take_changed().map(Key::Replay));
+        keys.extend(self.flux.tasks.take_changed().map(Key::FluxTask));
+        keys.extend(self.flux.runs.take_changed().map(Key::FluxRuns));
+        keys.extend(self.roster.version.take_changed().then_some(Key::Version));
+        keys.extend(self.roster.cluster.take_changed().then_some(Key::Cluster));
+        keys.extend(self.roster.stalled.take_changed().then_some(Key::Stalled));
+        keys.extend(self.accounts.subscription_key.take_changed().then_some(Key::SubscriptionKey));
+        keys.extend(self.accounts.ended_sessions.take_changed().then_some(Key::EndedSessions));
+        keys.extend(self.load_dir.take_changed().then_some(Key::LoadDir));
+        keys.extend(self.config_overrides.take_changed().then_some(Key::ConfigOverrides));
+        keys
     }
 
     /// Has the next [`Self::take_changes`] return everything.
@@ -51,10 +71,10 @@ impl Catalog {
     /// The keys of all that is held; some have no value.
     pub(crate) fn keys(&self) -> Vec<Key> {
         let mut keys = vec![Key::Meta, Key::Version, Key::Stalled];
-        keys.extend(self.tasks.keys().cloned().map(Key::Task));
-        keys.extend(self.templates.keys().cloned().map(Key::Template));
-        keys.extend(self.recordings.keys().cloned().map(Key::Recording));
-        keys.extend(self.replays.keys().cloned().map(Key::Replay));
+        keys.extend(self.definitions.tasks.keys().cloned().map(Key::Task));
+        keys.extend(self.definitions.templates.keys().cloned().map(Key::Template));
+        keys.extend(self.jobs.recordings.keys().cloned().map(Key::Recording));
+        keys.extend(self.jobs.replays.keys().cloned().map(Key::Replay));
         keys.extend([
             Key::Cluster,
             Key::LoadDir,
@@ -62,14 +82,14 @@ impl Catalog {
             Key::ConfigOverrides,
             Key::EndedSessions,
         ]);
-        keys.extend(self.tables.keys().cloned().map(Key::Table));
-        keys.extend(self.users.keys().cloned().map(Key::User));
-        keys.extend(self.flux_tasks.keys().flat_map(|id| [Key::FluxTask(*id), Key::FluxRuns(*id)]));
-        keys.extend(self.members.keys().map(|id| Key::Member(*id)));
-        keys.extend(self.removed.keys().map(|id| Key::Removed(*id)));
-        keys.extend(self.places.keys().map(|shard| Key::Place(*shard)));
-        keys.extend(self.runs.keys().cloned().map(Key::Run));
-        keys.extend(self.ending.keys().cloned().map(Key::Ending));
+        keys.extend(self.tables.all.keys().cloned().map(Key::Table));
+        keys.extend(self.accounts.users.keys().cloned().map(Key::User));
+        keys.extend(self.flux.tasks.keys().flat_map(|id| [Key::FluxTask(*id), Key::FluxRuns(*id)]));
+        keys.extend(self.roster.members.keys().map(|id| Key::Member(*id)));
+        keys.extend(self.roster.removed.keys().map(|id| Key::Removed(*id)));
+        keys.extend(self.roster.places.keys().map(|shard| Key::Place(*shard)));
+        keys.extend(self.definitions.runs.keys().cloned().map(Key::Run));
+        keys.extend(self.definitions.ending.keys().cloned().map(Key::Ending));
         keys.extend(self.retired.records.keys().cloned());
         keys.extend(alerts::keys(&self.alerting).into_iter().filter(|key| !self.retired.hides(key)));
         keys
@@ -94,30 +114,31 @@ impl Catalog {
                     (self.alerting.outbox.next_event, self.alerting.outbox.next_delivery);
                 Some(codec::encode(&Meta { applied: self.applied, next_event, next_delivery }))
             }
-            Key::Task(id) => self.tasks.get(id).map(|task| codec::encode(&**task)),
-            Key::Version => self.version.as_ref().map(codec::encode),
-            Key::Stalled => (!self.stalled.is_empty()).then(|| codec::encode(&self.stalled)),
-            Key::Cluster => self.cluster.as_ref().map(codec::encode),
-            Key::Member(id) => self.members.get(id).map(codec::encode),
-            Key::Removed(id) => self.removed.get(id).map(codec::encode),
-            Key::Place(shard) => self.places.get(shard).map(codec::encode),
-            Key::Run(id) => self.runs.get(id).map(codec::encode),
-            Key::Ending(id) => self.ending.get(id).map(codec::encode),
-            Key::Template(id) => self.templates.get(id).map(|template| codec::encode(&**template)),
-            Key::Recording(id) => self.recordings.get(id).map(|recording| codec::encode(&**recording)),
-            Key::Replay(id) => self.replays.get(id).map(|replay| codec::encode(&**replay)),
-            Key::LoadDir => (!self.load_dir.is_empty()).then(|| codec::encode(&self.load_dir)),
-            Key::User(name) => self.users.get(name).map(|user| codec::encode(&**user)),
-            Key::SubscriptionKey => self.subscription_key.as_ref().map(codec::encode),
+            Key::Task(id) => self.definitions.tasks.get(id).map(codec::encode),
+            Key::Version => self.roster.version.as_ref().map(codec::encode),
+            Key::Stalled => (!self.roster.stalled.is_empty()).then(|| codec::encode(&*self.roster.stalled)),
+            Key::Cluster => self.roster.cluster.as_ref().map(codec::encode),
+            Key::Member(id) => self.roster.members.get(id).map(codec::encode),
+            Key::Removed(id) => self.roster.removed.get(id).map(codec::encode),
+            Key::Place(shard) => self.roster.places.get(shard).map(codec::encode),
+            Key::Run(id) => self.definitions.runs.get(id).map(codec::encode),
+            Key::Ending(id) => self.definitions.ending.get(id).map(codec::encode),
+            Key::Template(id) => self.definitions.templates.get(id).map(codec::encode),
+            Key::Recording(id) => self.jobs.recordings.get(id).map(codec::encode),
+            Key::Replay(id) => self.jobs.replays.get(id).map(codec::encode),
+            Key::LoadDir => (!self.load_dir.is_empty()).then(|| codec::encode(&*self.load_dir)),
+            Key::User(name) => self.accounts.users.get(name).map(codec::encode),
+            Key::SubscriptionKey => self.accounts.subscription_key.as_ref().map(codec::encode),
             Key::ConfigOverrides => {
-                (self.config_overrides.revision > 0).then(|| codec::encode(&self.config_overrides))
+                (self.config_overrides.revision > 0).then(|| codec::encode(&*self.config_overrides))
             }
-            Key::FluxTask(id) => self.flux_tasks.get(id).map(|task| codec::encode(&**task)),
-            Key::FluxRuns(id) => self.flux_runs.get(id).map(|runs| codec::encode(&**runs)),
-            Key::EndedSessions => {
-                (!self.ended_sessions.is_empty()).then(|| codec::encode(&self.ended_sessions))
+            Key::FluxTask(id) => self.flux.tasks.get(id).map(codec::encode),
+            Key::FluxRuns(id) => self.flux.runs.get(id).map(codec::encode),
+            Key::EndedSessions => (!self.accounts.ended_sessions.is_empty())
+                .then(|| codec::encode(&*self.accounts.ended_sessions)),
+            Key::Table(name) => {
+                self.tables.all.get(name).map(|table| codec::encode(&crate::tables::json(table)))
             }
-            Key::Table(name) => self.tables.get(name).map(|table| codec::encode(&crate::tables::json(table))),
             key if key.is_retired() => self.retired.records.get(key).cloned(),
             key => alerts::value(&self.alerting, key),
         }
@@ -157,10 +178,7 @@ impl Catalog {
     pub fn replace(&mut self, mut new: Catalog) {
         // The store may still hold keys whose deletion was not taken yet.
         self.mark_all();
-        new.dirty = std::mem::take(&mut self.dirty);
-        new.dirty.extend(
-            alerts::take_changed(&mut self.alerting).into_iter().chain(self.retired.records.take_changed()),
-        );
+        new.dirty = self.take_changed().into_iter().collect();
         new.mark_all();
         *self = new;
     }
@@ -175,61 +193,46 @@ impl Catalog {
             }
             Key::Task(id) => {
                 let task: Task = codec::decode("a task", value)?;
-                self.replace_task(&id, Some(Arc::new(task)));
+                self.definitions.replace_task(&id, Some(Arc::new(task)));
             }
-            Key::Version => self.version = Some(codec::decode("the cluster version", value)?),
-            Key::Stalled => self.stalled = codec::decode("the stalled members", value)?,
-            Key::Cluster => self.cluster = Some(codec::decode::<Cluster>("the cluster", value)?),
-            Key::Member(id) => {
-                self.members.insert(id, codec::decode::<Member>("a member", value)?);
+            Key::Version => *self.roster.version.edit() = Some(codec::decode("the cluster version", value)?),
+            Key::Stalled => *self.roster.stalled.edit() = codec::decode("the stalled members", value)?,
+            Key::Cluster => {
+                *self.roster.cluster.edit() = Some(codec::decode("the cluster", value)?)
             }
-            Key::Removed(id) => {
-                self.removed.insert(id, codec::decode::<Removed>("a removed member", value)?);
-            }
+            Key::Member(id) => _ = self.roster.members.insert(id, codec::decode("a member", value)?),
+            Key::Removed(id) => _ = self.roster.removed.insert(id, codec::decode("a removed member", value)?),
             Key::Place(shard) => {
-                self.places.insert(shard, codec::decode::<ShardPlace>("the place of a shard", value)?);
+                _ = self.roster.places.insert(shard, codec::decode("the place of a shard", value)?)
             }
-            Key::Run(id) => {
-                self.runs.insert(id, codec::decode::<Run>("a running task", value)?);
-            }
+            Key::Run(id) => _ = self.definitions.runs.insert(id, codec::decode("a running task", value)?),
             Key::Ending(id) => {
-                self.ending.insert(id, codec::decode::<u64>("a task that has stopped", value)?);
+                _ = self.definitions.ending.insert(id, codec::decode("a task that has stopped", value)?)
             }
             Key::Template(id) => {
-                let template: Template = codec::decode("a template", value)?;
-                self.templates.insert(id, Arc::new(template));
+                _ = self.definitions.templates.insert(id, codec::decode("a template", value)?)
             }
-            Key::Recording(id) => {
-                let recording: Recording = codec::decode("a recording", value)?;
-                self.recordings.insert(id, Arc::new(recording));
-            }
-            Key::Replay(id) => {
-                let replay: Replay = codec::decode("a replay", value)?;
-                self.replays.insert(id, Arc::new(replay));
-            }
-            Key::LoadDir => self.load_dir = codec::decode("what was loaded from files", value)?,
-            Key::User(name) => {
-                let user: User = codec::decode("a user", value)?;
-                self.users.insert(name, Arc::new(user));
-            }
+            Key::Recording(id) => _ = self.jobs.recordings.insert(id, codec::decode("a recording", value)?),
+            Key::Replay(id) => _ = self.jobs.replays.insert(id, codec::decode("a replay", value)?),
+            Key::LoadDir => *self.load_dir.edit() = codec::decode("what was loaded from files", value)?,
+            Key::User(name) => _ = self.accounts.users.insert(name, codec::decode("a user", value)?),
             Key::SubscriptionKey => {
-                self.subscription_key = Some(codec::decode("the key of subscriptions", value)?);
+                *self.accounts.subscription_key.edit() =
+                    Some(codec::decode("the key of subscriptions", value)?);
             }
             Key::ConfigOverrides => {
-                self.config_overrides = codec::decode("the overrides of the configuration", value)?;
+                *self.config_overrides.edit() = codec::decode("the overrides of the configuration", value)?;
             }
-            Key::FluxTask(id) => {
-                let task: FluxTask = codec::decode("a Flux task", value)?;
-                self.flux_tasks.insert(id, Arc::new(task));
-            }
+            Key::FluxTask(id) => _ = self.flux.tasks.insert(id, codec::decode("a Flux task", value)?),
             Key::FluxRuns(id) => {
-                let runs: FluxRuns = codec::decode("the runs of a Flux task", value)?;
-                self.flux_runs.insert(id, Arc::new(runs));
+                _ = self.flux.runs.insert(id, codec::decode("the runs of a Flux task", value)?)
             }
-            Key::EndedSessions => self.ended_sessions = codec::decode("ended sessions", value)?,
+            Key::EndedSessions => {
+                *self.accounts.ended_sessions.edit() = codec::decode("ended sessions", value)?
+            }
             Key::Table(name) => {
                 let json: String = codec::decode("a table", value)?;
-                Arc::make_mut(&mut self.tables)
+                Arc::make_mut(&mut self.tables.all)
                     .insert(name, Arc::new(serde_json::from_str(&json).unwrap_or_default()));
             }
             key if key.is_retired() => _ = self.retired.records.insert(key, value.to_vec()),

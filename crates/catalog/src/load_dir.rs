@@ -1,8 +1,7 @@
 //! What members have loaded from the files of their load directories. Several members may have the same directory, or
 //! get a new version of it one after another: each content is loaded once, and no member brings back an older one.
 
-use crate::key::Key;
-use crate::{Catalog, MemberId, Outcome, Rejection};
+use crate::{MemberId, Outcome, Rejection};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -130,39 +129,30 @@ impl LoadDir {
             is_there(file) || is_deleted(file) && !is_excess
         });
     }
-}
-
-impl Catalog {
-    pub fn load_dir(&self) -> &LoadDir {
-        &self.load_dir
-    }
 
     pub(crate) fn begin_load(&mut self, member: MemberId, now: Time) -> Result<Outcome, Rejection> {
-        if let Some((other, since)) = self.load_dir.turn
+        if let Some((other, since)) = self.turn
             && other != member
             && now.saturating_sub(since) < TURN_MAX
         {
             return Err(Rejection::Loading);
         }
-        self.load_dir.turn = Some((member, now));
-        self.dirty.insert(Key::LoadDir);
+        self.turn = Some((member, now));
         Ok(Outcome::Done)
     }
 
     pub(crate) fn end_load(&mut self, member: MemberId, files: &[LoadedFile]) -> Outcome {
-        files.iter().for_each(|file| self.load_dir.loaded(member, file));
-        self.load_dir.turn.take_if(|(loading, _)| *loading == member);
-        self.dirty.insert(Key::LoadDir);
+        files.iter().for_each(|file| self.loaded(member, file));
+        self.turn.take_if(|(loading, _)| *loading == member);
         Outcome::Done
     }
 
     /// A member that was removed has no files. What it has loaded stays in force.
     pub(crate) fn lose_load_dir(&mut self, member: MemberId) {
-        self.load_dir.turn.take_if(|(loading, _)| *loading == member);
-        for file in self.load_dir.files.values_mut() {
+        self.turn.take_if(|(loading, _)| *loading == member);
+        for file in self.files.values_mut() {
             file.seen.remove(&member);
         }
-        self.load_dir.forget();
-        self.dirty.insert(Key::LoadDir);
+        self.forget();
     }
 }

@@ -1,9 +1,11 @@
 //! The members of a cluster, and those that were removed for good.
 
-use crate::key::Key;
-use crate::{Catalog, Outcome, Rejection};
+use crate::ShardPlace;
+use crate::{Outcome, Rejection};
+use alert::{Table, Tracked};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// Number of a member, never used again for another one. Made from the id in its data directory.
 pub type MemberId = u64;
@@ -88,33 +90,21 @@ pub struct Removed {
     pub when: Time,
 }
 
-impl Catalog {
-    /// `None` before the cluster is founded.
-    pub fn cluster(&self) -> Option<&Cluster> {
-        self.cluster.as_ref()
-    }
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Roster {
+    /// The cluster version. `None` until it is first raised, because older builds refuse its key.
+    pub version: Tracked<Option<u32>>,
+    pub cluster: Tracked<Option<Cluster>>,
+    pub members: Table<MemberId, Member>,
+    /// Members that run, but cannot write to their disks.
+    pub stalled: Tracked<BTreeSet<MemberId>>,
+    pub removed: Table<MemberId, Removed>,
+    pub places: Table<u32, ShardPlace>,
+    /// The members that the current command has removed, for the other parts.
+    pub departures: Vec<Removed>,
+}
 
-    /// The members in order of their numbers.
-    pub fn members(&self) -> impl Iterator<Item = &Member> {
-        self.members.values()
-    }
-
-    pub fn member(&self, id: MemberId) -> Option<&Member> {
-        self.members.get(&id)
-    }
-
-    pub fn member_named(&self, name: &str) -> Option<&Member> {
-        self.members.values().find(|member| &*member.name == name)
-    }
-
-    pub fn removed(&self, id: MemberId) -> Option<&Removed> {
-        self.removed.get(&id)
-    }
-
-    pub fn removed_members(&self) -> impl Iterator<Item = &Removed> {
-        self.removed.values()
-    }
-
+impl Roster {
     pub(crate) fn found(
         &mut self,
         id: &str,
@@ -122,7 +112,7 @@ impl Catalog {
         member: &Member,
         now: Time,
     ) -> Result<Outcome, Rejection> {
-        if let Some(cluster) = &self.cluster {
+        if let Some(cluster) = &*self.cluster {
             // The proposer may not have heard that it was done.
             let same = cluster.id == id;
             return if same { Ok(Outcome::Done) } else { Err(Rejection::Founded(cluster.id.clone())) };
@@ -131,8 +121,7 @@ impl Catalog {
             return Err(Rejection::NoCluster { id: id.to_owned(), shards, replication });
         }
         let id = id.to_owned();
-        self.cluster = Some(Cluster { id, shards, replication, epoch: 0, founded: now });
-        self.dirty.insert(Key::Cluster);
+        *self.cluster.edit() = Some(Cluster { id, shards, replication, epoch: 0, founded: now });
         self.take_in(member, now);
         Ok(Outcome::Done)
     }
@@ -163,13 +152,16 @@ impl Catalog {
         status: MemberStatus,
         now: Time,
     ) -> Result<Outcome, Rejection> {
-        let member = self.members.get_mut(&id).ok_or(Rejection::NoMember(id))?;
+        let member = self.members.get(&id).ok_or(Rejection::NoMember(id))?;
         if member.status != status {
-            member.status = status;
-            member.status_since = now;
-            self.dirty.insert(Key::Member(id));
+            self.members.insert(id, Member { status, status_since: now, ..member.clone() });
         }
         Ok(Outcome::Done)
+    }
+
+    pub(crate) fn set_stalled(&mut self, members: &BTreeSet<MemberId>) -> Outcome {
+        self.stalled.edit().clone_from(members);
+        Outcome::Done
     }
 
     pub(crate) fn remove_member(&mut self, id: MemberId, now: Time) -> Result<Outcome, Rejection> {
@@ -194,7 +186,6 @@ impl Catalog {
                 return;
             }
         }
-        self.dirty.insert(Key::Member(member.id));
         self.members.insert(member.id, member);
     }
 
@@ -203,27 +194,20 @@ impl Catalog {
         if !self.members.contains_key(&id) {
             return Err(Rejection::NoMember(id));
         }
-        let known = self.cluster.as_mut().ok_or(Rejection::NotFounded)?;
+        let known = self.cluster.edit().as_mut().ok_or(Rejection::NotFounded)?;
         (known.id, known.epoch, known.founded) = (cluster.to_owned(), 0, now);
-        self.dirty.insert(Key::Cluster);
         for other in self.members.keys().copied().filter(|other| *other != id).collect::<Vec<_>>() {
             self.bury(other, now);
         }
-        for shard in std::mem::take(&mut self.places).into_keys() {
-            self.dirty.insert(Key::Place(shard));
-        }
+        self.places.retain(|_, _| false);
         Ok(Outcome::Done)
     }
 
     fn bury(&mut self, id: MemberId, now: Time) {
         if let Some(Member { id, uuid, name, .. }) = self.members.remove(&id) {
-            self.lose_recordings(id, &name, now);
-            self.lose_load_dir(id);
-            if self.is_rejoining(id) {
-                self.alerting.rejoins.set_deadline(id, Some(Time::MIN));
-            }
-            self.removed.insert(id, Removed { id, uuid, name, when: now });
-            self.dirty.extend([Key::Member(id), Key::Removed(id)]);
+            let removed = Removed { id, uuid, name, when: now };
+            self.removed.insert(id, removed.clone());
+            self.departures.push(removed);
         }
     }
 }

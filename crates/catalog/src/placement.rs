@@ -1,7 +1,7 @@
 //! The placement of shards on members, as it was agreed on. `cluster::placement` computes it.
 
-use crate::key::Key;
-use crate::{Catalog, MemberId, Outcome, Rejection};
+use crate::members::Roster;
+use crate::{MemberId, Outcome, Rejection};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,17 +18,7 @@ pub struct ShardPlace {
     pub founders: Vec<MemberId>,
 }
 
-impl Catalog {
-    /// `None` before the shard is placed.
-    pub fn place(&self, shard: u32) -> Option<&ShardPlace> {
-        self.places.get(&shard)
-    }
-
-    /// The shards that were placed, in order.
-    pub fn places(&self) -> impl Iterator<Item = (u32, &ShardPlace)> {
-        self.places.iter().map(|(shard, place)| (*shard, place))
-    }
-
+impl Roster {
     pub(crate) fn place_shards(
         &mut self,
         epoch: u64,
@@ -49,9 +39,8 @@ impl Catalog {
         for (shard, (replicas, leader)) in (0..).zip(shards) {
             self.place_shard(shard, replicas, *leader);
         }
-        if let Some(cluster) = &mut self.cluster {
+        if let Some(cluster) = self.cluster.edit() {
             cluster.epoch += 1;
-            self.dirty.insert(Key::Cluster);
         }
         Ok(Outcome::Done)
     }
@@ -69,8 +58,7 @@ impl Catalog {
 
     fn place_shard(&mut self, shard: u32, replicas: &[MemberId], leader: MemberId) {
         let replicas = sorted(replicas);
-        let place = self.places.entry(shard).or_default();
-        let before = place.clone();
+        let mut place = self.places.get(&shard).cloned().unwrap_or_default();
         let mut keepers = place.replicas.iter().chain(&place.voters).chain(&place.founders);
         if !keepers.any(|id| self.members.contains_key(id)) {
             place.founders.clone_from(&replicas);
@@ -78,17 +66,16 @@ impl Catalog {
         }
         place.replicas = replicas;
         place.leader = leader;
-        if *place != before {
-            self.dirty.insert(Key::Place(shard));
+        if self.places.get(&shard) != Some(&place) {
+            self.places.insert(shard, place);
         }
     }
 
     pub(crate) fn set_voters(&mut self, shard: u32, voters: &[MemberId]) -> Result<Outcome, Rejection> {
-        let place = self.places.get_mut(&shard).ok_or(Rejection::NoShard(shard))?;
+        let place = self.places.get(&shard).ok_or(Rejection::NoShard(shard))?;
         let voters = sorted(voters);
         if place.voters != voters {
-            place.voters = voters;
-            self.dirty.insert(Key::Place(shard));
+            self.places.insert(shard, ShardPlace { voters, ..place.clone() });
         }
         Ok(Outcome::Done)
     }

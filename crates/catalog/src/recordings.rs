@@ -1,7 +1,7 @@
 //! Recordings and replays. The file of a recording is on one member, which also runs its replays.
 
-use crate::key::Key;
-use crate::{Catalog, MemberId, Outcome, Rejection, TaskKind};
+use crate::{MemberId, Outcome, Rejection, TaskKind};
+use alert::Table;
 use alert::check_task_id;
 use model::{Name, Origin, Time};
 use serde::{Deserialize, Serialize};
@@ -120,25 +120,13 @@ pub struct Replay {
     pub outcome: Arc<[u8]>,
 }
 
-impl Catalog {
-    /// Sorted by id.
-    pub fn recordings(&self) -> impl Iterator<Item = &Arc<Recording>> {
-        self.recordings.values()
-    }
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Jobs {
+    pub recordings: Table<Name, Arc<Recording>>,
+    pub replays: Table<Name, Arc<Replay>>,
+}
 
-    pub fn recording(&self, id: &str) -> Option<&Arc<Recording>> {
-        self.recordings.get(id)
-    }
-
-    /// Sorted by id.
-    pub fn replays(&self) -> impl Iterator<Item = &Arc<Replay>> {
-        self.replays.values()
-    }
-
-    pub fn replay(&self, id: &str) -> Option<&Arc<Replay>> {
-        self.replays.get(id)
-    }
-
+impl Jobs {
     pub(crate) fn begin_recording(&mut self, recording: &Recording) -> Result<Outcome, Rejection> {
         let id = &recording.id;
         check_task_id(id).map_err(|_| Rejection::RecordingId(id.to_string()))?;
@@ -163,9 +151,7 @@ impl Catalog {
     }
 
     pub(crate) fn delete_recording(&mut self, id: &Name) -> Outcome {
-        if self.recordings.remove(id).is_some() {
-            self.dirty.insert(Key::Recording(id.clone()));
-        }
+        self.recordings.remove(id);
         Outcome::Done
     }
 
@@ -224,7 +210,6 @@ impl Catalog {
     }
 
     fn put_recording(&mut self, recording: Recording) {
-        self.dirty.insert(Key::Recording(recording.id.clone()));
         self.recordings.insert(recording.id.clone(), Arc::new(recording));
     }
 
@@ -259,14 +244,11 @@ impl Catalog {
     }
 
     pub(crate) fn delete_replay(&mut self, id: &Name) -> Outcome {
-        if self.replays.remove(id).is_some() {
-            self.dirty.insert(Key::Replay(id.clone()));
-        }
+        self.replays.remove(id);
         Outcome::Done
     }
 
     fn put_replay(&mut self, replay: Replay) {
-        self.dirty.insert(Key::Replay(replay.id.clone()));
         self.replays.insert(replay.id.clone(), Arc::new(replay));
     }
 }

@@ -1,12 +1,12 @@
 //! The tasks that run: started and stopped once for the whole cluster.
 
-use crate::key::Key;
-use crate::{Catalog, Outcome, Rejection, Status, Task};
+use crate::tasks::Definitions;
+use crate::{Outcome, Rejection, Status, Task};
 use alert::{Handler, HandlerSpec};
+use alerting::Alerting;
 use alerting::TaskChange;
 use model::Name;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A task that runs, as it was when it was started.
@@ -23,43 +23,24 @@ pub struct Run {
 /// The anonymous topics of a task with their handlers, which were checked.
 type Handlers = Vec<(Name, Vec<Handler>)>;
 
-impl Catalog {
-    /// Sorted by task id.
-    pub fn runs(&self) -> impl Iterator<Item = (&Name, &Run)> {
-        self.runs.iter()
-    }
-
-    /// The ids of the tasks that were started or stopped since the last [`Catalog::take_changes`].
-    pub fn changed_runs(&self) -> impl Iterator<Item = &Name> {
-        self.dirty.iter().filter_map(|key| if let Key::Run(id) = key { Some(id) } else { None })
-    }
-
-    pub fn run(&self, id: &str) -> Option<&Run> {
-        self.runs.get(id)
-    }
-
-    /// The tasks of a cluster that have stopped and whose last events may be on their way, each with the index
-    /// of its stop in the catalog's log.
-    pub fn ending(&self) -> &BTreeMap<Name, u64> {
-        &self.ending
-    }
-
+impl Definitions {
     pub(crate) fn start_task(
         &mut self,
-        revision: u64,
+        alerting: &Alerting,
         id: &Name,
         continues: Option<&[(Name, Name)]>,
         definition: &[u8],
         topics: &[(Name, Vec<HandlerSpec>)],
     ) -> Result<Outcome, Rejection> {
-        let topics = self.check_start(id, topics)?;
-        self.begin_run(revision, id, continues, definition, topics);
-        Ok(Outcome::Started { revision })
+        let topics = self.check_start(alerting, id, topics)?;
+        self.begin_run(id, continues, definition, topics);
+        Ok(Outcome::Started { revision: self.applied })
     }
 
     /// Checks everything about a start before the first change.
     pub(crate) fn check_start(
         &self,
+        alerting: &Alerting,
         id: &Name,
         topics: &[(Name, Vec<HandlerSpec>)],
     ) -> Result<Handlers, Rejection> {
@@ -69,18 +50,18 @@ impl Catalog {
         }
         topics
             .iter()
-            .map(|(topic, specs)| Ok((topic.clone(), self.alerting.checked_handlers(topic, specs)?)))
+            .map(|(topic, specs)| Ok((topic.clone(), alerting.checked_handlers(topic, specs)?)))
             .collect()
     }
 
     pub(crate) fn begin_run(
         &mut self,
-        revision: u64,
         id: &Name,
         continues: Option<&[(Name, Name)]>,
         definition: &[u8],
         topics: Handlers,
     ) {
+        let revision = self.applied;
         let since = self.runs.get(id).filter(|_| continues.is_some()).map_or(revision, |run| run.since);
         // Two members may propose the same reload.
         let renumbered = self
@@ -96,9 +77,8 @@ impl Catalog {
         if let Some(failed) = self.tasks.get(id).filter(|task| !task.error.is_empty()) {
             self.put_task(Task { error: String::new(), ..Task::clone(failed) });
         }
-        self.forget_ending(id);
+        self.ending.remove(id);
         self.runs.insert(id.clone(), Run { revision, since, definition: definition.into() });
-        self.dirty.insert(Key::Run(id.clone()));
     }
 
     /// Removes the run of a task and its inhibitors. A task that does not run is no error.
@@ -106,14 +86,7 @@ impl Catalog {
         self.task_changes.push(TaskChange::Stopped(id.clone()));
         if self.runs.remove(id).is_some() {
             self.ending.insert(id.clone(), self.applied);
-            self.dirty.extend([Key::Run(id.clone()), Key::Ending(id.clone())]);
         }
         Outcome::Done
-    }
-
-    pub(crate) fn forget_ending(&mut self, id: &Name) {
-        if self.ending.remove(id).is_some() {
-            self.dirty.insert(Key::Ending(id.clone()));
-        }
     }
 }

@@ -1,10 +1,9 @@
 //! Tables that `sideload` nodes read, such as thresholds by host: named rows of scalar values.
 
-use crate::key::Key;
-use crate::{Catalog, Outcome, Rejection};
+use crate::{Outcome, Rejection};
 use model::Name;
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Bytes of one table as JSON. A change logs the whole table in each shard, for each node that reads it.
@@ -18,18 +17,20 @@ pub type Table = Map<String, Value>;
 /// The pointer of a table changes whenever its content does, and that of the map with it.
 pub type Tables = Arc<BTreeMap<Name, Arc<Table>>>;
 
-impl Catalog {
-    pub fn tables(&self) -> &Tables {
-        &self.tables
-    }
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StoredTables {
+    pub all: Tables,
+    pub changed: BTreeSet<Name>,
+}
 
+impl StoredTables {
     pub(crate) fn change_table(
         &mut self,
         name: &Name,
         rows: &str,
         replaces: bool,
     ) -> Result<Outcome, Rejection> {
-        let before = self.tables.get(name);
+        let before = self.all.get(name);
         let mut table = before.filter(|_| !replaces).map(|table| Table::clone(table)).unwrap_or_default();
         for (row, values) in serde_json::from_str::<Table>(rows).unwrap_or_default() {
             let mut merged = table.remove(&row).and_then(|row| row.as_object().cloned()).unwrap_or_default();
@@ -42,19 +43,19 @@ impl Catalog {
             table.extend((!merged.is_empty()).then(|| (row, merged.into())));
         }
         table.sort_keys();
-        if json(&table).len() > TABLE_BYTES_MAX || before.is_none() && self.tables.len() >= TABLES_MAX {
+        if json(&table).len() > TABLE_BYTES_MAX || before.is_none() && self.all.len() >= TABLES_MAX {
             return Err(Rejection::TableLimit);
         }
         if before.is_none_or(|before| **before != table) {
-            Arc::make_mut(&mut self.tables).insert(name.clone(), Arc::new(table));
-            self.dirty.insert(Key::Table(name.clone()));
+            Arc::make_mut(&mut self.all).insert(name.clone(), Arc::new(table));
+            self.changed.insert(name.clone());
         }
         Ok(Outcome::Done)
     }
 
     pub(crate) fn delete_table(&mut self, name: &Name) -> Outcome {
-        Arc::make_mut(&mut self.tables).remove(name);
-        self.dirty.insert(Key::Table(name.clone()));
+        Arc::make_mut(&mut self.all).remove(name);
+        self.changed.insert(name.clone());
         Outcome::Done
     }
 }

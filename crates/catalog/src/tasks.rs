@@ -1,13 +1,28 @@
 //! Commands about tasks.
 
-use crate::key::Key;
-use crate::{Catalog, Outcome, Rejection, Status, Task, TaskPatch};
+use crate::{Outcome, Rejection, Run, Status, Task, TaskPatch, Template};
+use alert::Table;
 use alert::check_task_id;
 use alerting::TaskChange;
 use model::{Name, Time};
 use std::sync::Arc;
 
-impl Catalog {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Definitions {
+    pub tasks: Table<Name, Arc<Task>>,
+    pub templates: Table<Name, Arc<Template>>,
+    pub runs: Table<Name, Run>,
+    /// See [`crate::Catalog::ending`].
+    pub ending: Table<Name, u64>,
+    /// Not stored.
+    pub task_bytes: usize,
+    /// The index of the current command.
+    pub applied: u64,
+    /// What that command has done to tasks, for the alert state.
+    pub task_changes: Vec<TaskChange>,
+}
+
+impl Definitions {
     pub(crate) fn create_task(&mut self, task: &Task, now: Time) -> Result<Outcome, Rejection> {
         check_task_id(&task.id)?;
         if self.tasks.contains_key(&task.id) {
@@ -51,10 +66,9 @@ impl Catalog {
         }
         if task.id != *id {
             self.replace_task(id, None);
-            self.dirty.insert(Key::Task(id.clone()));
             // The run has the old id, so it ends.
             self.stop_task(id);
-            self.forget_ending(id);
+            self.ending.remove(id);
             self.task_changes.push(TaskChange::Renamed { from: id.clone(), to: task.id.clone() });
         }
         if task.status == Status::Disabled {
@@ -65,9 +79,7 @@ impl Catalog {
     }
 
     pub(crate) fn retire_task(&mut self, id: &Name) -> Outcome {
-        if self.replace_task(id, None).is_some() {
-            self.dirty.insert(Key::Task(id.clone()));
-        }
+        self.replace_task(id, None);
         self.stop_task(id)
     }
 
@@ -75,14 +87,14 @@ impl Catalog {
         if self.runs.contains_key(id) {
             return Outcome::Done;
         }
-        self.forget_ending(id);
+        self.ending.remove(id);
         self.task_changes.push(TaskChange::Ended(id.clone(), topics.to_vec()));
         if self.tasks.contains_key(id) { Outcome::Done } else { self.delete_task(id) }
     }
 
     pub(crate) fn delete_task(&mut self, id: &Name) -> Outcome {
         self.retire_task(id);
-        self.forget_ending(id);
+        self.ending.remove(id);
         self.task_changes.push(TaskChange::Deleted(id.clone()));
         Outcome::Done
     }
@@ -96,7 +108,6 @@ impl Catalog {
 
     pub(crate) fn put_task(&mut self, task: Task) -> Outcome {
         let task = Arc::new(task);
-        self.dirty.insert(Key::Task(task.id.clone()));
         self.replace_task(&task.id, Some(task.clone()));
         Outcome::Task(task)
     }
@@ -110,11 +121,6 @@ impl Catalog {
         };
         self.task_bytes -= before.as_deref().map_or(0, Task::bytes);
         before
-    }
-
-    /// The sum of [`Task::bytes`] of all tasks.
-    pub fn task_bytes(&self) -> usize {
-        self.task_bytes
     }
 }
 

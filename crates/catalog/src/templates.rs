@@ -1,9 +1,10 @@
 //! Templates: scripts that several tasks share, each with its own variables.
 
-use crate::key::Key;
+use crate::tasks::Definitions;
 use crate::tasks::later;
-use crate::{Catalog, Dbrp, Outcome, Rejection, Task, TaskKind};
+use crate::{Dbrp, Outcome, Rejection, Task, TaskKind};
 use alert::{HandlerSpec, check_task_id};
+use alerting::Alerting;
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -50,21 +51,7 @@ pub struct TaskStart {
     pub topics: Vec<(Name, Vec<HandlerSpec>)>,
 }
 
-impl Catalog {
-    /// Sorted by id.
-    pub fn templates(&self) -> impl Iterator<Item = &Arc<Template>> {
-        self.templates.values()
-    }
-
-    pub fn template(&self, id: &str) -> Option<&Arc<Template>> {
-        self.templates.get(id)
-    }
-
-    /// The tasks that were made from a template, sorted by id.
-    pub fn tasks_of_template<'c>(&'c self, id: &'c str) -> impl Iterator<Item = &'c Arc<Task>> {
-        self.tasks.values().filter(move |task| task.template_id.as_deref() == Some(id))
-    }
-
+impl Definitions {
     /// Refuses a task that does not have the script of its template. The template has changed since the task was
     /// checked.
     pub(crate) fn check_template(&self, task: &Task) -> Result<(), Rejection> {
@@ -89,7 +76,7 @@ impl Catalog {
 
     pub(crate) fn update_template(
         &mut self,
-        revision: u64,
+        alerting: &Alerting,
         update: &TemplateUpdate,
         now: Time,
     ) -> Result<Outcome, Rejection> {
@@ -107,11 +94,11 @@ impl Catalog {
         let mut starts = Vec::new();
         for task in tasks {
             if let Some(start) = &task.start {
-                starts.push((&task.id, start, self.check_start(&task.id, &start.topics)?));
+                starts.push((&task.id, start, self.check_start(alerting, &task.id, &start.topics)?));
             }
         }
         let (created, modified) = (before.created, later(now, before.modified));
-        self.remove_template(id);
+        self.templates.remove(id);
         self.put_template(Template { created, modified, ..template.clone() });
         for task in tasks {
             let Some(before) = self.tasks.get(&task.id) else { continue };
@@ -126,7 +113,7 @@ impl Catalog {
             self.put_task(task);
         }
         for (id, start, topics) in starts {
-            self.begin_run(revision, id, start.continues.as_deref(), &start.definition, topics);
+            self.begin_run(id, start.continues.as_deref(), &start.definition, topics);
         }
         Ok(Outcome::Done)
     }
@@ -137,18 +124,15 @@ impl Catalog {
         for task in orphans {
             self.put_task(Task { template_id: None, ..Task::clone(&task) });
         }
-        self.remove_template(id);
+        self.templates.remove(id);
         Outcome::Done
     }
 
     fn put_template(&mut self, template: Template) {
-        self.dirty.insert(Key::Template(template.id.clone()));
         self.templates.insert(template.id.clone(), Arc::new(template));
     }
 
-    fn remove_template(&mut self, id: &Name) {
-        if self.templates.remove(id).is_some() {
-            self.dirty.insert(Key::Template(id.clone()));
-        }
+    pub(crate) fn tasks_of_template<'c>(&'c self, id: &'c str) -> impl Iterator<Item = &'c Arc<Task>> {
+        self.tasks.values().filter(move |task| task.template_id.as_deref() == Some(id))
     }
 }

@@ -1,7 +1,8 @@
 //! Users of the API, and the key that signs the tokens of subscriptions.
 
-use crate::key::Key;
-use crate::{Catalog, Outcome, Rejection};
+use crate::sessions::EndedSessions;
+use crate::{Outcome, Rejection};
+use alert::{Table, Tracked};
 use model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -42,7 +43,14 @@ pub struct UserPatch {
     pub permissions: Option<BTreeSet<Permission>>,
 }
 
-impl Catalog {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Accounts {
+    pub users: Table<Name, Arc<User>>,
+    pub subscription_key: Tracked<Option<Vec<u8>>>,
+    pub ended_sessions: Tracked<EndedSessions>,
+}
+
+impl Accounts {
     pub(crate) fn create_user(&mut self, user: &User) -> Result<Outcome, Rejection> {
         if self.users.contains_key(&user.name) {
             return Err(Rejection::UserExists);
@@ -51,7 +59,6 @@ impl Catalog {
             return Err(Rejection::TooManyUsers);
         }
         self.users.insert(user.name.clone(), Arc::new(user.clone()));
-        self.dirty.insert(Key::User(user.name.clone()));
         Ok(Outcome::Done)
     }
 
@@ -61,36 +68,19 @@ impl Catalog {
         user.hash = hash.unwrap_or_else(|| user.hash.clone());
         user.admin = admin.unwrap_or(user.admin);
         user.permissions = permissions.unwrap_or_else(|| user.permissions.clone());
-        self.dirty.insert(Key::User(name.clone()));
         Ok(Outcome::Done)
     }
 
     pub(crate) fn delete_user(&mut self, name: &Name) -> Outcome {
-        if self.users.remove(name).is_some() {
-            self.dirty.insert(Key::User(name.clone()));
-        }
+        self.users.remove(name);
         Outcome::Done
     }
 
     /// Members may propose keys at the same time; the first one counts.
     pub(crate) fn set_subscription_key(&mut self, key: &[u8]) -> Outcome {
         if self.subscription_key.is_none() {
-            self.subscription_key = Some(key.to_vec());
-            self.dirty.insert(Key::SubscriptionKey);
+            *self.subscription_key.edit() = Some(key.to_vec());
         }
         Outcome::Done
-    }
-
-    /// The users in order of their names.
-    pub fn users(&self) -> impl Iterator<Item = &Arc<User>> {
-        self.users.values()
-    }
-
-    pub fn user(&self, name: &str) -> Option<&Arc<User>> {
-        self.users.get(name)
-    }
-
-    pub fn subscription_key(&self) -> Option<&[u8]> {
-        self.subscription_key.as_deref()
     }
 }

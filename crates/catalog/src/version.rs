@@ -1,8 +1,8 @@
 //! The cluster version, which says what commands, messages and stored types may be used. It rises once every member
 //! supports the next one, and never falls (`docs/internals/formats.md`).
 
-use crate::key::Key;
-use crate::{Catalog, Member, Outcome, Rejection};
+use crate::members::Roster;
+use crate::{Member, Outcome, Rejection};
 
 /// The version of a catalog that stores none, and the one that a build supports if it advertises none.
 pub const BASE: u32 = 2;
@@ -35,22 +35,16 @@ impl Member {
     }
 }
 
-impl Catalog {
-    pub fn version(&self) -> u32 {
+impl Roster {
+    pub(crate) fn version(&self) -> u32 {
         self.version.unwrap_or(BASE)
-    }
-
-    /// Whether the version must rise before this build can do more than follow the log and manage members.
-    pub fn is_outdated(&self) -> bool {
-        self.version() < OLDEST
     }
 
     pub(crate) fn raise_version(&mut self, version: u32) -> Result<Outcome, Rejection> {
         if version > self.version() {
             // A member may have joined or been rolled back since the proposer looked.
             self.members.values().try_for_each(|member| check_support(member, version))?;
-            self.version = Some(version);
-            self.dirty.insert(Key::Version);
+            *self.version.edit() = Some(version);
         }
         Ok(Outcome::Done)
     }
@@ -66,7 +60,8 @@ pub(crate) fn check_support(member: &Member, version: u32) -> Result<(), Rejecti
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Command, Error, MemberStatus};
+    use crate::key::Key;
+    use crate::{Catalog, Command, Error, MemberStatus};
 
     fn member(id: u64, version: &str) -> Member {
         Member {

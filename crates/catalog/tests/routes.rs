@@ -16,6 +16,7 @@ struct Story {
     member: Member,
     now: i64,
     levels: BTreeMap<&'static str, Level>,
+    starts: BTreeMap<&'static str, i64>,
     owner: Owner,
     /// Such as `30 webhook0 +a -b`: the time, the integration, and the firing and resolved hosts.
     got: Vec<String>,
@@ -61,6 +62,10 @@ impl Story {
         let mut event = Event::clone(&event(0, self.member.index + 1, &["cpu"], host, level));
         (event.state.time, event.tags) = (self.now, TagSet::new([("dc", "eu"), ("host", host)]));
         event.previous_level = self.levels.insert(host, level).unwrap_or(Ok);
+        if event.previous_level == Ok {
+            self.starts.insert(host, self.now);
+        }
+        event.state.duration = self.now - self.starts[host];
         self.apply(Command::PublishEvents {
             events: vec![event.into()],
             now: self.now,
@@ -226,4 +231,43 @@ fn reminders_end_when_the_match_expression_no_longer_holds() {
         })
         .until(300);
     assert_eq!(story.got, ["10 h +a", "70 h +a"]);
+}
+
+#[test]
+fn an_alert_that_alternates_between_levels_outlasts_group_wait() {
+    for group_by in ["dc", "severity"] {
+        let mut story = Story::routed(json!({ "group_by": [group_by] }));
+        story.level("a", Critical).until(10).level("a", Warning).until(20).level("a", Critical).until(30);
+        assert_eq!(story.got, ["30 webhook0 +a"]);
+    }
+}
+
+#[test]
+fn a_silenced_new_level_leaves_the_group_of_the_old_severity_open() {
+    let mut story = Story::routed(json!({ "group_by": ["severity"] }));
+    story.level("a", Warning).until(40).silence("host=a", 200).level("a", Critical).until(300);
+    assert_eq!(story.got, ["30 webhook0 +a", "250 webhook0 +a", "270 webhook0 -a"]);
+}
+
+#[test]
+fn a_task_continues_an_imported_alert_without_a_recovery() {
+    let mut story = Story::with("route", json!({}));
+    let state = event(0, 1, &["cpu"], "a", Critical).state.clone();
+    story.apply(Command::SetEventState { topic: "cpu".into(), state }).set_route(json!({}));
+    story.until(40).level("a", Critical).until(200);
+    assert_eq!(story.got, ["30 webhook0 +a", "50 webhook0 +a"]);
+    assert_eq!(story.level("a", Ok).until(300).got[2..], ["210 webhook0 -a", "230 webhook0 -a"]);
+}
+
+#[test]
+fn a_new_handler_that_refuses_a_repeated_event_gets_the_state() {
+    let mut story = Story::with("route", json!({}));
+    let handler = HandlerSpec::new("new", "post", Default::default());
+    story
+        .level("a", Critical)
+        .apply(Command::DefineHandler { topic: "cpu".into(), handler })
+        .level("a", Critical);
+    let id = story.member.catalog.deliveries().next().unwrap().id;
+    story.apply(Command::GiveUp { id, reason: alert::DropReason::Refused, error: "404".into() });
+    assert_eq!(story.until(50).got, ["10 new +a"]);
 }

@@ -4,18 +4,13 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use alert::SilenceSpec;
 use alerting::record::Selected;
-use catalog::{Catalog, Command};
+use catalog::Command;
 use member::batches::command_parts;
 use model::{Event, Name, Time};
 use shard::clock::wall;
 use std::sync::Arc;
 
 impl Engine {
-    /// The annotations of a received alert as a JSON object, with `generatorURL` among them.
-    pub fn annotations(&self, catalog: &Catalog, id: &str, now: Time) -> Option<Arc<str>> {
-        self.host.replicated.annotations.get(catalog, id, now)
-    }
-
     /// Defines a silence, in place of an earlier one with its id.
     pub async fn put_silence(&self, silence: SilenceSpec) -> Result<(), TaskError> {
         let command = match silence.zone.clone() {

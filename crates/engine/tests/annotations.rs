@@ -2,7 +2,7 @@
 
 use crate::support::{self, until};
 use model::{EventState, Level, TagSet, Value};
-use serde_json::json;
+
 use std::sync::Arc;
 
 const DAY: i64 = 86_400_000_000_000;
@@ -25,10 +25,21 @@ async fn every_member_has_the_full_annotations_of_the_last_renewal() {
         let event = Arc::new(catalog::received::event(state, Level::Ok, TagSet::empty(), annotations));
         let send = async || members[0].engine.receive_alerts(vec![(event.clone(), now + DAY)]).await;
         test_support::until_async("the alert to be accepted", send).await;
-        let expected = json!({ "runbook": runbook }).to_string();
+        let expected = TagSet::new([("runbook", runbook.as_str())]);
         for member in &members {
-            let found = || member.engine.annotations(&member.engine.catalog(), "Down", now);
-            until("the annotations", || found().as_deref() == Some(&*expected)).await;
+            let found = || {
+                Some(
+                    member
+                        .engine
+                        .catalog()
+                        .alerting()
+                        .topics
+                        .latest("alertmanager", "Down")?
+                        .annotations
+                        .clone(),
+                )
+            };
+            until("the annotations", || found().as_ref() == Some(&expected)).await;
         }
     }
     for member in members {

@@ -53,7 +53,8 @@ While a service is disabled, tasks that use it still run, but their notification
 `global = true` sends the service the events of every alert that has no handler of that kind;
 with `state-changes-only = true` as well, all alerts of all tasks behave as with `.stateChangesOnly()`.
 
-A topic handler with the option `repeat-interval` sends [reminders](routing.md#reminders).
+A topic handler with the option `repeat-interval` sends [reminders](routing.md#reminders). With `catch-up: true`, it gets
+[the alerts that are already firing](routing.md#catch-up-on-firing-alerts).
 
 Options that are [templates](../reference/templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
 

@@ -22,7 +22,7 @@ pub(crate) async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<
         ids.entry(alert.source.task.clone()).or_default().insert(alert.state.id.clone());
     }
     let call = GetLatest(Arc::new(ids));
-    let peers = if frozen::is_active(&host.catalog()) { Vec::new() } else { membership.peers() };
+    let peers = membership.peers();
     let calls = join_all(peers.iter().map(|(id, _)| membership.call(*id, &call, PEER_TIMEOUT)));
     let (mut events, responses) = join(host.latest(&call), calls).await;
     events.extend(responses.into_iter().flatten().flatten());

@@ -4,7 +4,6 @@
 //! [`open`] assembles a [`host::Host`], which has the parts that both modes share, and a [`membership::Membership`], which
 //! commits changes: [`standalone`] on a single server, [`clustered`] through Raft. Peer requests use [`calls`].
 
-mod annotations;
 pub mod batches;
 pub mod calls;
 pub mod cardinality;

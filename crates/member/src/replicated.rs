@@ -1,6 +1,5 @@
 //! The local copy of the catalog, and the side effects of changing it: deliveries, handler updates and handler warnings.
 
-use crate::annotations::Annotations;
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::notifier::Notifier;
 use crate::timers::{self, Timers};
@@ -49,7 +48,6 @@ pub struct ReplicatedState {
     /// Number of failed writes.
     pub failures: AtomicU64,
     handler_warnings: HandlerWarnings,
-    pub annotations: Annotations,
     /// When deliveries were last resumed.
     resumed: Mutex<Instant>,
     /// Notified when aggregate windows may have to be closed.
@@ -117,7 +115,6 @@ impl ReplicatedState {
             owning: Mutex::default(),
             failures: AtomicU64::new(0),
             handler_warnings: HandlerWarnings::default(),
-            annotations: Annotations::default(),
             resumed: Mutex::new(Instant::now()),
             timers_changed: Notify::new(),
             flux_changed: Notify::new(),
@@ -155,11 +152,6 @@ impl ReplicatedState {
         locked(&mut catalog);
         let mut batch = self.take_changes(&mut catalog);
         drop(catalog);
-        for ((_, command), response) in commands.iter().zip(&responses) {
-            if let (Command::ReceiveAlerts { alerts, now, .. }, Ok(_)) = (command, response) {
-                self.annotations.update(alerts, *now);
-            }
-        }
         batch.append(position);
         self.write(&batch, durable);
         self.execute(follow_ups);

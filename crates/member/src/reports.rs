@@ -6,7 +6,7 @@ use crate::host::Host;
 use crate::membership::Membership;
 use crate::publisher::retry_until_applied;
 use crate::replicated::ReplicatedState;
-use alert::DeliveryId;
+use alert::{DeliveryId, DropReason};
 use alerting::planner::Attempt;
 use alerting::results::PlanResult;
 use catalog::Command;
@@ -137,10 +137,23 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
         }
         replicated.notifier.committed(count);
     }
+    // A refusal that followed the alert's next delivery would undo it in the log.
+    let is_refusal = |_: &DeliveryId, command: &mut Command| {
+        matches!(command, Command::GiveUp { reason: DropReason::Refused, .. })
+    };
+    let refusals: Vec<Command> =
+        results.others.extract_if(.., is_refusal).map(|(_, command)| command).collect();
+    let mut applied: Vec<_> =
+        stream::iter(refusals).map(commit).buffered(CONCURRENT_COMMANDS_MAX).collect().await;
     let mut made = results.delivered.clone();
     let commands = results.commands(replicated.me, now);
-    let applied = stream::iter(commands).map(commit).buffer_unordered(CONCURRENT_COMMANDS_MAX);
-    let applied: Vec<_> = applied.collect().await;
+    applied.extend(
+        stream::iter(commands)
+            .map(commit)
+            .buffer_unordered(CONCURRENT_COMMANDS_MAX)
+            .collect::<Vec<_>>()
+            .await,
+    );
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
     replicated.wait_applied(last).await;
     made.sort_unstable();
@@ -155,7 +168,6 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alert::DropReason;
 
     #[test]
     fn one_command_per_delivery_with_successes_first() {

@@ -2,7 +2,7 @@
 
 use super::{Published, Terms};
 use crate::log::Has;
-use crate::{Alerting, Topic};
+use crate::{Alert, Alerting};
 use alert::aggregate::{Aggregated, aggregate};
 use alert::{Aggregate, Delivery, Handler, Role};
 use model::{EventState, Level, Name, Time};
@@ -72,8 +72,11 @@ impl Alerting {
         let mut summaries = Vec::new();
         if let Some(role) = self.aggregate_of(lane).cloned() {
             let firing =
-                self.topics.get(topic).into_iter().flat_map(Topic::latest).filter(|alert| alert.is_firing());
-            let firing = firing.map(|alert| (&*alert.state, Some(&alert.tags)));
+                self.handler(topic, handler).into_iter().flat_map(|handler| self.matching(topic, handler));
+            let is_latest = |(id, alert): &(&Name, &Alert)| {
+                self.topics.latest(topic, id).is_some_and(|latest| latest.source == alert.source)
+            };
+            let firing = firing.filter(is_latest).map(|(_, alert)| (&*alert.state, Some(&alert.tags)));
             summaries = aggregate(
                 &role,
                 self.revision,

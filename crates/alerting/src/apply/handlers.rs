@@ -75,7 +75,10 @@ impl Alerting {
         handler: &'a Handler,
     ) -> impl Iterator<Item = (&'a Name, &'a Alert)> {
         let firing = self.topics.get(topic).into_iter().flat_map(|topic| topic.firing());
-        firing.filter(|(_, alert)| handler.matches(&alert.event(topic), Level::Ok, self.clock) == Ok(true))
+        firing.filter(|(_, alert)| {
+            matches!(handler.matching, alert::Matching::All)
+                || handler.matches(&alert.event(topic), Level::Ok, self.clock) == Ok(true)
+        })
     }
 
     /// Decides which firing alerts a new or edited handler gets. The routing tree gets all. Other handlers get those that they

@@ -221,6 +221,12 @@ impl Alerting {
             DropReason::Refused if delivery.attempts > 0 => {
                 self.note_missed(&key, &delivery.event, Has::Unknown(0))
             }
+            // A handler that was added while the alert fired begins with a repeated event.
+            _ if delivery.previous_level == delivery.event.state.level
+                && self.log.get(&key).sent.is_none() =>
+            {
+                self.note_missed(&key, &delivery.event, Has::Level(Level::Ok))
+            }
             _ => self.note_missed(&key, &delivery.event, Has::Level(delivery.previous_level)),
         }
         self.log.touched.insert(key.clone());

@@ -106,7 +106,9 @@ impl Alerting {
         let is_later = self.topics.latest(topic, &id).is_none_or(|ours| ours.state.time < alert.state.time);
         let is_adopted = is_derived && is_later && alert.revision > fork;
         if is_adopted {
-            let phase = Phase { since: alert.phase.since.min(self.clock), ..alert.phase.clone() };
+            let since = alert.phase.since.min(self.clock);
+            let phase =
+                Phase { since, first_since: alert.phase.first_since.min(since), ..alert.phase.clone() };
             let mut adopted = Alert { phase, ack: None, ..alert.clone() };
             self.topics.latest(topic, &id).inspect(|ours| adopted.succeed(ours));
             self.adopt(topic, adopted);

@@ -97,18 +97,23 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
         return Fate::Firing(Some(Hold::Unconfirmed));
     }
     let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else {
+        // A task may have continued an imported alert.
+        if key.task.is_empty() && state.topics.level(&key.topic, &key.id) != Level::Ok {
+            return Fate::Firing(None);
+        }
         return if listed.recoverable { Fate::Ended(None) } else { Fate::EndedSilently };
     };
     if alert.origin == Origin::Silent {
         return Fate::EndedSilently;
     }
-    // Another level has other labels. The old ones end only together with the notification of the new ones.
-    if group.is_some_and(|group| group.members.contains(key)) {
-        return hold(state, key, alert, now)
-            .map_or(Fate::Ended(Some(alert)), |hold| Fate::Firing(Some(hold)));
+    let is_member = group.is_some_and(|group| group.members.contains(key));
+    let continues = alert.is_firing() && alert.starts() == listed.alert.starts;
+    if !is_member && continues && alert.level() == listed.alert.level {
+        return Fate::Firing(None);
     }
-    let is_unchanged = alert.level() == listed.alert.level && alert.starts() == listed.alert.starts;
-    if is_unchanged { Fate::Firing(None) } else { Fate::Ended(Some(alert)) }
+    // Another level has other labels. The old ones end only when the new ones can be sent.
+    let hold = hold(state, key, alert, now).filter(|_| is_member || continues);
+    hold.map_or(Fate::Ended(Some(alert)), |hold| Fate::Firing(Some(hold)))
 }
 
 impl Member<'_> {
@@ -189,7 +194,10 @@ impl<'a> Survey<'a> {
         let (since, wait) = (self.context.plausible(alert.phase.since), self.timing.wait);
         // The times of a task's events lag behind the clock, which must not shorten `group_wait`.
         let has_waited = alert.source.is_received() && alert.starts().saturating_add(wait) < since;
-        if has_waited || self.notified_at().is_some() { since } else { since.saturating_add(wait) }
+        if has_waited || self.notified_at().is_some() {
+            return since;
+        }
+        since.max(self.context.plausible(alert.phase.first_since).saturating_add(wait))
     }
 
     /// The group's first flush at or after a time. After a hold, that lets alerts recover together with what inhibited them.

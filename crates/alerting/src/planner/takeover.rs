@@ -44,7 +44,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
         let labels = alert.routed_labels(state.severities());
         let id = fingerprint(id, &labels);
         for ((receiver, name), group) in tree.groups_of(&alert) {
-            let was_due = alert.phase.since.saturating_add(group.timing.wait) <= ended
+            let was_due = alert.phase.first_since.saturating_add(group.timing.wait) <= ended
                 && tree.muted(&group.timing, ended).is_none();
             let is_unrecorded = |key: &GroupKey| {
                 state.log.receivers()[&key.receiver].pruned < next.revision

@@ -147,8 +147,8 @@ struct Shown {
     inhibited_by: Option<String>,
     /// Who has acknowledged it, and why.
     acknowledged: Option<String>,
-    /// Those of a received alert, as a JSON object.
-    annotations: Option<Arc<str>>,
+    /// Those of a received alert.
+    annotations: TagSet,
     end: Time,
 }
 
@@ -174,7 +174,7 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
             && (is_receiver(labels.topic)
                 || groups().iter().any(|((topic, _), _)| is_receiver(receiver_name(topic))))
     });
-    let shown = found.iter().map(|alert| show(call, &catalog, alert, is_receiver, now));
+    let shown = found.iter().map(|alert| show(&catalog, alert, is_receiver, now));
     let shown = shown.filter(|alert| {
         (active || alert.is_suppressed())
             && (silenced || alert.silences.is_empty())
@@ -183,20 +183,15 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     let shown: Vec<Shown> = shown.collect();
     let bytes = |alert: &Shown| {
         alert_bytes(&alert.state, &alert.tags)
-            + alert.annotations.as_ref().map_or(0, |json| json.len())
+            + alert.annotations.as_bytes().len()
             + alert.groups.iter().map(ShownGroup::bytes).sum::<usize>()
     };
     Ok((shown.iter().map(bytes).sum(), shown))
 }
 
-fn show(
-    call: &Call,
-    catalog: &Catalog,
-    alert: &Merged<'_>,
-    is_receiver: impl Fn(&str) -> bool,
-    now: Time,
-) -> Shown {
-    let (Alert { state, tags, .. }, alerting, topics) = (alert.first(), alert.alerting, alert.topics());
+fn show(catalog: &Catalog, alert: &Merged<'_>, is_receiver: impl Fn(&str) -> bool, now: Time) -> Shown {
+    let (Alert { state, tags, source, annotations, .. }, alerting, topics) =
+        (alert.first(), alert.alerting, alert.topics());
     let mut groups: Vec<_> =
         alert.groups().into_iter().map(|group| ShownGroup::of_tree(alerting, group, now)).collect();
     let receivers = groups.iter().map(|group| &group.receiver).chain(&topics).cloned().collect();
@@ -217,7 +212,7 @@ fn show(
         inhibited: alert.is_inhibited(),
         inhibited_by: alert.inhibited_by().map(|source| routed_fingerprint(alerting, source)),
         acknowledged: alert.ack().map(|ack| format!("{}: {}", ack.author, ack.comment)),
-        annotations: call.server.engine.annotations(catalog, &state.id, now),
+        annotations: if source.is_received() { annotations.clone() } else { TagSet::empty() },
         end: catalog.deadline(&state.id).unwrap_or(now.saturating_add(LASTS)),
     }
 }
@@ -239,7 +234,7 @@ impl Shown {
             annotations["description"] = json!(state.details);
         }
         let mut received: Map<String, Value> =
-            received.as_deref().and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default();
+            received.iter().map(|(name, text)| (name.to_owned(), json!(text))).collect();
         let generator_url = received.remove("generatorURL");
         for (name, value) in received {
             annotations[name] = value;
@@ -325,7 +320,7 @@ mod tests {
             inhibited: false,
             inhibited_by: None,
             acknowledged: None,
-            annotations: None,
+            annotations: TagSet::empty(),
             end: 0,
         };
         let alerts =

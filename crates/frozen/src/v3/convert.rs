@@ -166,6 +166,9 @@ impl Machine<'_> {
         alert.state = topic.shared_event(id).cloned().unwrap_or(alert.state);
         alert.ack = topic.ack(id).cloned().map(Box::new);
         kept.inspect(|kept| alert.keep_sample(kept));
+        if alert.source.is_received() && alert.annotations.is_empty() {
+            alert.annotations = self.recorded_annotations(id).unwrap_or_else(TagSet::empty);
+        }
         alert.withheld =
             unsettled.into_iter().flat_map(|unsettled| &unsettled.wakes).find_map(|wake| match wake {
                 Wake::Silence(id) => Some(Box::new(Hold::Silenced(id.clone()))),
@@ -195,6 +198,7 @@ impl Machine<'_> {
                 .filter(|group| !group.was_flushed)
                 .map(|group| group.due.saturating_sub(group.timing.wait));
             alert.phase.since = waiting.min().unwrap_or(state.time);
+            alert.phase.first_since = alert.phase.since;
             if alert.source.is_received() {
                 alert.annotations = tracked.alert.annotations.clone();
             }
@@ -202,6 +206,12 @@ impl Machine<'_> {
             alert.phase.routed = Some(event.tags);
         }
         alert
+    }
+
+    /// The history's abridged copy, until the next renewal.
+    fn recorded_annotations(&self, id: &str) -> Option<TagSet> {
+        let cause = self.history.cause(self.history.last(id, RECEIVED, Time::MAX)?)?;
+        serde_json::from_str::<BTreeMap<String, String>>(&cause.fields).ok().map(TagSet::new)
     }
 
     /// An alert's event, from what the history, the topic's name and the routing tree know of its source.

@@ -51,6 +51,8 @@ pub(super) struct State {
     pub failures: u32,
     /// The receiver is down, and nothing is tried before this time.
     pub paused: Option<Instant>,
+    /// When the receiver was last found to be back.
+    recovered_at: Time,
     pub counts: Counts,
 }
 
@@ -107,6 +109,7 @@ impl State {
             retired: false,
             failures: 0,
             paused: None,
+            recovered_at: Time::MIN,
             counts: Counts::default(),
         }
     }
@@ -348,13 +351,15 @@ impl State {
     pub fn succeeded(&mut self, id: DeliveryId, shared: &Shared) {
         self.counts.delivered += 1;
         self.counts.last_error.clear();
-        shared
-            .unreported
-            .lock()
-            .extend(self.remove(id).filter(|_| !id.is_planned()).map(|delivery| (id, delivery)));
+        let delivery = self.remove(id);
+        // Once for each outage, because the receiver may refuse some alerts for good.
+        let ends_refusals = id.is_planned()
+            && delivery.as_ref().is_some_and(|one| one.attempts > 0 && one.created > self.recovered_at);
+        shared.unreported.lock().extend(delivery.filter(|_| !id.is_planned()).map(|delivery| (id, delivery)));
         self.paused = None;
         self.reports.push_back(Report::Delivered { id });
-        if std::mem::take(&mut self.failures) >= FAILURES_MAX {
+        if std::mem::take(&mut self.failures) >= FAILURES_MAX || ends_refusals {
+            self.recovered_at = wall_clock();
             // The receiver is back, so what waits is tried at once.
             self.stop_waiting();
         }

@@ -10,7 +10,6 @@ use alert::{Handler, Lost, RECEIVER_PREFIX, Role};
 use alerting::plan::Reason;
 use alerting::{Hold, explain};
 use catalog::Status;
-use catalog::received::RECEIVED;
 use console::Place;
 use console::alert::{Detail, Receiver, Silence};
 use http::Method;
@@ -33,7 +32,7 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let found = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
         let firing = Firing::new(server, &catalog);
-        firing.get(topic, id, asked.query.get("task")).map(|found| detail(server, &firing, &found))
+        firing.get(topic, id, asked.query.get("task")).map(|found| detail(&firing, &found))
     });
     // A link in an old notification can outlive its alert.
     let Some(mut detail) = found else {
@@ -46,15 +45,12 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     Ok(Page::new(Place::Alerts, id, console::alert::alert(&detail)).live())
 }
 
-fn detail(server: &Server, firing: &Firing<'_>, found: &Found<'_>) -> Detail {
+fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
     let (catalog, now, merged) = (firing.catalog, firing.now, firing.merged(found));
     let alerting::Alert { state, source, annotations, .. } = found.alert;
     let (condition, _) = firing.cause(found);
-    // A renewal may bring annotations that the record does not have.
-    let renewed = (**found.topic == *RECEIVED).then(|| server.engine.annotations(catalog, &state.id, now));
-    let recorded = || annotations.iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect();
     let mut annotations: Map<String, Value> =
-        renewed.flatten().and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_else(recorded);
+        annotations.iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect();
     annotations.retain(|_, text| *text != state.message && *text != state.details);
     let silence = |id: &Name| {
         let spec = &catalog.silences().get(id)?.spec;
