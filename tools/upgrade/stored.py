@@ -205,7 +205,7 @@ class Installation:
         """Every incident must end under the key that opened it, also if the release opened it."""
         unresolved = still_open(self.manifest.get("notified", {}) | self.incidents())
         if (self.root / BACKUP).exists():
-            # A restore drops the queued notifications, and nothing sends a dropped recovery again.
+            # Backups up to format 3 lack the queued notifications.
             unresolved = [key for key in unresolved if "queued_recovery" not in key]
         if unresolved:
             raise Failure(f"these incidents got no recovery: {unresolved}")

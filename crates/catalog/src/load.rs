@@ -197,9 +197,7 @@ impl Catalog {
             }
             Key::Version => *self.roster.version.edit() = Some(codec::decode("the cluster version", value)?),
             Key::Stalled => *self.roster.stalled.edit() = codec::decode("the stalled members", value)?,
-            Key::Cluster => {
-                *self.roster.cluster.edit() = Some(codec::decode("the cluster", value)?)
-            }
+            Key::Cluster => *self.roster.cluster.edit() = Some(codec::decode("the cluster", value)?),
             Key::Member(id) => _ = self.roster.members.insert(id, codec::decode("a member", value)?),
             Key::Removed(id) => _ = self.roster.removed.insert(id, codec::decode("a removed member", value)?),
             Key::Place(shard) => {

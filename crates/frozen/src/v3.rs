@@ -99,11 +99,16 @@ pub struct Machine<'c> {
     dirty: BTreeSet<Key>,
 }
 
-/// Decodes the records of a catalog that was loaded.
-pub fn decode(catalog: &mut Catalog) -> Result<(), catalog::Error> {
+fn decode_state(catalog: &mut Catalog) -> Result<(), catalog::Error> {
     let mut state = State::default();
     catalog.retired.records.iter().try_for_each(|(key, value)| state.load(key.clone(), value))?;
     catalog.retired.decoded = Some(Arc::new(state));
+    Ok(())
+}
+
+/// Decodes the records of a catalog that was loaded.
+pub fn decode(catalog: &mut Catalog) -> Result<(), catalog::Error> {
+    decode_state(catalog)?;
     let mut machine = Machine::open(catalog);
     machine.convert(&machine.keys());
     machine.close();
@@ -114,6 +119,10 @@ pub fn decode(catalog: &mut Catalog) -> Result<(), catalog::Error> {
 pub fn apply(catalog: &mut Catalog, index: u64, command: &Command) -> Result<Outcome, Rejection> {
     if !catalog.advance(index) {
         return Ok(Outcome::Repeated);
+    }
+    if matches!(command, Command::RaiseVersion { version } if *version > crate::NEWEST) {
+        // Loading merges handlers to which a rename has given one ID. Members must agree whether or not they have restarted.
+        decode_state(catalog).expect("the records were decoded or encoded by this process");
     }
     let mut machine = Machine::open(catalog);
     let outcome = machine.execute(command);

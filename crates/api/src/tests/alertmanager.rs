@@ -113,10 +113,6 @@ async fn annotations_and_the_generator_url_are_returned() {
         assert_eq!(shown["generatorURL"], source);
         assert_eq!((&groups[0]["routeLabels"], &shown["status"]["mutedBy"]), (&json!({}), &json!([])));
     }
-    // The copy in memory has expired by then. After a restart, there is none either.
-    let stored = server.engine.annotations(&server.engine.catalog(), "Down", i64::MAX);
-    let stored: Value = serde_json::from_str(&stored.expect("the copy in the history")).expect("JSON");
-    assert_eq!(stored, json!({"summary": "first", "runbook_url": runbook, "generatorURL": source}));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -87,7 +87,10 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
         frozen::apply(&mut catalog, index, &raise).unwrap();
         frozen::apply(&mut restarted, index, &raise).unwrap();
         store.save(&mut catalog);
-        assert_eq!(store.catalog().digest(), restarted.digest(), "seed {seed}");
+        let [one, other] = [store.catalog(), restarted]
+            .map(|catalog| std::collections::BTreeSet::from_iter(catalog.entries()));
+        let differences = one.symmetric_difference(&other).map(|(key, _)| catalog::key::Key::decode(key));
+        assert_eq!(Vec::from_iter(differences), [], "seed {seed}");
         assert!(store.catalog().retired.records.is_empty());
     }
 }
