@@ -104,10 +104,13 @@ fn receivers_that_fail_or_refuse_fire_and_are_resolved() {
     unavailable.status.store(200, Relaxed);
     operator.expect(id, RESOLVED);
 
-    // The notifications about a failing receiver do not count against the receiver that refuses them, but others do.
+    // A refused alert is retried, so its receiver fails until it accepts.
     enable_task(&server, "broken", BROKEN);
     server.write("db", "rp", "m v=1 2");
-    operator.expect("receiver-failing:source_topic=farad,handler=refusing", RESOLVED);
+    let id = "receiver-failing:source_topic=farad,handler=refusing";
+    operator.expect(id, FIRED);
+    refusing.status.store(200, Relaxed);
+    operator.expect(id, RESOLVED);
 }
 
 #[test]

@@ -96,6 +96,11 @@ EXCLUSIONS = [
         "A known fault, also of the release: a group that is flushed during a slow backfill notifies again of an alert "
         "that the isolated member has resolved.",
     ),
+    (
+        "9233c7a7-backup",
+        r"""\w+ incidents\[\w+/flaky .*case="queued_failure"}\]: \['firing [^']*'(, 'resolved [^']*')?\], expected""",
+        "The release lost a routed page that was queued during the backup.",
+    ),
 ]
 
 
@@ -177,7 +182,10 @@ class Installation:
             return {path: server.request("GET", API + path, credentials=login).status for path in ("/tasks", "/users")}
         response = server.request("GET", API + probe)
         volatile = next((fields for start, fields in VOLATILE_FIELDS.items() if probe.startswith(start)), set())
-        return normalized(response.json(), volatile) if response.status == 200 else {"http-status": response.status}
+        if response.status != 200:
+            return {"http-status": response.status}
+        body = response.json()
+        return normalized(merge_tasks(body) if probe.startswith("/alerts?") else body, volatile)
 
     def verify(self, timeout: float = TIMEOUT_SECONDS) -> None:
         """Runs the stages against the started servers. Raises Failure with the differences that persist."""
@@ -223,6 +231,17 @@ def label(item: Any) -> str:
     if not isinstance(item, dict) or not ("id" in item or "name" in item):
         return ""
     return " ".join(str(item[key]) for key in ("topic", "id", "name", "tags", "time", "task", "topics") if key in item)
+
+
+def merge_tasks(body: dict[str, Any]) -> dict[str, Any]:
+    """Up to format 3, the list shows alerts of several tasks as one if their ID, level, time and message are equal."""
+    merged: dict[tuple[str, ...], dict[str, Any]] = {}
+    for alert in sorted(body["alerts"], key=lambda alert: alert["topics"]):
+        has_task = bool(alert.pop("task", ""))
+        first = merged.setdefault((*(alert[key] for key in ("id", "level", "time", "message")), str(has_task)), alert)
+        if first is not alert:
+            first["topics"] = sorted(first["topics"] + alert["topics"])
+    return body | {"alerts": list(merged.values()), "total": body["total"] - len(body["alerts"]) + len(merged)}
 
 
 def is_built_in(item: Any) -> bool:

@@ -133,11 +133,11 @@ impl Notification {
     }
 
     /// Sets the generator URL of each alert that has none, such as that of a task.
-    pub fn add_generator_urls(&mut self, url: impl Fn(&AlertKey) -> Option<String>) {
+    pub fn add_generator_urls(&mut self, url: impl Fn(&AlertKey, &Alert) -> Option<String>) {
         for (key, alert) in &mut self.alerts {
             if !key.0.is_empty()
                 && alert.generator_url().is_empty()
-                && let Some(url) = url(key)
+                && let Some(url) = url(key, alert)
             {
                 alert.annotations =
                     TagSet::new(alert.own_annotations().chain([(GENERATOR_URL, url.as_str())]));

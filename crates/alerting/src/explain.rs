@@ -1,6 +1,6 @@
 //! Why each receiver did or did not get an alert. It asks `plan`, so it agrees with what is sent.
 
-use crate::log::{Failure, GroupKey, Has, Sent, fingerprint};
+use crate::log::{Failure, GroupKey, Has, Sent};
 use crate::plan::{self, Action, Context, Latest, Reason, plan};
 use crate::state::member_key;
 use crate::{Alert, Alerting, Hold};
@@ -82,27 +82,39 @@ impl Alerting {
     }
 
     fn explain_routes(&self, topic: &Name, id: &Name, alert: &Alert, now: Time) -> Vec<Receiver<'_>> {
-        let Some(tree) = self.tree_of(topic, alert) else { return Vec::new() };
-        let hold = plan::group::hold(self, &member_key(topic, id, alert), alert, now);
-        let fingerprint = fingerprint(id, &alert.routed_labels(self.severities()));
+        let Some(tree) = &self.tree else { return Vec::new() };
+        let member = member_key(topic, id, alert);
+        let hold = plan::group::hold(self, &member, alert, now).filter(|_| alert.is_firing());
+        let current = self.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
+        // These may still need a recovery.
+        let mut former = alert.previously_routed().map(|before| tree.groups_of(&before)).unwrap_or_default();
+        former.retain(|(name, _)| current.iter().all(|(other, _)| other != name));
         let mut receivers = Vec::new();
-        for ((name, group), definition) in tree.groups_of(alert) {
-            for handler in self.handlers(&name) {
-                let listing = self
+        for (at, ((name, group), definition)) in current.iter().chain(&former).enumerate() {
+            for handler in self.handlers(name) {
+                let Some(key) = self.log.key(name, &handler.spec.id, group) else { continue };
+                let listed = self
                     .log
-                    .key(&name, &handler.spec.id, &group)
-                    .and_then(|key| self.log.get(&key).listing.as_ref());
-                let is_listed = listing.is_some_and(|listing| listing.get(fingerprint).is_some());
-                let mut receiver = self.explain_group(&name, handler, &group, alert, now);
+                    .get(&key)
+                    .listed()
+                    .iter()
+                    .filter(|(_, listed)| listed.key.id == *id && listed.key.task == member.task);
+                let has = listed
+                    .max_by_key(|(_, listed)| listed.is_confirmed)
+                    .map(|(_, listed)| listed.alert.level);
+                if at >= current.len() && has.is_none() {
+                    continue;
+                }
+                let mut receiver = self.explain_group(name, handler, group, alert, now);
                 receiver.hold = hold.clone().or_else(|| tree.muted(&definition.timing, now));
                 if receiver.hold.is_some() {
                     (receiver.reason, receiver.due) = (Reason::Held, None);
                 }
-                let sent = receiver.sent.filter(|_| is_listed);
+                let sent = receiver.sent.zip(has).map(|(sent, level)| Sent { level, ..sent });
                 receivers.push(Receiver {
                     group: Some(group.clone()),
                     sent,
-                    is_behind: !is_listed,
+                    is_behind: has != Some(alert.level()),
                     ..receiver
                 });
             }

@@ -20,6 +20,8 @@ const PLANNED_MAX: usize = 1000;
 /// cost the square of its size.
 const DEFERRAL_PER_ALERT: Time = 100_000;
 
+/// A routed alert that is younger is sent with the values of its event, so that a storm asks nothing of the shards.
+const VALUES_AGE_MAX: Time = 60_000_000_000;
 /// Due whatever the clock says.
 const IMMEDIATELY: Time = Time::MIN;
 
@@ -144,16 +146,22 @@ impl Planner {
         self.agenda.next()
     }
 
-    /// The alerts of tasks that the next run reminds of. It should get their latest values.
+    /// The alerts of tasks whose latest values the next run should get: those of reminders, and old ones of routed groups.
     pub fn reminded<'a>(&self, state: &'a Alerting, now: Time) -> Vec<&'a Alert> {
-        let is_reminder =
-            |key: &&GroupKey| self.agenda.get(key).is_some_and(|watch| watch.reason == Reason::Reminder);
         let context = Context { now, released: None, latest: &Latest::new() };
-        let sends = |key: &&GroupKey| {
-            !self.pending.contains_key(key) && matches!(plan(state, key, context).action, Action::Send(_))
-        };
-        let due = self.agenda.due(now).take(PLANNED_MAX).filter(is_reminder).filter(sends);
-        due.flat_map(|key| members(state, key)).filter(|alert| !alert.source.task.is_empty()).collect()
+        let mut found = Vec::new();
+        for key in self.agenda.due(now).take(PLANNED_MAX).filter(|key| !self.pending.contains_key(key)) {
+            let is_reminder = self.agenda.get(key).is_some_and(|watch| watch.reason == Reason::Reminder);
+            let is_old = |alert: &Alert| {
+                alert.phase.routed.is_some() && now.saturating_sub(alert.phase.since) > VALUES_AGE_MAX
+            };
+            let mut alerts = members(state, key);
+            alerts.retain(|alert| !alert.source.task.is_empty() && (is_reminder || is_old(alert)));
+            if !alerts.is_empty() && matches!(plan(state, key, context).action, Action::Send(_)) {
+                found.extend(alerts);
+            }
+        }
+        found
     }
 
     /// Plans groups that are due.

@@ -168,6 +168,13 @@ impl Alert {
         self.previous.as_ref().map_or(Level::Ok, |phase| phase.level)
     }
 
+    /// The alert with its preceding level, if that was routed.
+    pub(crate) fn previously_routed(&self) -> Option<Alert> {
+        let phase = self.previous.as_deref().filter(|phase| phase.routed.is_some())?.clone();
+        let state = Arc::new(EventState { level: phase.level, ..EventState::clone(&self.state) });
+        Some(Alert { state, phase, ..self.clone() })
+    }
+
     /// Takes over what outlasts an event.
     pub(crate) fn succeed(&mut self, before: &Alert) {
         if before.level() == self.level() {

@@ -81,6 +81,12 @@ impl Catalog {
         changes.into_iter().for_each(|change| self.alerting.follow_task(change));
         match command {
             Command::Recover { .. } => self.alerting.end_isolation(),
+            // The task's end may have come first, and none follows then.
+            Command::RetireTask { id } | Command::StopTask { id }
+                if self.task(id).is_none() && !self.ending().contains_key(id) =>
+            {
+                self.alerting.follow_task(TaskChange::Deleted(id.clone()))
+            }
             Command::SetRoutes { .. } => _ = self.dirty.insert(Key::Tree),
             _ => {}
         }

@@ -271,3 +271,56 @@ fn a_new_handler_that_refuses_a_repeated_event_gets_the_state() {
     story.apply(Command::GiveUp { id, reason: alert::DropReason::Refused, error: "404".into() });
     assert_eq!(story.until(50).got, ["10 new +a"]);
 }
+
+#[test]
+fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
+    let options = |by| json!({ "by": [by], "interval": "10s", "topic": "groups" });
+    let (mut story, limits) = (Story::with("aggregate", options("dc")), OutboxLimits::default());
+    let close = |seconds| Command::CloseWindow {
+        topic: "cpu".into(),
+        handler: "h".into(),
+        now: seconds * SECOND,
+        limits,
+    };
+    story.level("a", Critical).until(20).apply(close(20));
+    let handler = HandlerSpec::new("h", "aggregate", options("host").as_object().unwrap().clone());
+    story.apply(Command::ReplaceHandler {
+        topic: "cpu".into(),
+        id: "h".into(),
+        handler,
+        now: story.now,
+        limits,
+    });
+    story.until(50).apply(close(50));
+    assert_eq!(story.member.catalog.alerting().topics.level("groups", "cpu host=a"), Critical);
+}
+
+#[test]
+fn a_task_that_is_retired_after_its_end_is_deleted_and_its_summary_stops_reminding() {
+    let mut story = Story::with("aggregate", json!({ "by": ["dc"], "interval": "10s", "topic": "groups" }));
+    let handler =
+        HandlerSpec::new("r", "post", json!({ "repeat-interval": "1m" }).as_object().unwrap().clone());
+    story.apply(Command::DefineHandler { topic: "groups".into(), handler }).level("a", Critical).until(20);
+    story.apply(Command::CloseWindow {
+        topic: "cpu".into(),
+        handler: "h".into(),
+        now: story.now,
+        limits: OutboxLimits::default(),
+    });
+    let id = event(0, 1, &[], "a", Critical).task.clone();
+    story.until(100).apply(Command::RetireTask { id: id.clone() }).until(300);
+    assert_eq!(story.got, ["30 r +cpu dc=eu", "90 r +cpu dc=eu"]);
+    assert_eq!(story.member.catalog.alerting().scripts.tasks[&id], alerting::scripts::TaskState::Deleted);
+}
+
+#[test]
+fn a_routed_receiver_is_explained_until_it_has_the_recovery() {
+    let mut story = Story::routed(json!({}));
+    let routed = |story: &Story| {
+        let explained = story.member.catalog.alerting().explain("a", story.now);
+        explained[0].receivers.get(1).map(|receiver| (receiver.sent.unwrap().level, receiver.reason.name()))
+    };
+    assert_eq!(routed(story.level("a", Warning).level("b", Critical).until(40)), Some((Warning, "reminder")));
+    assert_eq!(routed(story.level("a", Ok)), Some((Warning, "resolved")));
+    assert_eq!(routed(story.until(100)), None);
+}

@@ -220,6 +220,9 @@ fn newer_and_damaged_records_are_named() {
 #[test]
 fn the_last_events_of_a_deleted_task_reach_its_handlers() {
     let mut member = with_handler();
+    let start =
+        Command::StartTask { id: "a".into(), continues: None, definition: vec![1], topics: Vec::new() };
+    member.apply(&start).expect("it is defined");
     member.apply(&Command::RetireTask { id: "a".into() }).expect("a missing task is no error");
     assert_eq!(member.catalog.tasks().count(), 0);
     member.restart();

@@ -114,3 +114,57 @@ async fn a_reminder_has_the_latest_value() {
     assert_eq!(messages(&member, "t", Level::Critical), ["at 86"]);
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_task_that_replaces_another_continues_its_alert() {
+    for (has_topic, has_handler) in [(true, false), (true, true), (false, true)] {
+        let dir = tempfile::tempdir().expect("a folder");
+        let (member, file) = (open(&dir.path().join("data")).await, dir.path().join("events"));
+        let mut rule = if has_topic { script("t") } else { script("t").replace(".topic('t')", "") };
+        if has_handler {
+            rule += &format!(".log('{}')", file.display());
+        } else {
+            member
+                .engine
+                .define_handler("t", handler("h", "log", json!({ "path": file })))
+                .await
+                .expect("a valid handler");
+        }
+        let has_firing = |task: &str| member.engine.catalog().alerting().topics.has_firing(task);
+        member.define("old", &rule).await;
+        member.write("m,host=a v=95 1\n").await;
+        member.delivered().await;
+        let disable = TaskChange { status: Some(catalog::Status::Disabled), ..TaskChange::default() };
+        member.engine.update_task("old", disable).await.expect("it exists");
+        member.define("new", &rule).await;
+        member.write("m,host=a v=95 2\n").await;
+        until("the new task's alert", || has_firing("new")).await;
+        member.engine.delete_task("old").await.expect("it exists");
+        until("the end of the old task's alert", || !has_firing("old")).await;
+        let recoveries = || lines(&file).iter().filter(|line| line.contains("is OK")).count();
+        member.delivered().await;
+        assert_eq!(recoveries(), 0, "{rule}");
+        member.write("m,host=a v=1 3\n").await;
+        until("the recovery", || recoveries() == 1).await;
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_alert_with_its_own_handler_moves_to_a_new_topic() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = open(dir.path()).await;
+    let rule = |topic| script(topic) + ".log('/dev/null')";
+    let escalate = handler("e", "escalate", json!({ "after": "10ms", "topic": "escalated" }));
+    member.engine.define_handler("old", escalate).await.expect("a valid handler");
+    member.define("t", &rule("old")).await;
+    member.write("m,host=a v=95 1\n").await;
+    until("the escalation", || messages(&member, "escalated", Level::Critical).len() == 1).await;
+    let change = TaskChange { script: Some(rule("new")), ..TaskChange::default() };
+    member.engine.update_task("t", change).await.expect("a valid script");
+    member.engine.reload_task("t", false).await.expect("it starts");
+    member.write("m,host=a v=95 2\n").await;
+    until("the alert in the new topic", || messages(&member, "new", Level::Critical).len() == 1).await;
+    expect_recovery(&member, "escalated", "another topic").await;
+    member.stop().await;
+}

@@ -91,12 +91,9 @@ impl Server {
         self.delivered().await;
     }
 
-    /// Waits until no group, escalation or delivery is pending.
+    /// Waits until no group or delivery is pending.
     async fn delivered(&self) {
-        until("groups and escalations", || {
-            self.member.engine.catalog().alerting().windows().next().is_none()
-        })
-        .await;
+        until("groups", || self.member.engine.catalog().alerting().windows().next().is_none()).await;
         self.member.delivered().await;
     }
 
@@ -158,7 +155,7 @@ async fn a_recovery_is_sent_once_and_during_a_silence() {
         server.define_handler(topic, spec).await;
     }
     server.write(CRITICAL).await;
-    server.delivered().await;
+    server.reconciled().await;
     server.member.engine.put_silence(silence("a")).await.expect("a valid silence");
     server.write(OK).await;
     assert_eq!(server.levels().await, [CRITICAL, OK]);

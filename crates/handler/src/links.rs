@@ -52,10 +52,17 @@ impl Links {
 
     /// The page of a group's only alert, or else the list of its alerts.
     pub fn group(&self, notification: &Notification) -> Option<String> {
-        if let Some((topic, id)) = notification.only_alert() {
-            return self.alert(topic, id);
+        if let Some(key) = notification.only_alert() {
+            return self.routed(key, &notification.alerts[0].1);
         }
         self.list(None, &notification.labels)
+    }
+
+    /// Tasks may share an ID. `alertname` is the task, unless a tag overrides it.
+    pub fn routed(&self, (topic, id): &alert::AlertKey, alert: &routing::Alert) -> Option<String> {
+        self.base.as_ref()?;
+        let Some(task) = alert.labels.get("alertname") else { return self.alert(topic, id) };
+        self.console(&format!("/alert?topic={}&id={}&task={}", escape(topic), escape(id), escape(task)))
     }
 
     pub fn alert(&self, topic: &str, id: &str) -> Option<String> {

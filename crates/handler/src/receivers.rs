@@ -174,7 +174,7 @@ impl Sender {
             notification.alerts = vec![(AlertKey::default(), summary)];
         }
         notification.alerts.retain(|(_, alert)| self.integration.send_resolved || alert.ends.is_none());
-        notification.add_generator_urls(|(topic, id)| self.links.alert(topic, id));
+        notification.add_generator_urls(|key, alert| self.links.routed(key, alert));
         let (mut plan, findings) = self.plan(&notification);
         for problem in findings.warnings.iter().filter(|_| plan.has_failed) {
             tracing::warn!(receiver = &*notification.receiver, err = %problem, "a template has failed; sending a plain notification");

@@ -212,7 +212,7 @@ async fn routed_webhooks_have_external_and_generator_urls() {
     let webhook = "webhook_configs: [{url: URL}]";
     let sent = routed_body(EXTERNAL_URL, webhook, &["a", "remote"]).await;
     assert_eq!(sent["externalURL"], "https://f.example/ops");
-    assert_eq!(sent["alerts"][0]["generatorURL"], format!("{CONSOLE}/alert?topic=t&id=a"));
+    assert_eq!(sent["alerts"][0]["generatorURL"], format!("{CONSOLE}/alert?topic=t&id=a&task=cpu"));
     assert_eq!(sent["alerts"][0]["annotations"], json!({}));
     assert_eq!(sent["alerts"][1]["generatorURL"], "http://prometheus");
 
@@ -225,7 +225,7 @@ async fn routed_webhooks_have_external_and_generator_urls() {
 
 #[tokio::test]
 async fn default_templates_link_to_the_alert_or_the_group() {
-    let (slack, page) = ("slack_configs: [{api_url: URL}]", format!("{CONSOLE}/alert?topic=t&id=a"));
+    let (slack, page) = ("slack_configs: [{api_url: URL}]", format!("{CONSOLE}/alert?topic=t&id=a&task=cpu"));
     let title_link = |sent: Value| sent["attachments"][0]["title_link"].clone();
     assert_eq!(title_link(routed_body(EXTERNAL_URL, slack, &["a"]).await), page);
     assert_eq!(query(&title_link(routed_body(EXTERNAL_URL, slack, &["a", "b"]).await)), r#"alertname="cpu""#);

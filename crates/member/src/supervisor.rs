@@ -239,9 +239,12 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
         let firing: BTreeMap<_, _> = topics
             .flat_map(|topic| topic.firing())
             .filter(is_own)
-            .map(|(_, alert)| (&alert.state.id, &alert.state))
+            .map(|(_, alert)| (&alert.state.id, alert))
             .collect();
-        for (id, state) in firing {
+        for (id, alerting::Alert { state, source, .. }) in firing {
+            if source.task != task.id && !source.task.is_empty() && !frozen::is_active(catalog) {
+                restored.set_inherited(&alert.node, id);
+            }
             restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
             // An alert that began while flapping has no known start.
             if (1..i64::MAX).contains(&state.duration) {

@@ -32,6 +32,7 @@ pub mod node;
 pub mod nodes;
 pub mod partition;
 mod pieces;
+pub mod reach;
 pub mod reasons;
 pub mod recent;
 pub mod reload;

@@ -13,6 +13,7 @@ pub struct Restored(pub BTreeMap<String, BTreeMap<String, (Level, Time)>>);
 type Table = BTreeMap<String, (Level, Time)>;
 
 const BEGUN: &str = " begun";
+const INHERITED: &str = " inherited";
 const RESETS: &str = " resets";
 
 /// The levels that a node is to take, and when the alerts left OK. A reset applies to an alert only while the node's last
@@ -46,6 +47,15 @@ impl Restored {
         self.0.get(&format!("{node}{BEGUN}"))?.get(id).map(|(_, begun)| *begun)
     }
 
+    /// Notes that another task has left a restored alert. The node reports it when it continues that alert.
+    pub fn set_inherited(&mut self, node: &str, id: &str) {
+        self.0.entry(format!("{node}{INHERITED}")).or_default().insert(id.to_owned(), (Level::Ok, 0));
+    }
+
+    pub(crate) fn is_inherited(&self, node: &str, id: &str) -> bool {
+        self.0.get(&format!("{node}{INHERITED}")).is_some_and(|table| table.contains_key(id))
+    }
+
     /// Has a node continue from `level`, if its last event for the alert has the time `after`.
     pub fn add_reset(&mut self, node: &str, (after, id): (Time, &str), level: Level, begun: Time) {
         self.0.entry(format!("{node}{RESETS}")).or_default().insert(reset_key(after, id), (level, begun));
@@ -66,7 +76,7 @@ impl Restored {
 
     /// Replaces the tables of the node `to` by those of the node `from` in the task's previous run.
     pub(crate) fn take_over(&mut self, to: &str, old: &mut Restored, from: &str) {
-        for suffix in ["", BEGUN, RESETS] {
+        for suffix in ["", BEGUN, INHERITED, RESETS] {
             match old.0.remove(&format!("{from}{suffix}")) {
                 Some(table) => self.0.insert(format!("{to}{suffix}"), table),
                 None => self.0.remove(&format!("{to}{suffix}")),

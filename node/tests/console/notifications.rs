@@ -41,7 +41,7 @@ async fn the_silence_form_previews_while_typing_and_uses_the_local_zone() -> Res
 
     browser.open("/console/silences?match=host%3Dweb0").await?;
     browser.sees("#preview-status", "matches 1 alert.").await;
-    for (matchers, expected) in [("web15", "invalid matcher"), ("task=disk_used", "No alert has the label")] {
+    for (matchers, expected) in [("web15", "invalid matcher"), ("hots=web1", "No alert has the label")] {
         browser.replace_in("[name=match]", matchers).await?;
         browser.sees("#preview-status", expected).await;
     }

@@ -100,12 +100,15 @@ impl Alerting {
             let state = resolved_state(&alert.state, "", reason, terms.now);
             let event = Event { state, previous_level: alert.level(), ..alert.event(topic) };
             // Handlers have one incident for the ID, which another source may keep open.
-            let is_shared = self
+            let sharing = self
                 .topics
                 .with_id(topic, id)
                 .iter()
-                .any(|other| other.is_firing() && other.source.task != *task);
-            if is_shared {
+                .find(|other| other.is_firing() && other.source.task != *task);
+            if let Some(heir) = sharing.map(|other| other.source.clone()) {
+                self.transfer(id, &heir, |copy| {
+                    copy.origin == Origin::Escalated && copy.source == alert.source
+                });
                 self.edit_alerts(topic, id, |alerts| alerts.retain(|alert| alert.source.task != *task));
             } else if alert::is_silent(&event) {
                 self.put_alert(topic, Alert { origin: Origin::Silent, ..alert.retracted() });
@@ -152,18 +155,21 @@ impl Alerting {
         published
     }
 
-    /// Whether the same receiver follows an alert in the topic that its task has moved it to.
+    /// Whether the same receiver follows an alert in the topic that its task has moved it to, or in that of a task that replaces it.
     fn has_successor(&self, alert: &Alert, delivery: &Delivery) -> bool {
         let has_left_script = self.topics.get(&delivery.topic).is_some_and(Topic::is_stopped);
         self.topics.iter().filter(|(name, _)| **name != delivery.topic).any(|(name, topic)| {
             let is_new_script = has_left_script && task_of_topic(name).is_some();
             let is_successor = |other: &Alert| {
+                if other.source.task != alert.source.task {
+                    return is_new_script && other.is_firing() && topic.is_open();
+                }
                 is_new_script
                     || other.is_firing()
                         && other.revision > alert.revision
                         && other.source.topic != alert.source.topic
             };
-            self.topics.alert(name, &alert.state.id, &alert.source.task).is_some_and(is_successor)
+            topic.with_id(&alert.state.id).iter().any(is_successor)
                 && topic.handlers().iter().any(|handler| is_same_receiver(&handler.spec, &delivery.handler))
         })
     }

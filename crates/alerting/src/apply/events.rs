@@ -82,6 +82,7 @@ impl Alerting {
             Purpose::Recover => Reason::NoAlert,
             Purpose::Inhibit => return (Reason::NoAlert, Vec::new()),
             Purpose::Restore => {
+                self.inherit(event);
                 self.align_topics(event);
                 return (Reason::NoAlert, Vec::new());
             }
@@ -262,12 +263,25 @@ impl Alerting {
             |topic| self.topics.alert(topic, id, &event.task).or_else(|| self.topics.latest(topic, id));
         let (topic, alert) = match (find(anonymous), find(named)) {
             (Some(ours), Some(theirs)) if ours.level() != theirs.level() => (named, ours),
+            // An edit has given the node this topic.
+            (Some(ours), None) if ours.is_firing() && ours.source.topic != *named => (named, ours),
             (None, Some(theirs)) if theirs.is_firing() => (anonymous, theirs),
             _ => return,
         };
-        let source =
-            Arc::new(record::Source { task: event.task.clone(), ..record::Source::clone(&alert.source) });
-        self.put_alert(topic, Alert { source, ack: None, ..alert.clone() });
+        let source = Arc::new(record::Source {
+            task: event.task.clone(),
+            topic: named.clone(),
+            ..record::Source::clone(&alert.source)
+        });
+        let mut alert = Alert { source, ack: None, revision: self.revision, ..alert.clone() };
+        let routes = |handler: &Handler| {
+            matches!(handler.role, Role::Route)
+                && refusal(handler, &alert.event(topic), Level::Ok, self.clock).is_none()
+        };
+        let is_routed = alert.is_firing() && self.topics.handlers(topic).iter().any(routes);
+        alert.phase.routed = is_routed.then(|| alert.tags.clone());
+        self.topics.set_open(topic, true);
+        self.put_alert(topic, alert);
     }
 }
 

@@ -28,6 +28,7 @@ impl Alerting {
     ) -> Result<Published, Error> {
         let handler = checked(topic, spec)?;
         let before = self.handler(topic, id).filter(|handler| handler.defined);
+        let regroups = before.and_then(grouping).zip(grouping(&handler)).is_some_and(|(old, new)| old != new);
         let has_same_kind = before.ok_or_else(|| Error::NoHandler(id.to_string()))?.spec.kind == spec.kind;
         if spec.id != *id && self.handler(topic, &spec.id).is_some() {
             return Err(Error::HandlerExists(spec.id.to_string()));
@@ -48,6 +49,13 @@ impl Alerting {
         }
         self.swap_handler(topic, id, Some(handler.clone()));
         self.subscribe(topic, &handler);
+        if regroups {
+            // The old summaries end, so the alerts need new ones.
+            let keys = self.matching(topic, &handler).filter_map(|(id, _)| self.log.key(topic, &spec.id, id));
+            for key in keys.collect::<Vec<_>>() {
+                self.fall_behind(&key, Level::Ok);
+            }
+        }
         Ok(published)
     }
 
@@ -115,4 +123,10 @@ fn checked(topic: &Name, spec: &HandlerSpec) -> Result<Handler, Error> {
     check_topic_name(topic)?;
     spec.check()?;
     Ok(Handler::new(spec.clone())?.defined())
+}
+
+/// What identifies the summaries of a grouping `aggregate`.
+fn grouping(handler: &Handler) -> Option<impl PartialEq + use<'_>> {
+    let Role::Aggregate(role) = &handler.role else { return None };
+    role.follows_alerts().then_some((&role.topic, &role.id, &role.by))
 }

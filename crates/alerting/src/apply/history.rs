@@ -21,7 +21,21 @@ fn notified(decision: &TopicDecision) -> impl Iterator<Item = Name> {
 impl Alerting {
     pub(super) fn note_change(&mut self, event: &Event, reason: Reason, topics: &[TopicDecision]) {
         let state = &event.state;
-        let changed = || topics.iter().filter(|topic| topic.level_before != state.level);
+        // Another task's alert with this ID may have given the topic the level already.
+        let own_change = |topic: &Name| {
+            let alert = self.topics.alert(topic, &state.id, &event.task)?;
+            let has_begun = (alert.phase.since, alert.phase.event_time) == (self.clock, state.time);
+            (has_begun && event.previous_level == alert.previous_level()).then_some(event.previous_level)
+        };
+        let before = |topic: &TopicDecision| {
+            own_change(&topic.topic)
+                .filter(|_| {
+                    topic.level_before == state.level
+                        && self.topics.with_id(&topic.topic, &state.id).len() > 1
+                })
+                .unwrap_or(topic.level_before)
+        };
+        let changed = || topics.iter().filter(|topic| before(topic) != state.level);
         let Some(first) = changed().next() else {
             for decision in topics {
                 self.history.add_notified(&state.id, &decision.topic, &Vec::from_iter(notified(decision)));
@@ -38,7 +52,7 @@ impl Alerting {
             task: event.task.clone(),
             tags: event.tags.clone(),
             level: state.level,
-            previous_level: first.level_before,
+            previous_level: before(first),
             time: state.time,
             duration: state.duration,
             message: clip(&state.message, MESSAGE_BYTES_MAX).to_owned(),

@@ -3,9 +3,9 @@
 use crate::log::{Has, Receiver};
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
-use crate::{Alerting, Error, Hold, Topic};
+use crate::{Alert, Alerting, Error, Hold, Topic};
 use alert::{Handler, HandlerSpec, check_topic_name};
-use model::Name;
+use model::{Event, Name};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -135,6 +135,34 @@ impl Alerting {
         }
         self.set_task_state(from, TaskState::Deleted);
         self.set_task_state(to, TaskState::Stopped);
+    }
+
+    /// Gives an alert of a stopped task to the node that has continued from its level, and may never repeat it.
+    pub(super) fn inherit(&mut self, event: &Event) {
+        let id = Name::from(event.state.id.as_str());
+        let known = event.topics.last().map(|topic| self.topics.with_id(topic, &id)).unwrap_or_default();
+        let left =
+            known.iter().rfind(|alert| alert.is_firing() && self.scripts.is_stopped(&alert.source.task));
+        let Some(old) = left.map(|alert| alert.source.clone()) else { return };
+        let new =
+            Arc::new(Source { task: event.task.clone(), node: event.node.clone(), ..Source::clone(&old) });
+        self.transfer(&id, &new, |alert| alert.source == old);
+    }
+
+    /// Gives the chosen records of an alert to a source, in the topics where that has none.
+    pub(super) fn transfer(&mut self, id: &Name, to: &Arc<Source>, is_chosen: impl Fn(&Alert) -> bool) {
+        let topics = self.topics.iter().filter(|(name, topic)| {
+            !topic.is_stopped()
+                && topic.with_id(id).iter().any(&is_chosen)
+                && self.topics.alert(name, id, &to.task).is_none()
+        });
+        for topic in topics.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            self.edit_alerts(&topic, id, |alerts| {
+                for alert in alerts.iter_mut().filter(|alert| is_chosen(alert)) {
+                    alert.source = to.clone();
+                }
+            });
+        }
     }
 
     /// Gives the topics of alert nodes the names that they have in a task's new script.

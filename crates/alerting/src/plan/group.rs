@@ -97,8 +97,14 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
         return Fate::Firing(Some(Hold::Unconfirmed));
     }
     let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else {
-        // A task may have continued an imported alert.
-        if key.task.is_empty() && state.topics.level(&key.topic, &key.id) != Level::Ok {
+        // Another task may have continued it.
+        let continues = |other: &Alert| {
+            key.task.is_empty()
+                || state.scripts.tasks.get(&key.task) == Some(&crate::scripts::TaskState::Stopped)
+                    && other.starts() == listed.alert.starts
+        };
+        if state.topics.with_id(&key.topic, &key.id).iter().any(|other| other.is_firing() && continues(other))
+        {
             return Fate::Firing(None);
         }
         return if listed.recoverable { Fate::Ended(None) } else { Fate::EndedSilently };

@@ -29,6 +29,10 @@ pub(super) fn plan(
     let Some(alert) = state.topics.latest(topic, &key.group).or(entry.ended.as_deref()) else {
         return Plan::nothing(Reason::UpToDate);
     };
+    // The hold of one task's alert does not apply to another with its ID.
+    let is_unheld =
+        |other: &&Alert| other.level() == alert.level() && state.hold(topic, other, context.now).is_none();
+    let alert = state.topics.with_id(topic, &key.group).iter().rfind(is_unheld).unwrap_or(alert);
     let case = Case { state, subscription, alert, entry, context };
     let has = entry.level_instead_of(alert.level());
     let repeat = subscription
@@ -76,9 +80,29 @@ impl Case<'_> {
             return Plan::nothing(Reason::Unwanted);
         }
         let last = self.entry.notified_at().unwrap_or(self.alert.phase.since);
-        self.context.at(last.saturating_add(interval), Reason::Reminder, || {
+        let due = last.saturating_add(interval);
+        if due <= self.context.now
+            && let Some(holds) = self.stopped_tasks()
+        {
+            return Plan { holds, ..Plan::nothing(Reason::Held) };
+        }
+        self.context.at(due, Reason::Reminder, || {
             self.send(&self.context.with_latest_values(self.alert), self.alert.level(), true)
         })
+    }
+
+    /// For the summary of an `aggregate`, the holds of its alerts' tasks if all of them are stopped.
+    fn stopped_tasks(&self) -> Option<Vec<Hold>> {
+        let [handler] = &self.alert.source.via[..] else { return None };
+        let firing = self.state.topics.get(handler.rsplit_once('/')?.0)?.firing().map(|(_, alert)| alert);
+        let is_member = |alert: &&Alert| {
+            self.alert.tags.iter().all(|(name, value)| alert.tags.get(name).unwrap_or_default() == value)
+        };
+        let tasks = firing.filter(is_member).map(|alert| &alert.source.task);
+        let holds: Option<Vec<Hold>> = tasks
+            .map(|task| self.state.scripts.is_stopped(task).then(|| Hold::Stopped(task.clone())))
+            .collect();
+        holds.filter(|holds| !holds.is_empty())
     }
 
     fn escalate(&self, escalate: &Escalate) -> Plan {

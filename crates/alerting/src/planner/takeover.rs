@@ -6,9 +6,8 @@ use crate::plan::group::{hold, listed};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
 use crate::{Alert, Alerting};
-use model::{EventState, Name, Time};
+use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The longest time that receivers are assumed to be without a working owner while alerts change.
 const HANDOVER_MAX: Time = 60_000_000_000;
@@ -76,7 +75,5 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
 /// The alert in its previous phase, if that was routed and has ended recently.
 fn just_ended(state: &Alerting, next: &Alert) -> Option<Alert> {
     let is_recent = state.clock.saturating_sub(next.phase.since) <= HANDOVER_MAX;
-    let phase = next.previous.as_deref().filter(|phase| is_recent && phase.routed.is_some())?.clone();
-    let state = Arc::new(EventState { level: phase.level, ..EventState::clone(&next.state) });
-    Some(Alert { state, phase, ..next.clone() })
+    is_recent.then(|| next.previously_routed())?
 }

@@ -249,10 +249,19 @@ impl Machine<'_> {
                 Listed { key: MemberKey { topic, id, task }, alert, recoverable: true, is_confirmed },
             )
         };
-        let mut open = Vec::new();
+        let flushed = self.dispatcher.groups().get(&id).filter(|group| group.was_flushed);
+        let (mut open, mut has_news) = (Vec::new(), false);
         for member in self.dispatcher.members.get(&id).into_iter().flatten() {
             for tracked in &self.dispatcher.alerts()[member] {
                 let membership = tracked.membership(id).filter(|membership| membership.open);
+                let is_unheld = |alert| {
+                    flushed.is_some_and(|group| view.hold(&member.0, alert, group.due).is_none())
+                        && view.inhibiting_rule(&member.0, alert).is_none()
+                };
+                has_news |= match membership {
+                    Some(_) => tracked.alert.ends.is_some(),
+                    None => view.topics.latest(&member.0, &member.1).is_some_and(is_unheld),
+                };
                 open.extend(
                     membership.map(|one| listed(view, member.clone(), tracked.alert.clone(), one.listed)),
                 );
@@ -278,6 +287,8 @@ impl Machine<'_> {
             let converted = LogEntry {
                 sent: sent.map(convert_sent),
                 listing: Some(Box::new(listing)),
+                // The news keeps the time of its flush.
+                since: flushed.filter(|_| has_news).map(|group| group.due.saturating_sub(timing.interval)),
                 ..LogEntry::default()
             };
             view.log.edit(&group, |entry| *entry = if is_needed { converted } else { LogEntry::default() });

@@ -2,13 +2,12 @@
 
 use alert::{Handler, Role};
 use alerting::log::MemberKey;
-use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::{Alert, Orphan};
 use catalog::Catalog;
 use model::Name;
 use pipeline::Task;
-use pipeline::nodes::alert::{Mismatch, Reach, Recorded};
+use pipeline::reach::{Mismatch, Reach, Recorded};
 use shard::definition::Run;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -111,8 +110,7 @@ impl<'a> Evidence<'a> {
         let is_complete = !source.node.is_empty() && !source.measurement.is_empty();
         let is_anonymous = topic.starts_with(DELETED) || task_of_topic(topic) == Some(&*source.task);
         // The source has the name that an anonymous topic had before it was renumbered.
-        let is_any_node =
-            !is_complete || alert.origin == Origin::Escalated || task_of_topic(&source.topic).is_some();
+        let is_any_node = !is_complete || task_of_topic(&source.topic).is_some();
         let feeds =
             |name: &str| upstream.contains(name) || !is_anonymous && (is_any_node || *name == *source.topic);
         let recorded = Recorded {

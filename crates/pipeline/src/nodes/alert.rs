@@ -5,21 +5,19 @@ mod delays;
 mod departed;
 mod evaluation;
 pub mod handlers;
-mod id_tags;
+pub(crate) mod id_tags;
 mod inhibiting;
 mod levels;
 mod marks;
 mod memory;
 mod operator;
-mod reach;
 mod scope;
 mod suppressed;
-mod templates;
+pub(crate) mod templates;
 #[cfg(test)]
 mod tests;
 mod watched;
 
-pub use reach::{Mismatch, Reach, Recorded};
 pub use watched::Thresholds;
 
 use crate::args::{Args, Duration, Refused};
@@ -129,7 +127,7 @@ const HISTORY_MAX: i64 = 10_000;
 pub struct Alert {
     topic: String,
     category: String,
-    id: String,
+    pub(crate) id: String,
     message: String,
     details: String,
     /// Templates by name.

@@ -107,6 +107,9 @@ impl<'c> Firing<'c> {
 
     /// The worst alert with an ID. An empty topic or task stands for any.
     pub fn get<'a>(&'a self, topic: &str, id: &'a str, task: &str) -> Option<Found<'a>> {
+        // Links in routed notifications have `alertname` here, which need not be a task.
+        let is_task = self.catalog.task(task).is_some() || self.catalog.alerting().topics.has_firing(task);
+        let task = if is_task { task } else { "" };
         let fits = |wanted: &str, name: &str| wanted.is_empty() || wanted == name;
         let found =
             self.with_id(id).filter(|(name, alert)| fits(topic, name) && fits(task, &alert.source.task));

@@ -39,7 +39,7 @@ impl Alert {
 }
 
 /// The strings and keys in a template: the tags that it may read, and the values that it may compare them with.
-pub(super) fn words(template: &str) -> BTreeSet<&str> {
+pub(crate) fn words(template: &str) -> BTreeSet<&str> {
     let actions = template.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let strings = actions.flat_map(|action| action.split(['"', '`']).skip(1).step_by(2));
     let ends_key = |c: char| !c.is_alphanumeric() && c != '_';

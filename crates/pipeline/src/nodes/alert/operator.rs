@@ -448,7 +448,9 @@ impl Operator {
         states.get(group).restore(level, time, begun, self.flapping.as_ref());
         let inhibits = self.note(cx, states, group, group_id, level);
         match id {
-            Some(id) if self.topics.len() > 1 => self.tell(cx, Purpose::Restore, group_id, id, inhibits),
+            Some(id) if self.topics.len() > 1 || cx.restored.is_inherited(cx.name, &id) => {
+                self.tell(cx, Purpose::Restore, group_id, id, inhibits)
+            }
             _ => self.tell_inhibitors(cx, group_id, inhibits),
         }
     }

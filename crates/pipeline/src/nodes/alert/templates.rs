@@ -8,7 +8,7 @@ use crate::tag_map::TagMap;
 use model::{Event, Level, Name, TagSet, Time};
 use template::{Element, Encoded, Map, Object, Slot, Template, TimeZone, Value};
 
-pub(super) struct Templates {
+pub(crate) struct Templates {
     id: Template,
     message: Template,
     details: Template,
@@ -18,7 +18,7 @@ pub(super) struct Templates {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Subject<'a> {
+pub(crate) struct Subject<'a> {
     /// Measurement.
     pub name: &'a str,
     pub task: &'a str,
@@ -35,7 +35,7 @@ impl<'a> Subject<'a> {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Happening<'a> {
+pub(crate) struct Happening<'a> {
     /// Fields, sorted by name.
     pub fields: &'a [(Name, model::Value)],
     pub level: Level,

@@ -1,10 +1,10 @@
 //! Whether an alert node can still report an alert that an earlier definition raised. In doubt, it can.
 
-use super::Alert;
-use super::id_tags::words;
-use super::templates::{Subject, Templates};
 use crate::graph::GraphNode;
 use crate::group::{Group, GroupBy};
+use crate::nodes::alert::Alert;
+use crate::nodes::alert::id_tags::words;
+use crate::nodes::alert::templates::{Subject, Templates};
 use crate::nodes::{from, influxql, r#where::Where};
 use crate::task::{AlertTopics, compile_lambda};
 use crate::{Server, Task};
