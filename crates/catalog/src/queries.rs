@@ -1,5 +1,6 @@
 //! What other crates read of the catalog's definitions and membership.
 
+use crate::key::Key;
 use crate::sessions::ENDED_MAX;
 use crate::tables::Tables;
 use crate::version::OLDEST;
@@ -78,7 +79,9 @@ impl Catalog {
 
     /// The ids of the tasks that were started or stopped since the last [`Catalog::take_changes`].
     pub fn changed_runs(&self) -> impl Iterator<Item = &Name> {
-        self.definitions.runs.changed()
+        let replaced =
+            self.dirty.iter().filter_map(|key| if let Key::Run(id) = key { Some(id) } else { None });
+        self.definitions.runs.changed().chain(replaced)
     }
 
     pub fn run(&self, id: &str) -> Option<&Run> {

@@ -21,7 +21,7 @@ async fn round(member: &Member, round: usize, file: &std::path::Path) {
     let file = file.display();
     let script = format!(
         "var s = stream|from().measurement('m').groupBy('host')
-         s|window().period(10s).every(1s)|mean('v').as('v')|httpOut('w')
+         s|window().period(2s).every(1s)|mean('v').as('v')|httpOut('w')
          s|alert().crit(lambda: TRUE).stateChangesOnly().log('{file}')"
     );
     member.define(&id, &script).await;
@@ -44,12 +44,17 @@ async fn tasks_that_come_and_go_leave_nothing() {
     let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("events");
-    let member = Member::open(&dir.path().join("data")).await;
+    let grace = std::time::Duration::from_millis(1);
+    let member = Member::open_with(&dir.path().join("data"), |options| options.orphan_grace = grace).await;
     let mut bytes = Vec::new();
     for measurement in 0..MEASUREMENTS {
         for number in measurement * ROUNDS..(measurement + 1) * ROUNDS {
             round(&member, number, &file).await;
         }
+        support::until("their alerts to be resolved", || {
+            member.engine.catalog().alerting().topics.iter().next().is_none()
+        })
+        .await;
         bytes.push(live(&member).await);
     }
     let grown = bytes.windows(2).map(|two| two[1] - two[0]).min().expect("there are several");

@@ -228,7 +228,10 @@ async fn default_templates_link_to_the_alert_or_the_group() {
     let (slack, page) = ("slack_configs: [{api_url: URL}]", format!("{CONSOLE}/alert?topic=t&id=a&task=cpu"));
     let title_link = |sent: Value| sent["attachments"][0]["title_link"].clone();
     assert_eq!(title_link(routed_body(EXTERNAL_URL, slack, &["a"]).await), page);
-    assert_eq!(query(&title_link(routed_body(EXTERNAL_URL, slack, &["a", "b"]).await)), r#"alertname="cpu""#);
+    assert_eq!(
+        query(&title_link(routed_body(EXTERNAL_URL, slack, &["a", "b"]).await)),
+        r#"alertname="cpu" severity="critical""#
+    );
     assert_eq!(title_link(routed_body("", slack, &["a"]).await), "http://k:9092/console");
 
     let description = async |external_url, options: &str| {

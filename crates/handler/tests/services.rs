@@ -507,7 +507,7 @@ async fn services_that_are_switched_off() {
         let spec = spec(kind.name, kind.name, json!({}));
         assert_eq!(rig.deliverer.check(&spec), Ok(()), "{}: its task must run", kind.name);
         rig.submit(number, "e", Level::Critical, &spec);
-        let Report::Dropped { reason: DropReason::Refused, error, .. } = rig.report().await else {
+        let Report::Dropped { reason: DropReason::RefusedFinally, error, .. } = rig.report().await else {
             panic!("{} cannot arrive", kind.name)
         };
         let expected = format!(

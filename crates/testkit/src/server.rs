@@ -599,8 +599,9 @@ fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String>
     if !matches!(decision.reason, alerting::Reason::Taken | alerting::Reason::NoTopic) {
         return None;
     }
-    let previous =
-        published.deliveries.first().map_or(event.previous_level, |delivery| delivery.previous_level);
+    // The observer gets no change to the level that it already has.
+    let undelivered = if decision.topics.is_empty() { event.previous_level } else { event.state.level };
+    let previous = published.deliveries.first().map_or(undelivered, |delivery| delivery.previous_level);
     Some(String::from_utf8(alert::event_json(event, previous)).expect("the JSON writer writes text"))
 }
 

@@ -441,7 +441,7 @@ fn a_receiver_that_drops_duplicates_has_the_level_after_old_points_were_resent_i
         scene.settle().await;
         let mut keys = BTreeSet::new();
         let mut distinct = scene.story.receivers.accepted("script");
-        distinct.retain(|one| keys.insert((one.level.clone(), one.time)));
+        distinct.retain(|one| keys.insert(one.key.clone()));
         assert_eq!(distinct.last().unwrap().level, CRITICAL);
         scene.story.close().await;
     });

@@ -20,6 +20,7 @@ pub const TOPIC: &str = "cpu";
 #[derive(Clone, Debug)]
 pub struct Notification {
     pub receiver: String,
+    pub key: String,
     pub id: String,
     pub level: String,
     pub time: Time,
@@ -63,6 +64,7 @@ impl Receivers {
             let time: jiff::Timestamp = text("time").parse().expect("a timestamp");
             state.accepted.push(Notification {
                 receiver: request.target()[1..].to_owned(),
+                key: request.header("idempotency-key").unwrap_or_default().to_owned(),
                 id: text("id"),
                 level: text("level"),
                 time: time.as_nanosecond() as Time,
