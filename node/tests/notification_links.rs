@@ -65,7 +65,11 @@ fn a_notification_has_a_working_link_and_a_chart() {
     let payload = discord.part("payload_json").expect("a payload").json();
     for text in [&caption, payload["embeds"][0]["description"].as_str().expect("a description")] {
         let (_, path) = text.split_once("Open in Farad: https://farad.example").expect("a link");
-        assert!(path.starts_with("/console/alert?topic=") && path.ends_with("&id=cpu%2Fdb%201"), "{path}");
+        assert!(
+            path.starts_with("/console/alert?topic=")
+                && path.trim_end_matches("&task=t").ends_with("&id=cpu%2Fdb%201"),
+            "{path}"
+        );
         let page = server.request("GET", path, "");
         assert_eq!(page.status, 200, "{path}: {}", page.body);
         assert!(page.body.contains("cpu/db 1 is CRITICAL"), "{path}: {}", page.body);

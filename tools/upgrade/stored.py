@@ -97,6 +97,17 @@ EXCLUSIONS = [
         "that the isolated member has resolved.",
     ),
     (
+        "9233c7a7",
+        r"\w+ /alerts\?limit=1000\.alerts\[inhibited/a .*\]\.inhibited: True",
+        "The release did not show that inhibit_rules holds an alert.",
+    ),
+    (
+        "9233c7a7",
+        r"recovery incidents\[\w+/(ops|db) .*'resolved [^']*'\], expected",
+        "Groups last notified at 1:10 are flushed at 3:40, ten intervals later. The release counted intervals from the "
+        "clock's jump to 3:30. The last stage compares these recoveries.",
+    ),
+    (
         "9233c7a7-backup",
         r"""\w+ incidents\[\w+/flaky .*case="queued_failure"}\]: \['firing [^']*'(, 'resolved [^']*')?\], expected""",
         "The release lost a routed page that was queued during the backup.",

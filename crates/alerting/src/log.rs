@@ -39,7 +39,8 @@ pub struct LogEntry {
     pub since: Option<Time>,
     /// The number of events that the current silence has withheld.
     pub silenced: u32,
-    /// How many notifications may have arrived since `sent`. Their keys must not be used again.
+    /// How many notifications may have arrived since `sent`. Their keys must not be used again. In an isolated member,
+    /// it stays set once a key may have been used twice.
     pub doubts: u32,
     /// Set while the current state is being retried.
     pub failure: Option<Box<Failure>>,

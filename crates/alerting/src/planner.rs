@@ -330,7 +330,7 @@ fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context
     let now = context.now;
     let mut planned = plan(state, key, context);
     if planned.holds.len() < before.held && !before.reason.is_change() {
-        context.released = Some(now);
+        context.released = Some(before.held_until.map_or(now, |until| until.min(now)));
         planned = plan(state, key, context);
     }
     let Plan { mut action, reason, holds, awaited } = planned;
@@ -340,10 +340,14 @@ fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context
     }
     let (held, holds) = (holds.len(), BTreeSet::from_iter(holds));
     let timer = if let Action::WaitUntil(due) = action { Some(due) } else { None };
-    let due = holds.iter().filter_map(|hold| state.holds.end_of(hold, now)).chain(timer).min();
+    let held_until = holds.iter().filter_map(|hold| state.holds.end_of(hold, now)).min();
+    let due = held_until.into_iter().chain(timer).min();
     let triggers =
         holds.into_iter().map(Trigger::Hold).chain(awaited.into_iter().map(Trigger::Alert)).collect();
-    (action, Watch { due, triggers, reason, held, released: context.released, is_inherited: false })
+    (
+        action,
+        Watch { due, triggers, reason, held, held_until, released: context.released, is_inherited: false },
+    )
 }
 
 impl Alerting {

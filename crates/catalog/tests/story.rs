@@ -220,6 +220,7 @@ fn newer_and_damaged_records_are_named() {
 #[test]
 fn the_last_events_of_a_deleted_task_reach_its_handlers() {
     let mut member = with_handler();
+    member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("free");
     let start =
         Command::StartTask { id: "a".into(), continues: None, definition: vec![1], topics: Vec::new() };
     member.apply(&start).expect("it is defined");

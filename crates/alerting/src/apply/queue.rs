@@ -33,10 +33,6 @@ pub(super) fn refusal(handler: &Handler, event: &Event, previous_level: Level, n
     }
 }
 
-fn held_verdict(hold: &Hold) -> Verdict {
-    if *hold == Hold::Acknowledged { Verdict::Acknowledged } else { Verdict::Suppressed }
-}
-
 impl Alerting {
     /// Decides whether an event enters a handler's queue, and returns its previous level if so.
     pub(super) fn admit(
@@ -112,14 +108,17 @@ impl Alerting {
         if step.before != step.event.state.level {
             self.fall_behind(key, step.before);
         }
-        refusal(handler, step.event, step.before, self.clock).unwrap_or_else(|| {
-            if matches!(hold, Hold::Silenced(_)) {
-                self.log.edit(key, |entry| {
-                    entry.silenced = if step.was_held { entry.silenced.saturating_add(1) } else { 1 }
-                });
-            }
-            held_verdict(hold)
-        })
+        refusal(handler, step.event, step.before, self.clock)
+            .unwrap_or_else(|| self.count_held(key, step, hold))
+    }
+
+    fn count_held(&mut self, key: &GroupKey, step: &Step<'_>, hold: &Hold) -> Verdict {
+        if matches!(hold, Hold::Silenced(_)) {
+            self.log.edit(key, |entry| {
+                entry.silenced = if step.was_held { entry.silenced.saturating_add(1) } else { 1 }
+            });
+        }
+        if *hold == Hold::Acknowledged { Verdict::Acknowledged } else { Verdict::Suppressed }
     }
 
     /// Records since when an alert matches an `escalate` handler without being in its topic at that level.
@@ -146,7 +145,7 @@ impl Alerting {
         if escalated != level && self.log.get(&key).has == Has::Current {
             self.log.edit(&key, |entry| (entry.has, entry.since) = (Has::Level(escalated), Some(now)));
         }
-        step.hold.as_ref().map_or(Verdict::Notify, held_verdict)
+        step.hold.as_ref().map_or(Verdict::Notify, |hold| self.count_held(&key, step, hold))
     }
 
     /// Notes that a receiver misses a change from `level`.

@@ -85,7 +85,7 @@ impl Alerting {
                         self.deadlines.set(&alert.state.id.as_str().into(), *deadline);
                     }
                     for (key, entry) in entries {
-                        sent(entry).inspect(|sent| self.merge_handler(key, alert, *sent, fork));
+                        sent(entry).inspect(|sent| self.merge_handler(key, alert, entry, *sent, fork));
                     }
                 }
                 Report::Group(key, entry) => {
@@ -153,7 +153,7 @@ impl Alerting {
         Sent { time: theirs.time.max(ours.time), history, index: self.revision, ..theirs }
     }
 
-    fn merge_handler(&mut self, key: &GroupKey, alert: &Alert, theirs: Sent, fork: u64) {
+    fn merge_handler(&mut self, key: &GroupKey, alert: &Alert, reported: &LogEntry, theirs: Sent, fork: u64) {
         let Some(subscription) = self.subscription(key.receiver) else { return };
         let concurrent = self.concurrent(key, &theirs, fork);
         // A receiver that deduplicates may have dropped the last notification of either side, if the sides have sent different
@@ -161,6 +161,7 @@ impl Alerting {
         let is_uncertain = concurrent
             .is_some_and(|ours| (ours.level, ours.history) != (theirs.level, theirs.history))
             || theirs.time > alert.state.time
+            || reported.doubts > 0
             || is_grouping(subscription.handler)
             || matches!(self.log.get(key).has, Has::Unknown(_));
         let queued: Vec<Delivery> = self.queued(key).collect();
@@ -250,6 +251,10 @@ impl Alerting {
             .filter(|(_, entry)| entry.listing.is_some() && entry.listed().is_empty());
         let keys = alerts.iter().flat_map(|((topic, id), _)| self.log.keys(topic, id));
         for key in keys.chain(closed.map(|(key, _)| key.clone())).collect::<Vec<_>>() {
+            // A new owner must not doubt the recoveries that backfilled points have just reproduced.
+            if self.log.get(&key).listing.is_some() {
+                self.log.note_pruned(key.receiver, self.revision);
+            }
             self.tidy(&key);
             self.log.touched.insert(key);
         }

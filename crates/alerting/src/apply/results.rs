@@ -38,9 +38,10 @@ impl Alerting {
             self.log.edit(&key, |entry| {
                 // The merge must know if events went back in time.
                 let newest = entry.sent.filter(|_| is_isolated).map_or(time, |sent| sent.time.max(time));
+                let went_back = is_isolated && (newest > time || entry.doubts > 0);
                 let history = entry.history_after(level, time);
                 entry.sent = Some(Sent { level, time: newest, at, index, member, isolated: false, history });
-                (entry.doubts, entry.failure) = (0, None);
+                (entry.doubts, entry.failure) = (went_back.into(), None);
                 if entry.has != Has::Current {
                     entry.has = after_delivery(entry.has, level, made);
                 }

@@ -21,6 +21,8 @@ pub struct Watch {
     pub reason: Reason,
     /// The number of held alerts.
     pub held: usize,
+    /// When the first hold may end by the clock.
+    pub held_until: Option<Time>,
     /// See [`crate::plan::Context::released`].
     pub released: Option<Time>,
     /// It has not been planned since this member became its owner.

@@ -47,6 +47,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
                 && tree.muted(&group.timing, ended).is_none();
             let is_unrecorded = |key: &GroupKey| {
                 state.log.receivers()[&key.receiver].pruned < next.revision
+                    && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
                     && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
             };
             let keys = state.log.keys(&receiver, &name).into_iter();

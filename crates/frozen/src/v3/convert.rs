@@ -91,10 +91,8 @@ impl Machine<'_> {
             }
         }
         for (id, receiver) in view.log.receivers().clone() {
-            // The log loses the groups that are closed.
-            let is_routed = receiver.topic.starts_with(RECEIVER_PREFIX);
             let pruned = self.topics.get(&receiver.topic).map_or(0, |topic| topic.log.pruned);
-            view.log.note_pruned(id, if is_routed { self.applied } else { pruned });
+            view.log.note_pruned(id, pruned);
         }
         let firing = view.topics.iter().flat_map(|(_, topic)| topic.firing());
         let tasks: BTreeSet<Name> = firing.map(|(_, alert)| alert.source.task.clone()).collect();
@@ -284,6 +282,9 @@ impl Machine<'_> {
                 listing.doubt();
             }
             let is_needed = is_isolated || !listing.alerts.is_empty();
+            if let Some(closed) = sent.filter(|_| !is_needed) {
+                view.log.note_pruned(group.receiver, closed.index);
+            }
             let converted = LogEntry {
                 sent: sent.map(convert_sent),
                 listing: Some(Box::new(listing)),
