@@ -5,10 +5,11 @@ use test_support::allocator;
 
 const FEW: usize = 30;
 
-/// The least of several measurements, because vectors double now and then, and background work allocates too.
+/// The least of several measurements, because vectors double now and then, and background work allocates too. There must
+/// be more of them than the five writes in a row whose tags and fields a member samples after a pause.
 async fn cost(mut operation: impl AsyncFnMut(usize)) -> isize {
     let mut least = isize::MAX;
-    for round in 0..5 {
+    for round in 0..12 {
         let before = allocator::total();
         operation(round).await;
         least = least.min(allocator::total() - before);
