@@ -10,7 +10,7 @@ use crate::{Alert, Alerting, Error, Topic, received};
 use alert::Delivery;
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An alert whose source is gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,8 +106,9 @@ impl Alerting {
                 .iter()
                 .find(|other| other.is_firing() && other.source.task != *task);
             if let Some(heir) = sharing.map(|other| other.source.clone()) {
-                self.transfer(id, &heir, |copy| {
-                    copy.origin == Origin::Escalated && copy.source == alert.source
+                let fed = self.downstream(topic);
+                self.transfer(id, &heir, |name, copy| {
+                    fed.contains(name) && copy.origin == Origin::Escalated && copy.source == alert.source
                 });
                 self.edit_alerts(topic, id, |alerts| alerts.retain(|alert| alert.source.task != *task));
             } else if alert::is_silent(&event) {
@@ -118,6 +119,16 @@ impl Alerting {
         }
         self.remove_left_topics();
         published
+    }
+
+    /// The topics that the alerts of a topic are published or escalated to, directly or not.
+    fn downstream(&self, topic: &Name) -> BTreeSet<Name> {
+        let (mut found, mut waiting) = (BTreeSet::new(), vec![topic]);
+        while let Some(from) = waiting.pop() {
+            let targets = self.topics.handlers(from).iter().flat_map(|handler| handler.role.topics());
+            waiting.extend(targets.filter(|target| found.insert(Name::clone(target))));
+        }
+        found
     }
 
     /// Publishes a recovery, and resets the alert's node.

@@ -146,19 +146,24 @@ impl Alerting {
         let Some(old) = left.map(|alert| alert.source.clone()) else { return };
         let new =
             Arc::new(Source { task: event.task.clone(), node: event.node.clone(), ..Source::clone(&old) });
-        self.transfer(&id, &new, |alert| alert.source == old);
+        self.transfer(&id, &new, |_, alert| alert.source == old);
     }
 
     /// Gives the chosen records of an alert to a source, in the topics where that has none.
-    pub(super) fn transfer(&mut self, id: &Name, to: &Arc<Source>, is_chosen: impl Fn(&Alert) -> bool) {
+    pub(super) fn transfer(
+        &mut self,
+        id: &Name,
+        to: &Arc<Source>,
+        is_chosen: impl Fn(&Name, &Alert) -> bool,
+    ) {
         let topics = self.topics.iter().filter(|(name, topic)| {
             !topic.is_stopped()
-                && topic.with_id(id).iter().any(&is_chosen)
+                && topic.with_id(id).iter().any(|alert| is_chosen(name, alert))
                 && self.topics.alert(name, id, &to.task).is_none()
         });
         for topic in topics.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.edit_alerts(&topic, id, |alerts| {
-                for alert in alerts.iter_mut().filter(|alert| is_chosen(alert)) {
+                for alert in alerts.iter_mut().filter(|alert| is_chosen(&topic, alert)) {
                     alert.source = to.clone();
                 }
             });
