@@ -451,7 +451,12 @@ fn config(options: &Options) -> Result<Config, Error> {
         allow_log_reversion: Some(true),
         ..Config::default()
     };
-    config.validate().map_err(|error| Error::Refused(format!("the times of a Raft group: {error}")))
+    let config =
+        config.validate().map_err(|error| Error::Refused(format!("the times of a Raft group: {error}")))?;
+    // `pulse` sets the pace of heartbeats. openraft uses this value as their timeout, and ignores later responses: a leader
+    // with slow followers would lose its lease and refuse every proposal, while they see no reason to elect another.
+    let timeout = (election.end / 2).min(election.start).max(heartbeat);
+    Ok(Config { heartbeat_interval: timeout, ..config })
 }
 
 fn forwarded(forward: &ForwardToLeader<Types>) -> ProposeError {
