@@ -10,6 +10,7 @@ use crate::support::{Server, Site, free_port};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use test_support::until_async;
 use thirtyfour::common::command::FormatRequestData;
 use thirtyfour::prelude::*;
@@ -34,10 +35,14 @@ impl FormatRequestData for DevTools {
     }
 }
 
+/// One browser runs at a time. Several would starve the servers of CPU until their clusters lose quorum.
+static BROWSER: Mutex<()> = Mutex::new(());
+
 /// Ends with the test.
 struct Driver {
     process: Child,
     url: String,
+    _turn: MutexGuard<'static, ()>,
 }
 
 impl Drop for Driver {
@@ -50,6 +55,7 @@ impl Drop for Driver {
 
 /// `None` if there is no browser and this machine may do without.
 fn start_driver() -> Option<Driver> {
+    let turn = BROWSER.lock().unwrap_or_else(PoisonError::into_inner);
     let port = free_port();
     let found =
         Command::new("chromium").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
@@ -58,7 +64,7 @@ fn start_driver() -> Option<Driver> {
         command.arg(format!("--port={port}")).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
     });
     match started {
-        Ok(process) => Some(Driver { process, url: format!("http://127.0.0.1:{port}") }),
+        Ok(process) => Some(Driver { process, url: format!("http://127.0.0.1:{port}"), _turn: turn }),
         Err(error) => {
             let missing = format!("there is no browser ({error}): apt-get install chromium chromium-driver");
             test_support::skip(&missing);

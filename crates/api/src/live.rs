@@ -8,8 +8,11 @@ use crate::reply::{Content, Reply};
 use bytes::Bytes;
 use futures::{Stream, stream};
 use http::StatusCode;
+use rustix::time::{ClockId, clock_gettime};
+use std::future::poll_fn;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -112,9 +115,9 @@ where
             if self.begun.elapsed() > TIME_MAX {
                 return None;
             }
-            let begun = Instant::now();
-            let content = (self.make)().await?;
-            self.pause = (begun.elapsed() * SHARE).min(PAUSE_MAX).max(self.pause_min);
+            let (content, cost) = with_cpu_time((self.make)()).await;
+            let content = content?;
+            self.pause = (cost * SHARE).min(PAUSE_MAX).max(self.pause_min);
             let mut hasher = DefaultHasher::new();
             content.hash(&mut hasher);
             let is_new = std::mem::replace(&mut self.hash, hasher.finish()) != self.hash;
@@ -130,6 +133,20 @@ where
             }
         }
     }
+}
+
+/// Waiting for a slow member costs nothing, and must not delay the update that brings its response.
+async fn with_cpu_time<T>(future: impl Future<Output = T>) -> (T, Duration) {
+    let thread_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
+    let (mut future, mut total) = (pin!(future), Duration::ZERO);
+    let measured = poll_fn(|context| {
+        let begun = thread_time();
+        let polled = future.as_mut().poll(context);
+        total += thread_time().saturating_sub(begun);
+        polled
+    });
+    let output = measured.await;
+    (output, total)
 }
 
 #[cfg(test)]
@@ -157,6 +174,13 @@ mod tests {
             ["data: \"<p>\\n0</p>\"\n\n", "data: \"<p>\\n1</p>\"\n\n", "data: \"<p>\\n2</p>\"\n\n"]
         );
         assert_eq!(made.load(Relaxed), 26);
+    }
+
+    #[tokio::test]
+    async fn waiting_is_not_a_cost() {
+        let wait = Duration::from_millis(300);
+        let ((), cost) = with_cpu_time(sleep(wait)).await;
+        assert!(cost < wait);
     }
 
     #[tokio::test]
