@@ -1,12 +1,15 @@
 //! Which receivers are failing, and which notifications that affects. It follows from the queues and the log.
 
 use crate::Alerting;
-use alert::{Lost, RECEIVER_PREFIX};
+use alert::{DropReason, Lost, RECEIVER_PREFIX};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
 /// For how long a receiver counts as failing after it has lost a notification: 15 minutes.
 const LOSS_WINDOW: Time = 15 * 60 * 1_000_000_000;
+
+/// Begins the ID of the built-in alert about a receiver.
+const RECEIVER_FAILING: &str = "receiver-failing:";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReceiverHealth<'a> {
@@ -18,13 +21,16 @@ pub struct ReceiverHealth<'a> {
     pub dropped: u64,
     /// The failure of an attempt that is being retried.
     pub retrying: Option<&'a str>,
-    /// Why it has recently lost a notification for good.
+    /// The notifications in the history that it has lost. A refusal does not count once a retry has succeeded.
+    pub lost: u64,
+    /// The cause of the latest such loss.
     pub loss: Option<&'a str>,
+    has_recent_loss: bool,
 }
 
 impl<'a> ReceiverHealth<'a> {
     pub fn error(&self) -> Option<&'a str> {
-        self.retrying.or(self.loss)
+        self.retrying.or(self.loss.filter(|_| self.has_recent_loss))
     }
 }
 
@@ -39,7 +45,7 @@ impl Alerting {
                 since: head.map(|head| head.created),
                 dropped: lane.dropped.values().sum(),
                 retrying: head.map(|head| head.error.as_str()).filter(|error| !error.is_empty()),
-                loss: None,
+                ..ReceiverHealth::default()
             };
             all.insert((topic, handler), health);
         }
@@ -50,16 +56,22 @@ impl Alerting {
             health.since = health.since.into_iter().chain([failure.since]).min();
             health.retrying.get_or_insert(&failure.error);
         }
-        for (_, change, losses) in
-            self.history.with_losses().filter(|(_, change, _)| change.time > now.saturating_sub(LOSS_WINDOW))
-        {
-            for lost in losses
+        // A receiver that loses the alert about itself would otherwise raise that alert again forever.
+        let changes =
+            self.history.with_losses().filter(|(_, change, _)| !change.id.starts_with(RECEIVER_FAILING));
+        for (_, change, losses) in changes {
+            let failures = losses
                 .iter()
-                .filter(|lost| lost.is_failure() && !self.is_made_up(lost, &change.id, change.time))
-            {
-                if self.handler(&lost.topic, &lost.handler).is_some() {
-                    all.entry((&lost.topic, &lost.handler)).or_default().loss.get_or_insert(lost.why());
+                .filter(|lost| lost.is_failure() && self.handler(&lost.topic, &lost.handler).is_some());
+            for lost in failures {
+                let is_made_up = self.is_made_up(lost, &change.id, change.time);
+                if is_made_up && lost.reason == DropReason::Refused {
+                    continue;
                 }
+                let health = all.entry((&lost.topic, &lost.handler)).or_default();
+                health.lost += lost.count;
+                health.loss.get_or_insert(lost.why());
+                health.has_recent_loss |= !is_made_up && change.time > now.saturating_sub(LOSS_WINDOW);
             }
         }
         all

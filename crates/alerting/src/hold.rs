@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 /// Time from the end of an inhibitor until the alerts that outlast it are sent. Those that recover with it are never sent.
 pub const INHIBITOR_GRACE: Time = 2_000_000_000;
 
+/// The same after the inhibiting task was stopped. Kapacitor's CLI does that to reload it, and its next point inhibits again.
+pub const RELOAD_GRACE: Time = 60_000_000_000;
+
 /// Stored by number: new variants go to the end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Hold {
@@ -32,7 +35,7 @@ pub enum Hold {
 pub struct Holds {
     pub silences: Silences,
     pub inhibitors: Inhibitors,
-    /// The inhibitors that have just ended, and until when they still hold.
+    /// The inhibitors whose alerts have recently recovered, and until when they still hold.
     pub fading: Table<Inhibitor, Time>,
     /// The holds that may have begun or ended.
     pub(crate) changed: BTreeSet<Hold>,
@@ -45,6 +48,8 @@ impl Holds {
         for released in self.inhibitors.set(source, inhibitors) {
             if let Some(now) = now {
                 self.fading.insert(released.clone(), now.saturating_add(INHIBITOR_GRACE));
+            } else {
+                self.fading.remove(&released);
             }
             self.changed.insert(Hold::Inhibited(released));
         }
@@ -60,6 +65,11 @@ impl Holds {
         for source in sources.cloned().collect::<Vec<_>>() {
             self.set_inhibitors(source, Vec::new(), now);
         }
+    }
+
+    /// Whether a hold that is over has ended without a recovery of the inhibiting alert.
+    pub(crate) fn may_resume(&self, hold: &Hold) -> bool {
+        matches!(hold, Hold::Inhibited(inhibitor) if !self.fading.contains_key(inhibitor))
     }
 
     /// When a hold may end by the clock alone.

@@ -35,7 +35,7 @@ pub struct LogEntry {
     pub has: Has,
     /// Only for routed groups.
     pub listing: Option<Box<Listing>>,
-    /// When an escalation began to wait, or a notification was last dropped for good.
+    /// When an escalation began to wait, or a notification was last dropped without a retry.
     pub since: Option<Time>,
     /// The number of events that the current silence has withheld.
     pub silenced: u32,

@@ -80,9 +80,18 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
     if state.queued(key).next().is_some() {
         return Plan::nothing(Reason::Queued);
     }
-    match subscription.mode {
+    let plan = match subscription.mode {
         Mode::Routed { send_resolved } => group::plan(state, subscription.topic, key, send_resolved, context),
         Mode::EveryEvent | Mode::Escalation(_) => handler::plan(state, subscription, key, context),
+    };
+    if !plan.reason.is_timer() || matches!(plan.action, Action::WaitUntil(_)) {
+        return plan;
+    }
+    let stopped: Option<Vec<_>> =
+        members(state, key).into_iter().map(|alert| stopped_tasks(state, alert)).collect();
+    match stopped {
+        Some(holds) => Plan { action: Action::Nothing, reason: Reason::Held, holds: holds.concat(), ..plan },
+        None => plan,
     }
 }
 
@@ -93,6 +102,19 @@ pub fn members<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
     let routed = group.into_iter().flat_map(|group| &group.members);
     let routed = routed.filter_map(|MemberKey { topic, id, task }| state.topics.alert(topic, id, task));
     routed.chain(state.topics.latest(&receiver.topic, &key.group).filter(|alert| alert.is_firing())).collect()
+}
+
+/// For the summary of an `aggregate`, the holds of its alerts' tasks if all of them are stopped.
+fn stopped_tasks(state: &Alerting, summary: &Alert) -> Option<Vec<Hold>> {
+    let [handler] = &summary.source.via[..] else { return None };
+    let firing = state.topics.get(handler.rsplit_once('/')?.0)?.firing().map(|(_, alert)| alert);
+    let is_member = |alert: &&Alert| {
+        summary.tags.iter().all(|(name, value)| alert.tags.get(name).unwrap_or_default() == value)
+    };
+    let tasks = firing.filter(is_member).map(|alert| &alert.source.task);
+    let holds: Option<Vec<Hold>> =
+        tasks.map(|task| state.scripts.is_stopped(task).then(|| Hold::Stopped(task.clone()))).collect();
+    holds.filter(|holds| !holds.is_empty())
 }
 
 impl Reason {
@@ -107,6 +129,11 @@ impl Reason {
             Reason::Reminder => "reminder",
             Reason::Escalation => "escalation",
         }
+    }
+
+    /// Whether only the passing of time causes the notification.
+    pub(crate) fn is_timer(self) -> bool {
+        matches!(self, Reason::Reminder | Reason::Escalation)
     }
 
     /// Whether the receiver lacks a change.
@@ -139,10 +166,12 @@ impl Context<'_> {
         if time > self.now.saturating_add(SKEW_MAX) { Time::MIN } else { time }
     }
 
-    fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {
+    fn latest_report(&self, alert: &Alert) -> Option<&Event> {
         let report = self.latest.get(&(alert.source.task.clone(), alert.state.id.as_str().into()));
-        let report = report
-            .filter(|report| report.state.level == alert.level() && report.state.time >= alert.state.time);
-        report.map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
+        report.filter(|report| alert.is_updated_by(report))
+    }
+
+    fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {
+        self.latest_report(alert).map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
     }
 }

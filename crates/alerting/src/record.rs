@@ -103,6 +103,16 @@ impl Selected {
     }
 }
 
+impl Origin {
+    fn of(event: &Event) -> Origin {
+        if alert::is_silent(event) {
+            return Origin::Silent;
+        }
+        let lacks_points = matches!(&event.data[..], [row] if row.columns.is_empty());
+        if lacks_points && event.state.level == Level::Ok { Origin::Ended } else { Origin::Reported }
+    }
+}
+
 impl Source {
     fn of(event: &Event) -> Source {
         Source {
@@ -150,7 +160,7 @@ impl Alert {
             previous: None,
             occurrence: 0,
             revision,
-            origin: if alert::is_silent(event) { Origin::Silent } else { Origin::Reported },
+            origin: Origin::of(event),
             ack: None,
             withheld: None,
         }
@@ -200,6 +210,12 @@ impl Alert {
             let (fields, data) = (event.fields.clone(), event.data.clone());
             self.sample = Some(Arc::new(Sample { fields, data, bytes: event_bytes(event) }));
         }
+    }
+
+    pub(crate) fn is_updated_by(&self, report: &Event) -> bool {
+        report.task == self.source.task
+            && report.state.level == self.level()
+            && report.state.time >= self.state.time
     }
 
     /// The alert with the texts and values of a later report. Its times stay, because they identify it to receivers.

@@ -2,7 +2,7 @@
 
 use crate::log::{Failure, GroupKey, Listed, Listing};
 use alert::DropReason;
-use model::{Level, TagSet, Time};
+use model::{Event, Level, TagSet, Time};
 use serde::{Deserialize, Serialize};
 
 /// A listing above this size is recorded without annotations, so that it fits into a command.
@@ -22,7 +22,7 @@ pub struct Content {
 }
 
 /// Stored by number: new variants go to the end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Outcome {
     Delivered(Content),
     /// It may have arrived: an attempt timed out, or the previous owner may have made one.
@@ -31,13 +31,14 @@ pub enum Outcome {
     Dropped(Content, DropReason, String),
     /// The receiver does not want it.
     Skipped(Content),
-    /// The alert is to go to the handler's topic or window, if it still has this level.
-    Forward(Level),
+    /// The alert is to go to the handler's topic or window, if it still has this level. It takes the values of the
+    /// later report, if there is one.
+    Forward(Level, Option<Box<Event>>),
     /// It is being retried or, with `None`, no longer needed.
     Failing(Option<Failure>),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PlanResult {
     pub key: GroupKey,
     pub at: Time,
@@ -48,13 +49,14 @@ impl PlanResult {
     /// Approximate size in a command.
     pub fn bytes(&self) -> u64 {
         use Outcome::*;
-        let listing = match &self.outcome {
+        let content = match &self.outcome {
             Delivered(content) | Uncertain(content) | Dropped(content, ..) | Skipped(content) => {
-                &content.listing
+                content.listing.as_ref().map(|listing| listed_bytes(&listing.alerts))
             }
-            Forward(_) | Failing(_) => &None,
+            Forward(_, report) => report.as_deref().map(alert::event_bytes),
+            Failing(_) => None,
         };
-        self.key.group.len() as u64 + listing.as_ref().map_or(0, |listing| listed_bytes(&listing.alerts))
+        self.key.group.len() as u64 + content.unwrap_or(0)
     }
 }
 

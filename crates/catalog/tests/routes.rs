@@ -5,7 +5,7 @@ use crate::common::{Member, event, silence};
 use alert::HandlerSpec;
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
-use model::{Event, TagSet};
+use model::{Event, Inhibitor, Purpose, Row, TagSet};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -59,6 +59,10 @@ impl Story {
     }
 
     fn level(&mut self, host: &'static str, level: Level) -> &mut Story {
+        self.report(host, level, |_| ())
+    }
+
+    fn report(&mut self, host: &'static str, level: Level, adjust: impl FnOnce(&mut Event)) -> &mut Story {
         let mut event = Event::clone(&event(0, self.member.index + 1, &["cpu"], host, level));
         (event.state.time, event.tags) = (self.now, TagSet::new([("dc", "eu"), ("host", host)]));
         event.previous_level = self.levels.insert(host, level).unwrap_or(Ok);
@@ -66,11 +70,17 @@ impl Story {
             self.starts.insert(host, self.now);
         }
         event.state.duration = self.now - self.starts[host];
+        adjust(&mut event);
         self.apply(Command::PublishEvents {
             events: vec![event.into()],
             now: self.now,
             limits: OutboxLimits::default(),
         })
+    }
+
+    fn close_window(&mut self) -> &mut Story {
+        let (now, limits) = (self.now, OutboxLimits::default());
+        self.apply(Command::CloseWindow { topic: "cpu".into(), handler: "h".into(), now, limits })
     }
 
     fn silence(&mut self, matcher: &str, seconds: i64) -> &mut Story {
@@ -276,13 +286,7 @@ fn a_new_handler_that_refuses_a_repeated_event_gets_the_state() {
 fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
     let options = |by| json!({ "by": [by], "interval": "10s", "topic": "groups" });
     let (mut story, limits) = (Story::with("aggregate", options("dc")), OutboxLimits::default());
-    let close = |seconds| Command::CloseWindow {
-        topic: "cpu".into(),
-        handler: "h".into(),
-        now: seconds * SECOND,
-        limits,
-    };
-    story.level("a", Critical).until(20).apply(close(20));
+    story.level("a", Critical).until(20).close_window();
     let handler = HandlerSpec::new("h", "aggregate", options("host").as_object().unwrap().clone());
     story.apply(Command::ReplaceHandler {
         topic: "cpu".into(),
@@ -291,7 +295,7 @@ fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
         now: story.now,
         limits,
     });
-    story.until(50).apply(close(50));
+    story.until(50).close_window();
     assert_eq!(story.member.catalog.alerting().topics.level("groups", "cpu host=a"), Critical);
 }
 
@@ -301,12 +305,7 @@ fn a_task_that_is_retired_after_its_end_is_deleted_and_its_summary_stops_remindi
     let handler =
         HandlerSpec::new("r", "post", json!({ "repeat-interval": "1m" }).as_object().unwrap().clone());
     story.apply(Command::DefineHandler { topic: "groups".into(), handler }).level("a", Critical).until(20);
-    story.apply(Command::CloseWindow {
-        topic: "cpu".into(),
-        handler: "h".into(),
-        now: story.now,
-        limits: OutboxLimits::default(),
-    });
+    story.close_window();
     let id = event(0, 1, &[], "a", Critical).task.clone();
     story.until(100).apply(Command::RetireTask { id: id.clone() }).until(300);
     assert_eq!(story.got, ["30 r +cpu dc=eu", "90 r +cpu dc=eu"]);
@@ -323,4 +322,62 @@ fn a_routed_receiver_is_explained_until_it_has_the_recovery() {
     assert_eq!(routed(story.level("a", Warning).level("b", Critical).until(40)), Some((Warning, "reminder")));
     assert_eq!(routed(story.level("a", Ok)), Some((Warning, "resolved")));
     assert_eq!(routed(story.until(100)), None);
+}
+
+#[test]
+fn a_routed_summary_stops_reminding_with_its_task() {
+    let mut story = Story::with("aggregate", json!({ "by": ["dc"], "interval": "10s", "topic": "groups" }));
+    let handler = HandlerSpec::new("r", "route", Default::default());
+    story.apply(Command::DefineHandler { topic: "groups".into(), handler }).set_route(json!({}));
+    story.level("a", Critical).until(20).close_window().until(400);
+    story.apply(Command::StopTask { id: event(0, 1, &[], "a", Critical).task.clone() }).until(1000);
+    assert_eq!(story.got, ["50 webhook0 +cpu dc=eu", "350 webhook0 +cpu dc=eu"]);
+}
+
+/// The alerts' records cannot provide this, so a grouping `aggregate` needs the event queue.
+#[test]
+fn a_summary_has_the_data_of_every_event_as_in_version_3() {
+    for version in [3, catalog::version::SUPPORTED] {
+        let mut story = Story::default();
+        story.apply(Command::RaiseVersion { version });
+        let grouping = json!({ "by": ["dc"], "interval": "10s", "topic": "groups" });
+        for (topic, kind, options) in [("cpu", "aggregate", grouping), ("groups", "post", json!({}))] {
+            let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
+            story.apply(Command::DefineHandler { topic: topic.into(), handler });
+        }
+        for level in [Warning, Critical, Ok] {
+            story.report("a", level, |event| event.data = vec![empty_row(level.name())]);
+        }
+        let summary = story.until(20).close_window().member.catalog.deliveries().next().unwrap().event;
+        assert_eq!(Vec::from_iter(summary.data.iter().map(|row| &*row.name)), ["WARNING", "CRITICAL", "OK"]);
+    }
+}
+
+fn empty_row(name: &str) -> Row {
+    Row { name: name.into(), tags: TagSet::empty(), columns: Vec::new(), values: Vec::new() }
+}
+
+#[test]
+fn a_routed_recovery_without_a_point_says_why() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(40).report("a", Ok, |event| {
+        (event.data, event.state.message) = (vec![empty_row("cpu")], "expired".into())
+    });
+    story.owner.plan(&mut story.member, 90 * SECOND);
+    let group = story.owner.deliveries(&story.member).remove(0).group.unwrap();
+    assert_eq!(group.alerts[0].1.annotations.get("summary"), Some("expired"));
+}
+
+#[test]
+fn a_reload_of_the_inhibiting_task_releases_nothing() {
+    let inhibit = |event: &mut Event| {
+        (event.task, event.purpose) = ("up".into(), Purpose::Inhibit);
+        event.inhibits = Some(vec![Inhibitor { category: "service".into(), tags: Vec::new() }]);
+    };
+    let (mut story, stop) = (Story::with("post", json!({})), || Command::StopTask { id: "up".into() });
+    story
+        .report("gateway", Critical, inhibit)
+        .report("a", Critical, |event| event.category = "service".into());
+    story.until(20).apply(stop()).until(50).report("gateway", Critical, inhibit).until(200);
+    assert_eq!(story.apply(stop()).until(400).got, ["270 h +a"]);
 }

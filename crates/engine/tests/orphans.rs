@@ -168,3 +168,38 @@ async fn an_alert_with_its_own_handler_moves_to_a_new_topic() {
     expect_recovery(&member, "escalated", "another topic").await;
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_whose_handler_is_deleted_ends_after_its_original() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = open(dir.path()).await;
+    let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
+    member.engine.define_handler("t", publish).await.expect("a valid handler");
+    member.define("t", &script("t")).await;
+    member.write("m,host=a v=95 1\nm,host=b v=95 1\n").await;
+    until("the copies", || messages(&member, "copy", Level::Critical).len() == 2).await;
+    member.engine.delete_handler("t", "p").await.expect("it exists");
+    for (host, firing) in [("a", 1), ("b", 0)] {
+        member.write(&format!("m,host={host} v=1 2\n")).await;
+        until("its recovery", || messages(&member, "copy", Level::Ok).len() >= 2 - firing).await;
+        assert_eq!(messages(&member, "copy", Level::Critical).len(), firing);
+    }
+    expect_recovery(&member, "copy", "no longer forwards it").await;
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_escalation_has_the_latest_value() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let member = open(dir.path()).await;
+    let escalate = handler("e", "escalate", json!({ "after": "1h", "topic": "escalated" }));
+    member.engine.define_handler("t", escalate).await.expect("a valid handler");
+    member.define("t", &(script("t") + ".message('at {{ .Fields.v }}')")).await;
+    member.write("m,host=a v=86 1\nm,host=a v=94 2\n").await;
+    member.delivered().await;
+    let sooner = handler("e", "escalate", json!({ "after": "1s", "topic": "escalated" }));
+    member.engine.replace_handler("t", "e", sooner).await.expect("a valid handler");
+    until("the escalation", || !messages(&member, "escalated", Level::Critical).is_empty()).await;
+    assert_eq!(messages(&member, "escalated", Level::Critical), ["at 94"]);
+    member.stop().await;
+}

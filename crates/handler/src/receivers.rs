@@ -215,7 +215,8 @@ struct Routed {
 
 impl Handler for Routed {
     fn limits(&self) -> Limits {
-        self.sample.limits()
+        // Groups that share `group_wait` become due together, and a slow receiver must not delay the last one much.
+        Limits { concurrency_max: 32, ..self.sample.limits() }
     }
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {

@@ -10,7 +10,7 @@ use alerting::Orphan;
 use alerting::log::MemberKey;
 use alerting::scripts::TaskState;
 use catalog::{Catalog, Command, Duty};
-use evidence::Evidence;
+use evidence::{Evidence, Found};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -133,7 +133,11 @@ impl Timers {
         }
         self.next = self.follow_up.filter(|at| *at > now);
         let before = std::mem::take(&mut self.since);
-        let mut orphans = block_in_place(|| Evidence::new(&catalog, &tasks).orphans(&mut self.converted));
+        let Found { mut orphans, has_detached_copies } =
+            block_in_place(|| Evidence::new(&catalog, &tasks).orphans(&mut self.converted));
+        if has_detached_copies {
+            self.next = self.next.or(now.checked_add(grace));
+        }
         orphans.retain(|orphan| {
             let key = (orphan.key.clone(), orphan.revision);
             let since = before.get(&key).copied().unwrap_or(now);

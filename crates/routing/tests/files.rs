@@ -25,7 +25,8 @@ fn an_alert_ends_in_the_first_match_unless_that_continues() {
         ("team=db zone=eu x=1,2", "b,b"),
         ("team=odd", "a"),
     ] {
-        assert_eq!(tree.receivers_of(&labels(given)).join(","), expected, "{given}");
+        let receivers = tree.root.route(&labels(given)).into_iter().map(|route| &*route.receiver);
+        assert_eq!(Vec::from_iter(receivers).join(","), expected, "{given}");
     }
 }
 

@@ -57,31 +57,18 @@ pub async fn tasks(engine: &Engine) -> Vec<Finding> {
 
 /// Handlers whose deliveries are being retried, or were dropped within `window`.
 pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, now: Instant) -> Vec<Finding> {
-    let mut losses: BTreeMap<Key, (u64, &alert::Lost)> = BTreeMap::new();
-    for (_, change, lost) in catalog.history().with_losses() {
-        // A receiver that refuses the alert about itself would otherwise raise that alert again forever.
-        if Kind::of(&change.id, &change.tags) == Some(Kind::ReceiverFailing) {
-            continue;
-        }
-        for lost in lost.iter().filter(|lost| lost.is_failure()) {
-            // The latest change comes first.
-            losses.entry((lost.topic.clone(), lost.handler.clone())).or_insert((0, lost)).0 += lost.count;
-        }
-    }
-    dropped.update(losses.iter().map(|(key, (count, _))| (key.clone(), *count)), now);
-    let mut failures: BTreeMap<(&str, &str), String> = BTreeMap::new();
-    for (key, (_, lost)) in &losses {
-        if dropped.is_active(key, window, now) == Some(true) {
-            let why = lost.why();
-            failures.insert((&lost.topic, &lost.handler), format!("notifications were dropped: {why}"));
-        }
-    }
-    for ((topic, handler), health) in catalog.alerting().health(engine::clock::wall()) {
-        if let Some(error) = health.retrying {
-            failures.insert((topic, handler), error.to_owned());
-        }
-    }
-    failures.retain(|(topic, handler), _| catalog.alerting().handler(topic, handler).is_some());
+    let mut all = catalog.alerting().health(engine::clock::wall());
+    all.retain(|(topic, handler), _| catalog.alerting().handler(topic, handler).is_some());
+    dropped.update(
+        all.iter().map(|(&(topic, handler), health)| ((topic.clone(), handler.clone()), health.lost)),
+        now,
+    );
+    let failures = all.into_iter().filter_map(|((topic, handler), health)| {
+        let has_dropped = dropped.is_active(&(topic.clone(), handler.clone()), window, now) == Some(true);
+        let loss =
+            health.loss.filter(|_| has_dropped).map(|why| format!("notifications were dropped: {why}"));
+        Some(((&**topic, &**handler), health.retrying.map(str::to_owned).or(loss)?))
+    });
     let finding = |((topic, handler), why): ((&str, &str), String)| {
         let message = format!("handler {handler} of topic {topic} is failing: {why}");
         let advice =
@@ -90,7 +77,7 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
         let subject = [("source_topic", topic), ("handler", handler)];
         Finding::new(Kind::ReceiverFailing, &subject, Level::Critical, &message, advice)
     };
-    failures.into_iter().map(finding).collect()
+    failures.map(finding).collect()
 }
 
 /// The databases that stream tasks read, each with the InfluxDBs that are configured to forward it.

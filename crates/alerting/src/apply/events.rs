@@ -2,6 +2,7 @@
 
 use super::queue::{Step, refusal};
 use super::{Decision, Published, Reason, Terms, TopicDecision, Verdict};
+use crate::hold::RELOAD_GRACE;
 use crate::log::digest;
 use crate::outbox::New;
 use crate::received::RECEIVED;
@@ -32,7 +33,7 @@ impl Alerting {
         self.clock = terms.now;
         let (mut decisions, first) = (Vec::with_capacity(events.len()), self.outbox.next_delivery);
         if events.iter().any(|event| event.inhibits.is_some()) {
-            self.holds.fading.retain(|_, until| *until > terms.now);
+            self.holds.fading.retain(|_, until| until.saturating_add(RELOAD_GRACE) > terms.now);
         }
         for event in events {
             let (reason, topics) = if self.marks.take(order, event) {

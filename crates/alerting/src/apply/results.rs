@@ -103,7 +103,9 @@ impl Alerting {
                     self.log.edit(key, |entry| (entry.since, entry.failure) = (Some(*at), None));
                     self.note_lost_plan(key, content, *reason, error);
                 }
-                Outcome::Forward(level) => published.append(self.forward(key, *level, terms)),
+                Outcome::Forward(level, report) => {
+                    published.append(self.forward(key, *level, report.as_deref(), terms))
+                }
                 Outcome::Failing(failure) => {
                     self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new))
                 }
@@ -176,11 +178,20 @@ impl Alerting {
     }
 
     /// Gives the current state of an alert to the topic of an `escalate` handler, or to the window of an `aggregate`.
-    pub(super) fn forward(&mut self, key: &GroupKey, level: Level, terms: Terms) -> Published {
+    pub(super) fn forward(
+        &mut self,
+        key: &GroupKey,
+        level: Level,
+        report: Option<&Event>,
+        terms: Terms,
+    ) -> Published {
         let entry = self.log.get(key);
         let found = self.subscription(key.receiver).and_then(|subscription| {
             let alert = self.topics.latest(subscription.topic, &key.group).or(entry.ended.as_deref())?;
-            Some((subscription, alert.clone(), entry.level_instead_of(level)?))
+            let alert = report
+                .filter(|report| alert.is_updated_by(report))
+                .map_or_else(|| alert.clone(), |report| alert.refreshed(report));
+            Some((subscription, alert, entry.level_instead_of(level)?))
         });
         let Some((subscription, alert, previous_level)) =
             found.filter(|(_, alert, _)| alert.level() == level)

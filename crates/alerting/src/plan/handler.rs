@@ -1,6 +1,7 @@
 //! The plan for one alert ID and one handler: catch up, remind or escalate.
 
 use super::{Action, Context, Plan, Planned, Reason};
+use crate::hold::RELOAD_GRACE;
 use crate::log::{GroupKey, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
@@ -67,12 +68,23 @@ impl Case<'_> {
             return self.skip(Reason::Unwanted);
         }
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
+        if let Some(due) = self.reload_deadline() {
+            return Plan::new(Action::WaitUntil(due), Reason::Held);
+        }
         if matches!(handler.role, Role::Aggregate(_)) {
-            return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);
+            return Plan::new(Action::Record(Outcome::Forward(alert.level(), None)), reason);
         }
         // The event's own key may have been used.
         let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
         Plan::new(self.send(alert, has, is_correction), reason)
+    }
+
+    /// Until when a firing alert waits for the stopped task that has inhibited it.
+    fn reload_deadline(&self) -> Option<Time> {
+        let may_resume =
+            self.alert.is_firing() && self.state.holds.may_resume(self.alert.withheld.as_deref()?);
+        let due = self.context.released?.saturating_add(RELOAD_GRACE);
+        (may_resume && due > self.context.now).then_some(due)
     }
 
     fn remind(&self, interval: i64) -> Plan {
@@ -80,34 +92,15 @@ impl Case<'_> {
             return Plan::nothing(Reason::Unwanted);
         }
         let last = self.entry.notified_at().unwrap_or(self.alert.phase.since);
-        let due = last.saturating_add(interval);
-        if due <= self.context.now
-            && let Some(holds) = self.stopped_tasks()
-        {
-            return Plan { holds, ..Plan::nothing(Reason::Held) };
-        }
-        self.context.at(due, Reason::Reminder, || {
+        self.context.at(last.saturating_add(interval), Reason::Reminder, || {
             self.send(&self.context.with_latest_values(self.alert), self.alert.level(), true)
         })
     }
 
-    /// For the summary of an `aggregate`, the holds of its alerts' tasks if all of them are stopped.
-    fn stopped_tasks(&self) -> Option<Vec<Hold>> {
-        let [handler] = &self.alert.source.via[..] else { return None };
-        let firing = self.state.topics.get(handler.rsplit_once('/')?.0)?.firing().map(|(_, alert)| alert);
-        let is_member = |alert: &&Alert| {
-            self.alert.tags.iter().all(|(name, value)| alert.tags.get(name).unwrap_or_default() == value)
-        };
-        let tasks = firing.filter(is_member).map(|alert| &alert.source.task);
-        let holds: Option<Vec<Hold>> = tasks
-            .map(|task| self.state.scripts.is_stopped(task).then(|| Hold::Stopped(task.clone())))
-            .collect();
-        holds.filter(|holds| !holds.is_empty())
-    }
-
     fn escalate(&self, escalate: &Escalate) -> Plan {
         let Case { state, alert, context, .. } = self;
-        let forward = || Action::Record(Outcome::Forward(alert.level()));
+        let report = || context.latest_report(alert).cloned().map(Box::new);
+        let forward = || Action::Record(Outcome::Forward(alert.level(), report()));
         if state.topics.level(&escalate.topic, &alert.state.id) == alert.level() {
             return self.skip(Reason::UpToDate);
         }

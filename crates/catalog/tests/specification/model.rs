@@ -32,6 +32,8 @@ pub struct Alert {
 pub struct Endpoint {
     /// It gets all rules through the routing tree. A handler gets only rule 0.
     pub is_routed: bool,
+    /// It gets a summary after every interval with events, which has only the highest level of its alerts.
+    pub is_summary: bool,
     pub delay: i64,
     pub repeat: Option<i64>,
     pub is_failing: bool,
@@ -108,7 +110,10 @@ impl Model {
         let is_new = endpoint.keys.insert(got.key.clone());
         let is_reminder_due =
             !got.firing.is_empty() && endpoint.repeat.is_some_and(|repeat| now >= incident.at + repeat);
-        let has_news = got.firing != incident.last || endpoint.is_routed && !got.resolved.is_empty();
+        let has_events =
+            endpoint.is_summary && alerts.values().any(|alert| alert.since + endpoint.delay >= incident.at);
+        let has_news =
+            got.firing != incident.last || endpoint.is_routed && !got.resolved.is_empty() || has_events;
         // A handler gets every event, even if it has refused the one before, or was added after it.
         let has_gap = !endpoint.is_routed && endpoint.disturbed >= incident.at;
         if !(endpoint.is_in_doubt || is_new && (has_news || is_reminder_due || has_gap)) {
@@ -167,7 +172,8 @@ impl Model {
                 let mut open = endpoint.incidents.values().filter_map(|incident| incident.open.get(id));
                 let broken = match alert.level {
                     0 => open.next().map(|_| Property::Orphan),
-                    level => (!open.any(|(has, _)| *has == level)).then_some(Property::MissedPage),
+                    level => (!open.any(|(has, _)| *has == level || endpoint.is_summary && *has > level))
+                        .then_some(Property::MissedPage),
                 };
                 if let Some(property) = broken {
                     self.violations.entry(property).or_insert(format!("{name} at {now}: {id:?} {alert:?}"));

@@ -8,7 +8,7 @@ use alerting::Orphan;
 use alerting::log::MemberKey;
 use alerting::planner::Attempt;
 use alerting::record::Selected;
-use catalog::{Command, OutboxLimits, Status, received};
+use catalog::{Command, OutboxLimits, Status, Window, received};
 use model::{Event, Inhibitor, Level, Name, Purpose, TagSet};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,6 +84,15 @@ fn limits() -> OutboxLimits {
     OutboxLimits::default()
 }
 
+/// The alerts in a message such as `CRITICAL: 1 firing (0), 1 recovered (1)`.
+fn summarized(message: &str, level: Level) -> Vec<(AlertId, u8)> {
+    let lists = [("firing (", level as u8), ("recovered (", 0)].into_iter().filter_map(|(title, level)| {
+        let (hosts, _) = message.split_once(title)?.1.split_once(')')?;
+        Some(hosts.split(", ").map(move |host| ((0, host.parse().unwrap()), level)))
+    });
+    lists.flatten().collect()
+}
+
 impl World {
     pub fn new(version: u32) -> World {
         let mut world = World::default();
@@ -94,6 +103,8 @@ impl World {
             ("cpu", spec("escalate", "escalate", json!({"after": "15s", "topic": "boss"}))),
             ("cpu", spec("publish", "publish", json!({"topics": ["all"]}))),
             ("boss", spec("escalated", "post", json!({"url": "escalated"}))),
+            ("cpu", spec("group", "aggregate", json!({"wait": "3s", "interval": "10s", "topic": "groups"}))),
+            ("groups", spec("summarized", "post", json!({"url": "summarized"}))),
             ("all", spec("route", "route", json!({}))),
         ] {
             world.apply(Command::DefineHandler { topic: topic.into(), handler });
@@ -103,6 +114,7 @@ impl World {
             ("script", Endpoint::default()),
             ("reminded", Endpoint { repeat: Some(40), ..Endpoint::default() }),
             ("escalated", Endpoint { delay: 15, ..Endpoint::default() }),
+            ("summarized", Endpoint { is_summary: true, delay: 10, ..Endpoint::default() }),
             ("first", routed()),
             ("second", routed()),
         ];
@@ -344,7 +356,11 @@ impl World {
 
     fn plan(&mut self) {
         let now = self.now();
-        let timers = frozen::timers(&self.member.catalog, now, limits()).unwrap_or_default();
+        let close = |Window { topic, handler, due }| {
+            (due, Command::CloseWindow { topic, handler, now, limits: limits() })
+        };
+        let timers = frozen::timers(&self.member.catalog, now, limits())
+            .unwrap_or_else(|| self.member.catalog.alerting().windows().map(close).collect());
         timers.into_iter().filter(|(due, _)| *due <= now).for_each(|(_, command)| self.apply(command));
         self.owner.plan(&mut self.member, now);
     }
@@ -412,6 +428,7 @@ impl World {
         };
         let alerts: Vec<(AlertId, u8)> = match &delivery.group {
             Some(group) => group.alerts.iter().map(routed).collect(),
+            None if endpoint == "summarized" => summarized(&state.message, state.level),
             None => vec![((0, state.id.parse().unwrap()), state.level as u8)],
         };
         let notification = Notification {

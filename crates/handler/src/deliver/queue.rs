@@ -352,7 +352,7 @@ impl State {
         self.counts.delivered += 1;
         self.counts.last_error.clear();
         let delivery = self.remove(id);
-        // Once for each outage, because the receiver may refuse some alerts for good.
+        // Once for each outage, because the receiver may refuse some alerts permanently.
         let ends_refusals = id.is_planned()
             && delivery.as_ref().is_some_and(|one| one.attempts > 0 && one.created > self.recovered_at);
         shared.unreported.lock().extend(delivery.filter(|_| !id.is_planned()).map(|delivery| (id, delivery)));

@@ -12,6 +12,13 @@ use shard::definition::Run;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+#[derive(Default)]
+pub struct Found {
+    pub orphans: Vec<Orphan>,
+    /// Some copies become orphans without another edit, when their originals recover.
+    pub has_detached_copies: bool,
+}
+
 pub struct Evidence<'a> {
     catalog: &'a Catalog,
     /// The alert nodes of the running tasks that have firing alerts.
@@ -27,6 +34,12 @@ pub fn feeding_handlers(catalog: &Catalog) -> impl Iterator<Item = (&Name, &Hand
     handlers.filter(|(_, handler)| !matches!(handler.role, Role::Deliver | Role::Route))
 }
 
+/// Whether the `publish` or `escalate` handler that brought an alert to a topic is gone, so that no recovery can follow it.
+fn is_detached(topic: &str, upstream: &BTreeSet<&str>, alert: &Alert) -> bool {
+    let is_its_origin = |name: &&str| **name == *alert.source.topic || task_of_topic(name).is_some();
+    !topic.starts_with(DELETED) && !upstream.iter().any(is_its_origin)
+}
+
 impl<'a> Evidence<'a> {
     pub fn new(catalog: &'a Catalog, tasks: &'a BTreeMap<Name, (Arc<Run>, Arc<Task>)>) -> Evidence<'a> {
         let current = tasks.iter().filter(|(id, (built, _))| {
@@ -38,7 +51,7 @@ impl<'a> Evidence<'a> {
     }
 
     /// `converted` collects the summaries from before the upgrade that were seen with a source.
-    pub fn orphans(&self, converted: &mut BTreeSet<MemberKey>) -> Vec<Orphan> {
+    pub fn orphans(&self, converted: &mut BTreeSet<MemberKey>) -> Found {
         let mut topics: Vec<_> = self
             .catalog
             .alerting()
@@ -48,12 +61,12 @@ impl<'a> Evidence<'a> {
             .collect();
         // A recovery also ends the alert's copies, which would get two if they came first.
         topics.sort_by_key(|(.., upstream)| upstream.len());
-        let mut orphans = Vec::new();
+        let mut found = Found::default();
         for (name, topic, upstream) in topics {
             for (id, alert) in topic.firing() {
                 let key = MemberKey { topic: name.clone(), id: id.clone(), task: alert.source.task.clone() };
                 let is_converted = alert.revision == 0;
-                let reason = if alert.source.via.is_empty() {
+                let mut reason = if alert.source.via.is_empty() {
                     self.judge(name, &upstream, alert)
                 } else if self.has_aggregate(&upstream, alert) {
                     converted.extend(is_converted.then(|| key.clone()));
@@ -62,14 +75,29 @@ impl<'a> Evidence<'a> {
                     (!is_converted || converted.contains(&key))
                         .then_some("its aggregate was changed or deleted")
                 };
-                orphans.extend(reason.map(|reason| Orphan {
+                if reason.is_none() && !is_converted && is_detached(name, &upstream, alert) {
+                    found.has_detached_copies = true;
+                    reason = (!self.has_firing_original(alert))
+                        .then_some("it has ended in a topic that no longer forwards it");
+                }
+                found.orphans.extend(reason.map(|reason| Orphan {
                     key,
                     revision: alert.revision,
                     reason: reason.into(),
                 }));
             }
         }
-        orphans
+        found
+    }
+
+    fn has_firing_original(&self, copy: &Alert) -> bool {
+        let (alerting, source) = (self.catalog.alerting(), &copy.source);
+        let mut topics = alerting.topics_of(&source.task);
+        topics.push(source.topic.clone());
+        topics
+            .iter()
+            .filter_map(|topic| alerting.topics.alert(topic, &copy.state.id, &source.task))
+            .any(Alert::is_firing)
     }
 
     /// A topic, and those whose alerts are published or escalated to it.
