@@ -1,11 +1,9 @@
 //! The events that an `aggregate` handler makes of those that came in an interval.
 
+use crate::Delivery;
 use crate::role::Aggregate;
 use crate::summary::Summary;
-use crate::{Delivery, Handler, Matching};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 /// The shard in the identity of events that no shard made.
 pub const NO_SHARD: u32 = u32::MAX;
@@ -18,101 +16,11 @@ pub fn via(topic: &str, handler: &str) -> Name {
     format!("{topic}/{handler}").into()
 }
 
-/// The topic of an `aggregate` handler.
-pub trait Aggregated {
-    /// `None` if it was deleted.
-    fn handler(&self) -> Option<&Handler>;
-
-    fn state(&self, id: &str) -> Option<&EventState>;
-
-    /// The level that the handler has of an alert whose current level is withheld. A group counts that one, because the
-    /// handler gets no event if the level changes back.
-    fn known_level(&self, id: &str) -> Option<Level>;
-}
-
-/// Makes events of the deliveries to an `aggregate` handler of a topic: one, or one for each group of tags. `index` must
-/// be different for each call. `firing` are the topic's alerts that may belong to the groups, with their tags.
-pub fn aggregate<'a>(
-    handler: &Aggregate,
-    index: u64,
-    waiting: &'a [Delivery],
-    firing: impl Iterator<Item = (&'a EventState, Option<&'a TagSet>)>,
-    topic: &'a impl Aggregated,
-    now: Time,
-) -> Vec<Event> {
-    if waiting.is_empty() {
-        return Vec::new();
-    }
-    if !handler.follows_alerts() {
-        let states = waiting.iter().map(|delivery| delivery.event.state.clone()).collect();
-        return vec![one(handler, (index, 0), TagSet::empty(), states, &waiting.iter().collect::<Vec<_>>())];
-    }
-    let mut groups: BTreeMap<TagSet, Group<'_>> = BTreeMap::new();
-    for delivery in waiting {
-        let group = groups.entry(delivery.event.tags.project(&handler.by)).or_default();
-        let state = &delivery.event.state;
-        let latest = topic.state(&state.id).unwrap_or(state);
-        group.alerts.insert(&state.id, latest);
-        group.deliveries.push(delivery);
-    }
-    add_lasting(topic, handler, firing, &mut groups, now);
-    let groups = groups.into_iter().zip(0..).map(|((tags, group), sequence)| {
-        let mut states: Vec<EventState> = group
-            .alerts
-            .into_values()
-            .map(|state| {
-                let level = topic.known_level(&state.id).unwrap_or(state.level);
-                EventState { level, ..state.clone() }
-            })
-            .collect();
-        states.sort_by_key(|state| Reverse(state.level));
-        one(handler, (index, sequence), tags, states, &group.deliveries)
-    });
-    groups.collect()
-}
-
-/// Alerts with equal values of some tags.
-#[derive(Default)]
-struct Group<'a> {
-    deliveries: Vec<&'a Delivery>,
-    /// The latest states, by event id.
-    alerts: BTreeMap<&'a str, &'a EventState>,
-}
-
-/// Adds the alerts that last, and that the handler was told of before. Without them a group would be OK as soon as one of
-/// its alerts is. Those that are held back since they began are left out.
-fn add_lasting<'a>(
-    topic: &'a impl Aggregated,
-    role: &Aggregate,
-    firing: impl Iterator<Item = (&'a EventState, Option<&'a TagSet>)>,
-    groups: &mut BTreeMap<TagSet, Group<'a>>,
-    now: Time,
-) {
-    let Some(handler) = topic.handler() else { return };
-    let is_unknown = |id: &str| topic.known_level(id) == Some(Level::Ok);
-    let none = TagSet::empty();
-    for (state, tags) in firing {
-        let tags = tags.unwrap_or(&none);
-        let Some(group) = groups.get_mut(&tags.project(&role.by)) else { continue };
-        // The topic does not remember the task and the measurement, so they are taken from another alert of the group.
-        let matches = |other: &&Delivery| {
-            let state = EventState::clone(state);
-            let event = Event { state, tags: tags.clone(), ..Event::clone(&other.event) };
-            handler.matches(&event, Level::Ok, now) == Ok(true)
-        };
-        let matches =
-            matches!(handler.matching, Matching::All) || group.deliveries.first().is_some_and(matches);
-        if matches && !is_unknown(&state.id) {
-            group.alerts.insert(&state.id, state);
-        }
-    }
-}
-
 /// Makes an event with the worst level, the latest time and the longest duration of some alerts, their messages as its
-/// details, and all data.
-fn one(
+/// details, and all data. It has no identity yet.
+pub fn summary_event(
     handler: &Aggregate,
-    (index, sequence): (u64, u32),
+
     tags: TagSet,
     states: Vec<EventState>,
     deliveries: &[&Delivery],
@@ -143,7 +51,7 @@ fn one(
     };
     state.message = handler.message(&Summary::new((handler.interval, &group), &state, &tags, &states));
     Event {
-        identity: Identity { shard: NO_SHARD, index, sequence },
+        identity: Identity::default(),
         topics: vec![handler.topic.clone()],
         state,
         previous_level: Level::Ok,

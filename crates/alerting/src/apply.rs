@@ -16,7 +16,6 @@ mod tasks;
 mod topics;
 mod tree;
 
-pub use aggregates::Window;
 pub use endings::{Orphan, resolved_state};
 pub use on_call::ACKS_MAX;
 pub use tasks::TaskChange;

@@ -65,7 +65,9 @@ impl Alerting {
                 .filter(|lost| lost.is_failure() && self.handler(&lost.topic, &lost.handler).is_some());
             for lost in failures {
                 let is_made_up = self.is_made_up(lost, &change.id, change.time);
-                if is_made_up && lost.reason == DropReason::Refused {
+                let is_forgotten =
+                    || change.topics.iter().any(|topic| self.topics.latest(topic, &change.id).is_none());
+                if lost.reason == DropReason::Refused && (is_made_up || is_forgotten()) {
                     continue;
                 }
                 let health = all.entry((&lost.topic, &lost.handler)).or_default();

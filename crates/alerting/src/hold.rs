@@ -35,22 +35,18 @@ pub enum Hold {
 pub struct Holds {
     pub silences: Silences,
     pub inhibitors: Inhibitors,
-    /// The inhibitors whose alerts have recently recovered, and until when they still hold.
+    /// The inhibitors that have just ended, and until when they still hold.
     pub fading: Table<Inhibitor, Time>,
     /// The holds that may have begun or ended.
     pub(crate) changed: BTreeSet<Hold>,
 }
 
 impl Holds {
-    /// With `now`, the inhibitors that this ends hold for [`INHIBITOR_GRACE`] more.
-    pub(crate) fn set_inhibitors(&mut self, source: Source, inhibitors: Vec<Inhibitor>, now: Option<Time>) {
+    /// The inhibitors that this ends keep holding the alerts that they have withheld `until` a time.
+    pub(crate) fn set_inhibitors(&mut self, source: Source, inhibitors: Vec<Inhibitor>, until: Time) {
         self.changed.extend(inhibitors.iter().cloned().map(Hold::Inhibited));
         for released in self.inhibitors.set(source, inhibitors) {
-            if let Some(now) = now {
-                self.fading.insert(released.clone(), now.saturating_add(INHIBITOR_GRACE));
-            } else {
-                self.fading.remove(&released);
-            }
+            self.fading.insert(released.clone(), until);
             self.changed.insert(Hold::Inhibited(released));
         }
     }
@@ -58,18 +54,13 @@ impl Holds {
     pub(crate) fn release_inhibitors(
         &mut self,
         task: &str,
-        now: Option<Time>,
+        until: Time,
         is_chosen: impl Fn(&Source) -> bool,
     ) {
         let sources = self.inhibitors.of_task(task).filter(|source| is_chosen(source));
         for source in sources.cloned().collect::<Vec<_>>() {
-            self.set_inhibitors(source, Vec::new(), now);
+            self.set_inhibitors(source, Vec::new(), until);
         }
-    }
-
-    /// Whether a hold that is over has ended without a recovery of the inhibiting alert.
-    pub(crate) fn may_resume(&self, hold: &Hold) -> bool {
-        matches!(hold, Hold::Inhibited(inhibitor) if !self.fading.contains_key(inhibitor))
     }
 
     /// When a hold may end by the clock alone.

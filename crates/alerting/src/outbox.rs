@@ -9,6 +9,9 @@ use std::sync::Arc;
 /// The longest error text that is kept of a failed delivery, in bytes.
 const ERROR_BYTES_MAX: usize = 512;
 
+/// Bytes of the events in one summary. A window with more is summarized immediately, so that its queue drops nothing.
+pub(crate) const SUMMARY_BYTES_MAX: u64 = 16 << 20;
+
 /// The limits for one handler of one topic. Beyond them the oldest deliveries are dropped, but never the newest one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboxLimits {
@@ -84,6 +87,8 @@ pub struct Outbox {
     pub lanes: BTreeMap<(Name, Name), LaneState>,
     /// Deliveries that wait for an aggregate, by topic and handler: since when, and their numbers.
     pub windows: BTreeMap<(Name, Name), BTreeSet<(Time, u64)>>,
+    /// The windows that must be planned again.
+    pub(crate) changed_windows: BTreeSet<(Name, Name)>,
     /// The number of each delivery behind the [`pair_hash`] of its receiver and alert.
     by_pair: BTreeSet<(u64, u64)>,
     /// When the last window of an aggregate was closed, if it has a `wait`: topic, handler.
@@ -167,6 +172,7 @@ impl Outbox {
         lane.pending.insert(id);
         if alert::waits(&stored.handler.kind) {
             let window = (stored.topic.clone(), stored.handler.id.clone());
+            self.changed_windows.insert(window.clone());
             self.windows.entry(window).or_default().insert((stored.created, id));
         }
         self.by_pair.insert((pair_hash(&stored.topic, &stored.handler.id, &held.event.state.id), id));
@@ -200,6 +206,7 @@ impl Outbox {
         }
         if let Some(window) = self.windows.get_mut(&name) {
             window.remove(&(stored.created, id.0));
+            self.changed_windows.insert(name.clone());
             if window.is_empty() {
                 self.windows.remove(&name);
             }
@@ -219,6 +226,11 @@ impl Outbox {
         let hash = pair_hash(topic, handler, id);
         let found = self.by_pair.range((hash, 0)..=(hash, u64::MAX)).filter_map(|(_, id)| self.delivery(*id));
         found.filter(move |one| (&*one.topic, &*one.handler.id, &*one.event.state.id) == (topic, handler, id))
+    }
+
+    /// The oldest event that waits for an aggregate.
+    pub(crate) fn window_head(&self, lane: &(Name, Name)) -> Option<Delivery> {
+        self.delivery(self.windows.get(lane)?.first()?.1)
     }
 
     /// Why a delivery last failed, or else why the first one in its queue did. Empty if neither has failed.

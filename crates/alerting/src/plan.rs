@@ -3,6 +3,7 @@
 
 pub(crate) mod group;
 mod handler;
+mod summary;
 
 use crate::log::{GroupKey, MemberKey};
 use crate::results::{Content, Outcome};
@@ -78,7 +79,7 @@ pub struct Planned {
 pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
     let Some(subscription) = state.subscription(key.receiver) else { return Plan::nothing(Reason::Unwanted) };
     if state.queued(key).next().is_some() {
-        return Plan::nothing(Reason::Queued);
+        return summary::plan(state, subscription, key, context).unwrap_or(Plan::nothing(Reason::Queued));
     }
     let plan = match subscription.mode {
         Mode::Routed { send_resolved } => group::plan(state, subscription.topic, key, send_resolved, context),
@@ -87,10 +88,18 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
     if !plan.reason.is_timer() || matches!(plan.action, Action::WaitUntil(_)) {
         return plan;
     }
-    let stopped: Option<Vec<_>> =
-        members(state, key).into_iter().map(|alert| stopped_tasks(state, alert)).collect();
-    match stopped {
-        Some(holds) => Plan { action: Action::Nothing, reason: Reason::Held, holds: holds.concat(), ..plan },
+    let mut alerts = members(state, key);
+    alerts.retain(|alert| {
+        !alert.source.via.is_empty() || state.hold(&alert.source.topic, alert, context.now).is_none()
+    });
+    let stopped: Option<Vec<_>> = alerts.into_iter().map(|alert| stopped_tasks(state, alert)).collect();
+    match stopped.filter(|stopped| !stopped.is_empty()) {
+        Some(stopped) => Plan {
+            action: Action::Nothing,
+            reason: Reason::Held,
+            holds: [plan.holds, stopped.concat()].concat(),
+            ..plan
+        },
         None => plan,
     }
 }

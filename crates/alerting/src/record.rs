@@ -108,6 +108,7 @@ impl Origin {
         if alert::is_silent(event) {
             return Origin::Silent;
         }
+        // The recovery of an expired group names only its series.
         let lacks_points = matches!(&event.data[..], [row] if row.columns.is_empty());
         if lacks_points && event.state.level == Level::Ok { Origin::Ended } else { Origin::Reported }
     }

@@ -1,9 +1,10 @@
 //! What a receiver's owner commits after it has acted on a plan.
 
 use crate::log::{Failure, GroupKey, Listed, Listing};
-use alert::DropReason;
+use alert::{DeliveryId, DropReason};
 use model::{Event, Level, TagSet, Time};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// A listing above this size is recorded without annotations, so that it fits into a command.
 const LISTING_BYTES_MAX: u64 = 8 << 20;
@@ -33,9 +34,11 @@ pub enum Outcome {
     Skipped(Content),
     /// The alert is to go to the handler's topic or window, if it still has this level. It takes the values of the
     /// later report, if there is one.
-    Forward(Level, Option<Box<Event>>),
+    Forward(Level, Option<Arc<Event>>),
     /// It is being retried or, with `None`, no longer needed.
     Failing(Option<Failure>),
+    /// The window of an `aggregate` that begins with this event is due.
+    Summarize(DeliveryId),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -54,7 +57,7 @@ impl PlanResult {
                 content.listing.as_ref().map(|listing| listed_bytes(&listing.alerts))
             }
             Forward(_, report) => report.as_deref().map(alert::event_bytes),
-            Failing(_) => None,
+            Failing(_) | Summarize(_) => None,
         };
         self.key.group.len() as u64 + content.unwrap_or(0)
     }

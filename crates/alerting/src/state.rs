@@ -65,6 +65,9 @@ impl Alerting {
         for (topic, group) in take(&mut self.groups.changed) {
             changes.groups.extend(self.log.keys(&topic, &group));
         }
+        for lane in take(&mut self.outbox.changed_windows) {
+            changes.groups.extend(self.window_key(&lane));
+        }
         changes.holds.extend(take(&mut self.holds.changed));
         changes.holds.extend(take(&mut self.groups.changed_holds));
         changes
@@ -138,6 +141,19 @@ impl Alerting {
     pub fn queued(&self, key: &GroupKey) -> impl DoubleEndedIterator<Item = Delivery> {
         let receiver = self.log.receivers().get(&key.receiver).into_iter();
         receiver.flat_map(|receiver| self.outbox.pending(&receiver.topic, &receiver.handler, &key.group))
+    }
+
+    /// The group that has the timer of an aggregate's window.
+    pub(crate) fn window_key(&self, lane: &(Name, Name)) -> Option<GroupKey> {
+        self.key_of(&self.outbox.window_head(lane)?)
+    }
+
+    /// The alert that stands for an ID in a handler's notifications. The hold of one task's alert does not apply to another.
+    pub(crate) fn handler_alert(&self, topic: &str, key: &GroupKey, now: Time) -> Option<&Alert> {
+        let latest = self.topics.latest(topic, &key.group).or(self.log.get(key).ended.as_deref())?;
+        let is_unheld =
+            |other: &&Alert| other.level() == latest.level() && self.hold(topic, other, now).is_none();
+        Some(self.topics.with_id(topic, &key.group).iter().rfind(is_unheld).unwrap_or(latest))
     }
 
     /// The level that a handler which has missed an event will have after its queue. `level` is the one to compare with.
@@ -222,9 +238,13 @@ pub(crate) fn member_key(topic: &Name, id: &Name, alert: &Alert) -> MemberKey {
     MemberKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
 }
 
-/// The routed alerts that have no counterpart in `others`. A repeated event is no change to a group.
+/// The routed alerts that have no counterpart in `others`. A repeated event is no change to a group, but a summary may have
+/// other alerts each time.
 fn routed_changes<'a>(alerts: &'a [Alert], others: &'a [Alert]) -> impl Iterator<Item = &'a Alert> {
-    let view = |alert: &'a Alert| (&alert.source, &alert.phase, &alert.withheld, alert.ack.is_some());
+    let view = |alert: &'a Alert| {
+        let summary = (!alert.source.via.is_empty()).then_some(alert.revision);
+        (&alert.source, &alert.phase, &alert.withheld, alert.ack.is_some(), summary)
+    };
     alerts.iter().filter(move |alert| {
         alert.phase.routed.is_some() && others.iter().all(|other| view(other) != view(alert))
     })

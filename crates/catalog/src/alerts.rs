@@ -42,9 +42,6 @@ impl Catalog {
             Command::DeleteHandler { topic, id, now, limits } => {
                 state.delete_handler(topic, id, terms(now, limits))
             }
-            Command::CloseWindow { topic, handler, now, limits } => {
-                state.close_due_window(topic, handler, terms(now, limits))
-            }
             Command::ReceiveAlerts { alerts, now, limits } => state.receive(alerts, terms(now, limits))?,
             Command::EndReceived { now, limits } => state.expire_received(terms(now, limits)),
             Command::Resolve { alerts, author, comment, now, limits } => {
@@ -103,7 +100,7 @@ impl Catalog {
             Command::Unacknowledge { alerts } => state.unacknowledge(alerts),
 
             // These were proposed just before the version rose. A rejoin starts again.
-            Command::FlushGroups { .. } => {}
+            Command::FlushGroups { .. } | Command::CloseWindow { .. } => {}
             _ => return Err(Rejection::Retired),
         }
         Ok(Outcome::Done)

@@ -169,7 +169,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Closes an aggregate window: the waiting events become one. Does nothing before the window is due.
+    /// Up to cluster version 3: closes a window that is due.
     CloseWindow {
         topic: Name,
         handler: Name,

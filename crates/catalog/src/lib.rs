@@ -32,7 +32,7 @@ pub mod vars;
 pub mod version;
 
 pub use alerting::outbox::{Dropped, LaneState, OutboxLimits};
-pub use alerting::{Published, Window, received, rejoin, resets, resolved_state};
+pub use alerting::{Published, received, rejoin, resets, resolved_state};
 pub use catalog::{Catalog, Outcome};
 pub use command::{Command, TaskPatch};
 pub use config_overrides::ConfigOverrides;

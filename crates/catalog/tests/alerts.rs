@@ -51,6 +51,28 @@ impl Restarting {
         deliveries
     }
 
+    /// A new planner after its first run.
+    fn planned(&self, now: i64) -> alerting::Planner {
+        let (state, mut owner) = (self.catalog().alerting(), common::owner::Owner::new(1));
+        owner.planner.reassign(state, now, &mut owner.submitted);
+        owner.planner.run(state, now, &Default::default(), &mut owner.submitted);
+        owner.planner
+    }
+
+    fn due(&self) -> Option<i64> {
+        self.planned(0).next()
+    }
+
+    /// The command for the windows that are due.
+    fn closing(&self, now: i64) -> Command {
+        Command::RecordPlans {
+            member: 1,
+            results: self.planned(now).results().to_vec(),
+            now,
+            limits: OutboxLimits::default(),
+        }
+    }
+
     fn catalog(&self) -> &Catalog {
         &self.0.catalog
     }
@@ -163,25 +185,19 @@ fn aggregate_into(id: &str, topic: &str) -> HandlerSpec {
     with(id, "aggregate", serde_json::json!({"id": "agg", "interval": 50, "topic": topic}))
 }
 
-fn close(topic: &str, handler: &str, now: i64) -> Command {
-    let limits = OutboxLimits::default();
-    Command::CloseWindow { topic: topic.into(), handler: handler.into(), now, limits }
-}
-
 #[test]
 fn many_events_become_one() {
     let mut member = Restarting::default();
     member.define("a", aggregate_into("g", "sum")).expect("valid");
     member.define("sum", handler("h")).expect("valid");
-    assert_eq!(member.catalog().alerting().windows().count(), 0);
+    assert_eq!(member.catalog().alerting().outbox.windows.len(), 0);
     for (index, level) in [(1, Level::Info), (2, Level::Critical), (3, Level::Ok)] {
         assert_eq!(member.publish(at(index, &["a"], level)).deliveries.len(), 0, "it waits");
     }
     assert_eq!(member.catalog().deliveries().count(), 0, "nothing is to be handed out");
-    let due: Vec<i64> = member.catalog().alerting().windows().map(|window| window.due).collect();
-    assert_eq!(due, [150], "an interval after the first of them");
-    assert!(published(member.apply(close("a", "g", 149))).decisions.is_empty(), "not before its time");
-    let made = published(member.apply(close("a", "g", 150)));
+    assert_eq!(member.due(), Some(150), "an interval after the first of them");
+    assert!(published(member.apply(member.closing(149))).decisions.is_empty(), "not before its time");
+    let made = published(member.apply(member.closing(150)));
     let [delivery] = &made.deliveries[..] else { panic!("one event: {made:?}") };
     let Event { state, recoverable, data, .. } = &*delivery.event;
     assert_eq!((state.id.as_str(), state.level, state.time), ("agg", Level::Critical, 3_000_000_000));
@@ -189,11 +205,11 @@ fn many_events_become_one() {
     assert_eq!(state.details, "e is INFO\ne is CRITICAL\ne is OK");
     assert_eq!((*recoverable, data.len()), (false, 3));
     assert!(
-        published(member.apply(close("a", "g", 150))).decisions.is_empty(),
+        published(member.apply(member.closing(150))).decisions.is_empty(),
         "whoever asks twice gets nothing"
     );
     assert_eq!(
-        (member.catalog().alerting().windows().count(), member.catalog().deliveries().count()),
+        (member.catalog().alerting().outbox.windows.len(), member.catalog().deliveries().count()),
         (0, 1)
     );
     let topic = member.catalog().topic("sum").expect("it has an event");
@@ -201,7 +217,7 @@ fn many_events_become_one() {
 
     // The next one has a key of its own and the level of the one before.
     member.publish(at(4, &["a"], Level::Ok));
-    let next = published(member.apply(close("a", "g", 1000)));
+    let next = published(member.apply(member.closing(1000)));
     assert_ne!(next.deliveries[0].key(), delivery.key());
     assert_eq!(next.deliveries[0].previous_level, Level::Critical);
 }
@@ -213,11 +229,11 @@ fn an_aggregate_does_not_take_its_own_events() {
     member.define("b", aggregate_into("g2", "c")).expect("valid");
     member.define("c", publish_to("p", &["a"])).expect("valid");
     member.publish(at(1, &["a"], Level::Critical));
-    published(member.apply(close("a", "g", 1000)));
-    let last = published(member.apply(close("b", "g2", 2000)));
+    published(member.apply(member.closing(1000)));
+    let last = published(member.apply(member.closing(2000)));
     let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.handlers);
     assert!(circle.into_iter().any(|(spec, verdict)| &*spec.id == "g" && *verdict == Verdict::Circle));
-    assert_eq!(member.catalog().alerting().windows().count(), 0, "it ends here");
+    assert_eq!(member.catalog().alerting().outbox.windows.len(), 0, "it ends here");
 }
 
 #[test]
@@ -235,7 +251,7 @@ fn what_waits_for_an_aggregate_is_not_lost_with_it() {
         member.publish(at(1, &["a"], Level::Critical));
         let made = published(member.apply(command));
         assert_eq!(made.deliveries.len(), 1);
-        assert_eq!(member.catalog().alerting().windows().count(), 0);
+        assert_eq!(member.catalog().alerting().outbox.windows.len(), 0);
     }
     let mut member = Restarting::default();
     member.define("a", aggregate_into("g", "sum")).expect("valid");
@@ -243,11 +259,7 @@ fn what_waits_for_an_aggregate_is_not_lost_with_it() {
     let longer = with("g", "aggregate", serde_json::json!({"interval": 900, "topic": "sum"}));
     let replace = Command::ReplaceHandler { topic: "a".into(), id: "g".into(), handler: longer, now, limits };
     assert!(published(member.apply(replace)).decisions.is_empty());
-    assert_eq!(
-        member.catalog().alerting().windows().map(|w| w.due).collect::<Vec<_>>(),
-        [1000],
-        "it waits on"
-    );
+    assert_eq!(member.due(), Some(1000), "it waits on");
 }
 
 #[test]
@@ -433,10 +445,10 @@ fn alerts_become_one_message_for_each_group() {
     for (index, id, host) in [(1, "disk", "y"), (2, "cpu", "x"), (3, "cpu y", "y"), (4, "disk", "y")] {
         member.publish(on(index, id, host, Level::Critical));
     }
-    let due = |member: &Restarting| member.catalog().alerting().windows().next().map(|window| window.due);
-    assert_eq!(due(&member), Some(150), "the first message comes soon");
+
+    assert_eq!(member.due(), Some(150), "the first message comes soon");
     let told = |member: &mut Restarting, now| -> Vec<String> {
-        let made = published(member.apply(close("a", "g", now))).deliveries;
+        let made = published(member.apply(member.closing(now))).deliveries;
         let text = |state: &model::EventState| {
             format!("{} {} ({}) {}", state.id, state.level.name(), state.message, state.details)
         };
@@ -448,7 +460,7 @@ fn alerts_become_one_message_for_each_group() {
     ];
     assert_eq!(told(&mut member, 150), expected);
     member.publish(on(5, "disk", "y", Level::Ok));
-    assert_eq!(due(&member), Some(1150), "the next one an interval later");
+    assert_eq!(member.due(), Some(1150), "the next one an interval later");
     let expected = [
         "agg host=y CRITICAL (host=y CRITICAL: 1 firing (cpu y), 1 recovered (disk)) cpu y is CRITICAL; disk is OK",
     ];
@@ -464,20 +476,22 @@ fn what_does_not_fit_into_one_event_comes_in_the_next() {
     let options = serde_json::json!({"id": "agg", "interval": 1000, "topic": "sum"});
     member.define("a", with("g", "aggregate", options)).expect("valid");
     member.define("sum", handler("h")).expect("valid");
-    let due = |member: &Restarting| member.catalog().alerting().windows().next().map(|window| window.due);
+
     let details = "x".repeat(7 << 20);
     for (index, expected) in [(1, 1100), (2, 1100), (3, 100)] {
         let mut event = at(index, &["a"], Level::Critical);
         event.state.details = details.clone();
         member.publish(event);
-        assert_eq!(due(&member), Some(expected), "a full window is closed at once");
+        assert_eq!(member.due(), Some(expected), "a full window is closed at once");
     }
     let counts = |member: &mut Restarting, command| {
         let made = published(member.apply(command)).deliveries;
         made.iter().map(|one| one.event.data.len()).collect::<Vec<_>>()
     };
-    assert_eq!(counts(&mut member, close("a", "g", 100)), [2]);
-    assert_eq!(due(&member), Some(1100), "the rest waits for its time");
+    let close = member.closing(100);
+    assert_eq!(counts(&mut member, close.clone()), [2]);
+    assert!(counts(&mut member, close).is_empty(), "a repeated command does nothing");
+    assert_eq!(member.due(), Some(1100), "the rest waits for its time");
     for index in 4..8 {
         let mut event = at(index, &["a"], Level::Critical);
         event.state.details = details.clone();

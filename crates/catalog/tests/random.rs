@@ -202,8 +202,8 @@ fn command() -> impl Strategy<Value = Command> {
         ),
         1 => (name(&TOPICS), name(&HANDLERS), 0..90i64, limits())
             .prop_map(|(topic, id, now, limits)| Command::DeleteHandler { topic, id, now, limits }),
-        2 => (name(&TOPICS), name(&HANDLERS), 0..20_000i64, limits())
-            .prop_map(|(topic, handler, now, limits)| Command::CloseWindow { topic, handler, now, limits }),
+        2 => (name(&TOPICS), name(&HANDLERS), 0..20u64, 0..20_000i64, limits())
+            .prop_map(|(topic, handler, first, now, limits)| summarize(&topic, &handler, first, now, limits)),
         1 => (name(&TASKS), 0..3i64)
             .prop_map(|(id, now)| Command::CreateTemplate { template: template(&id, "stream|from()"), now }),
         1 => (name(&TASKS), name(&TASKS), 0..3i64).prop_map(|(id, new, modified)| {
@@ -325,4 +325,18 @@ fn deliveries(outcome: &Outcome) -> Vec<(DeliveryId, String, Level)> {
     let made = published.deliveries.iter().map(|made| (made.id, made.key(), made.previous_level));
     let dropped = published.dropped.iter().map(|gone| (gone.id, gone.reason.to_string(), Level::Ok));
     made.chain(dropped).collect()
+}
+
+fn summarize(topic: &Name, id: &Name, first: u64, now: i64, limits: OutboxLimits) -> Command {
+    // A receiver's number follows from its name.
+    let mut state = alerting::Alerting::default();
+    state.swap_handler(topic, id, Some(alert::Handler::load(handler(id))));
+    let key = state.log.key(topic, id, &"e".into()).expect("it is registered");
+    let outcome = alerting::results::Outcome::Summarize(DeliveryId(first));
+    Command::RecordPlans {
+        member: 1,
+        results: vec![alerting::results::PlanResult { key, at: now, outcome }],
+        now,
+        limits,
+    }
 }

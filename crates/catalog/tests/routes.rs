@@ -1,5 +1,8 @@
 //! When routed receivers are notified, and reminders. The clock counts seconds, and the catalog is reloaded at every step.
 
+mod edits;
+mod summaries;
+
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence};
 use alert::HandlerSpec;
@@ -34,10 +37,14 @@ fn tree(route: Value) -> Value {
     })
 }
 
+fn spec(id: &str, kind: &str, options: Value) -> HandlerSpec {
+    HandlerSpec::new(id, kind, options.as_object().unwrap().clone())
+}
+
 impl Story {
     fn with(kind: &str, options: Value) -> Story {
         let mut story = Story { member: Member::current(), ..Story::default() };
-        let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
+        let handler = spec("h", kind, options);
         story.apply(Command::DefineHandler { topic: "cpu".into(), handler });
         story
     }
@@ -76,11 +83,6 @@ impl Story {
             now: self.now,
             limits: OutboxLimits::default(),
         })
-    }
-
-    fn close_window(&mut self) -> &mut Story {
-        let (now, limits) = (self.now, OutboxLimits::default());
-        self.apply(Command::CloseWindow { topic: "cpu".into(), handler: "h".into(), now, limits })
     }
 
     fn silence(&mut self, matcher: &str, seconds: i64) -> &mut Story {
@@ -283,36 +285,6 @@ fn a_new_handler_that_refuses_a_repeated_event_gets_the_state() {
 }
 
 #[test]
-fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
-    let options = |by| json!({ "by": [by], "interval": "10s", "topic": "groups" });
-    let (mut story, limits) = (Story::with("aggregate", options("dc")), OutboxLimits::default());
-    story.level("a", Critical).until(20).close_window();
-    let handler = HandlerSpec::new("h", "aggregate", options("host").as_object().unwrap().clone());
-    story.apply(Command::ReplaceHandler {
-        topic: "cpu".into(),
-        id: "h".into(),
-        handler,
-        now: story.now,
-        limits,
-    });
-    story.until(50).close_window();
-    assert_eq!(story.member.catalog.alerting().topics.level("groups", "cpu host=a"), Critical);
-}
-
-#[test]
-fn a_task_that_is_retired_after_its_end_is_deleted_and_its_summary_stops_reminding() {
-    let mut story = Story::with("aggregate", json!({ "by": ["dc"], "interval": "10s", "topic": "groups" }));
-    let handler =
-        HandlerSpec::new("r", "post", json!({ "repeat-interval": "1m" }).as_object().unwrap().clone());
-    story.apply(Command::DefineHandler { topic: "groups".into(), handler }).level("a", Critical).until(20);
-    story.close_window();
-    let id = event(0, 1, &[], "a", Critical).task.clone();
-    story.until(100).apply(Command::RetireTask { id: id.clone() }).until(300);
-    assert_eq!(story.got, ["30 r +cpu dc=eu", "90 r +cpu dc=eu"]);
-    assert_eq!(story.member.catalog.alerting().scripts.tasks[&id], alerting::scripts::TaskState::Deleted);
-}
-
-#[test]
 fn a_routed_receiver_is_explained_until_it_has_the_recovery() {
     let mut story = Story::routed(json!({}));
     let routed = |story: &Story| {
@@ -322,35 +294,6 @@ fn a_routed_receiver_is_explained_until_it_has_the_recovery() {
     assert_eq!(routed(story.level("a", Warning).level("b", Critical).until(40)), Some((Warning, "reminder")));
     assert_eq!(routed(story.level("a", Ok)), Some((Warning, "resolved")));
     assert_eq!(routed(story.until(100)), None);
-}
-
-#[test]
-fn a_routed_summary_stops_reminding_with_its_task() {
-    let mut story = Story::with("aggregate", json!({ "by": ["dc"], "interval": "10s", "topic": "groups" }));
-    let handler = HandlerSpec::new("r", "route", Default::default());
-    story.apply(Command::DefineHandler { topic: "groups".into(), handler }).set_route(json!({}));
-    story.level("a", Critical).until(20).close_window().until(400);
-    story.apply(Command::StopTask { id: event(0, 1, &[], "a", Critical).task.clone() }).until(1000);
-    assert_eq!(story.got, ["50 webhook0 +cpu dc=eu", "350 webhook0 +cpu dc=eu"]);
-}
-
-/// The alerts' records cannot provide this, so a grouping `aggregate` needs the event queue.
-#[test]
-fn a_summary_has_the_data_of_every_event_as_in_version_3() {
-    for version in [3, catalog::version::SUPPORTED] {
-        let mut story = Story::default();
-        story.apply(Command::RaiseVersion { version });
-        let grouping = json!({ "by": ["dc"], "interval": "10s", "topic": "groups" });
-        for (topic, kind, options) in [("cpu", "aggregate", grouping), ("groups", "post", json!({}))] {
-            let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
-            story.apply(Command::DefineHandler { topic: topic.into(), handler });
-        }
-        for level in [Warning, Critical, Ok] {
-            story.report("a", level, |event| event.data = vec![empty_row(level.name())]);
-        }
-        let summary = story.until(20).close_window().member.catalog.deliveries().next().unwrap().event;
-        assert_eq!(Vec::from_iter(summary.data.iter().map(|row| &*row.name)), ["WARNING", "CRITICAL", "OK"]);
-    }
 }
 
 fn empty_row(name: &str) -> Row {
@@ -379,5 +322,39 @@ fn a_reload_of_the_inhibiting_task_releases_nothing() {
         .report("gateway", Critical, inhibit)
         .report("a", Critical, |event| event.category = "service".into());
     story.until(20).apply(stop()).until(50).report("gateway", Critical, inhibit).until(200);
-    assert_eq!(story.apply(stop()).until(400).got, ["270 h +a"]);
+    assert_eq!(story.report("gateway", Critical, inhibit).apply(stop()).until(400).got, ["260 h +a"]);
+}
+
+#[test]
+fn one_command_precedes_a_notification_and_repeats_cause_no_plan() {
+    let mut story = Story::routed(json!({}));
+    let before = story.member.index;
+    story.level("a", Critical);
+    story.owner.plan(&mut story.member, 30 * SECOND);
+    assert_eq!((story.member.index - before, story.owner.deliveries(&story.member).len()), (1, 1));
+
+    let reminder = story.until(40).owner.planner.next();
+    story.level("a", Critical).report("b", Critical, |event| event.topics = vec!["other".into()]);
+    let Story { member, mut owner, now, .. } = story;
+    owner.planner.note(member.catalog.alerting(), member.inputs, now, &mut owner.submitted);
+    assert!(owner.planner.next() == reminder && reminder > Some(now));
+}
+
+#[test]
+fn an_alert_escalates_although_another_with_its_id_is_acknowledged() {
+    let mut story = Story::with("escalate", json!({ "after": "30s", "topic": "boss" }));
+    story.level("a", Critical).report("a", Critical, |event| event.task = "other".into());
+    let seen = alerting::record::Selected {
+        topic: "cpu".into(),
+        id: "a".into(),
+        task: Some("other".into()),
+        level: Critical,
+    };
+    story.apply(Command::AcknowledgeSelected {
+        alerts: vec![seen],
+        author: String::new(),
+        comment: String::new(),
+        now: 0,
+    });
+    assert_eq!(story.until(40).member.catalog.alerting().topics.level("boss", "a"), Critical);
 }

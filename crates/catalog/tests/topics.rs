@@ -181,3 +181,16 @@ fn new_routes_match_the_task_which_enters_no_notification() {
         );
     }
 }
+
+#[test]
+fn a_received_alert_fires_under_a_new_key_after_a_manual_resolve() {
+    let mut state = with_handlers(&[RECEIVED]);
+    let fire = |state: &mut Alerting| {
+        state.receive(&[received("e", 10, None)], terms()).unwrap().deliveries[0].key()
+    };
+    let first = fire(&mut state);
+    let seen =
+        alerting::record::Selected { topic: RECEIVED.into(), id: "e".into(), task: None, level: Critical };
+    state.resolve(&[seen], "", "", terms()).unwrap();
+    assert_ne!(fire(&mut state), first);
+}

@@ -226,6 +226,12 @@ impl Engine {
             return Ok(());
         }
         self.check_disk_space()?;
+        let inhibits = self.catalog().inhibitors().of_task(id).next().is_some();
+        if inhibits {
+            // Its inhibitions fade from the catalog's clock, which only commands with a time advance.
+            let (now, limits) = (shard::clock::wall(), self.host.replicated.outbox_limits());
+            self.propose(Command::PublishEvents { events: Vec::new(), now, limits }).await?;
+        }
         let index = self.enforce(Command::StopTask { id: id.into() }).await?;
         let topics = end::open_topics(&self.catalog(), id);
         self.end_task(&id.into(), topics, index);

@@ -2,6 +2,7 @@
 //! because others may have gone on from there.
 
 use crate::support;
+use crate::support::receivers::{CRITICAL, Receivers, alert_script, point};
 use crate::support::{Member, until};
 use engine::{ClusterOptions, Options};
 use std::ops::Range;
@@ -231,4 +232,20 @@ async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
     assert_eq!(members[1].engine.options().shards, 4);
     until_async("the member to accept writes", async || members[1].engine.ready().await).await;
     futures::future::join_all(members.map(Member::stop)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_page_that_was_pending_in_a_backup_is_sent_after_the_restore() {
+    let (dirs, receivers) = ([(); 2].map(|()| tempfile::tempdir().unwrap()), Receivers::start());
+    let member = Member::open_with(dirs[0].path(), identity).await;
+    receivers.set_down(true);
+    member.define("t", &format!("{}.post('{}')", alert_script("m", ""), receivers.url("script"))).await;
+    member.write(&point("m", "a", CRITICAL, 1)).await;
+    until("the queued page", || member.engine.catalog().deliveries().count() == 1).await;
+    restore(&member, dirs[1].path()).await;
+    member.crash().await;
+    let member = Member::open_with(dirs[1].path(), identity).await;
+    receivers.set_down(false);
+    receivers.wait_for("script", "a", CRITICAL).await;
+    member.stop().await;
 }

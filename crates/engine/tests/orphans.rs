@@ -7,6 +7,7 @@ use model::Level;
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
+use test_support::http::{Response, Server};
 
 async fn open(dir: &Path) -> Member {
     Member::open_with(dir, |options| options.orphan_grace = Duration::from_secs(1)).await
@@ -201,5 +202,46 @@ async fn an_escalation_has_the_latest_value() {
     member.engine.replace_handler("t", "e", sooner).await.expect("a valid handler");
     until("the escalation", || !messages(&member, "escalated", Level::Critical).is_empty()).await;
     assert_eq!(messages(&member, "escalated", Level::Critical), ["at 94"]);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_routed_reminder_has_the_latest_value() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (member, webhook) = (open(dir.path()).await, Server::start(|_| Response::status(200)));
+    let tree = json!({
+        "route": {"receiver": "ops", "group_wait": "0s", "group_interval": "1s", "repeat_interval": "1s"},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": webhook.url()}]}],
+    });
+    member.engine.set_routes(tree, false).await.expect("a valid tree");
+    member.engine.define_handler("t", handler("h", "route", json!({}))).await.expect("a valid handler");
+    member.define("t", &(script("t") + ".message('at {{ .Fields.v }}')")).await;
+    member.write("m,host=a v=86 1\nm,host=a v=94 2\n").await;
+    until("a current reminder", || webhook.requests().iter().any(|one| one.text().contains("at 94"))).await;
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_task_that_is_recreated_in_time_sends_no_recovery() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (data, file) = (dir.path().join("data"), dir.path().join("events"));
+    let rule = format!("{}.log('{}')", script("t"), file.display());
+    let member = Member::open(&data).await;
+    member.define("deleted", &script("deleted")).await;
+    member.define("t", &rule).await;
+    member.write("m,host=a v=95 1\n").await;
+    member.delivered().await;
+    member.engine.delete_task("t").await.expect("it exists");
+    member.define("t", &rule).await;
+    member.write("m,host=a v=95 2\n").await;
+    member.delivered().await;
+    member.engine.delete_task("deleted").await.expect("it exists");
+    member.stop().await;
+
+    // With a short grace period, which ends for both tasks together.
+    let member = open(&data).await;
+    expect_recovery(&member, "deleted", "its task was deleted").await;
+    member.delivered().await;
+    assert_eq!((lines(&file).len(), messages(&member, "t", Level::Critical).len()), (1, 1));
     member.stop().await;
 }

@@ -93,7 +93,7 @@ impl Server {
 
     /// Waits until no group or delivery is pending.
     async fn delivered(&self) {
-        until("groups", || self.member.engine.catalog().alerting().windows().next().is_none()).await;
+        until("groups", || self.member.engine.catalog().alerting().outbox.windows.is_empty()).await;
         self.member.delivered().await;
     }
 
@@ -344,5 +344,21 @@ async fn an_alert_from_two_prometheus_servers_does_not_flap() {
     assert_eq!(send(&[(-300, 900), (-293, 900), (-300, 900)]).await, [CRITICAL]);
     assert_eq!(send(&[(-300, -100), (-293, -93), (-300, -100)]).await, [CRITICAL, OK]);
     assert_eq!(send(&[(-10, 900), (-293, -93), (-3, 900)]).await, [CRITICAL, OK, CRITICAL]);
+    server.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_is_accepted_beside_alerts_that_exceed_the_limit() {
+    let server = Server::start().await;
+    let (engine, now) = (&server.member.engine, engine::clock::wall());
+    let named = |id: usize| {
+        let (mut event, until) = prometheus_alert(now, -300, 900).remove(0);
+        std::sync::Arc::make_mut(&mut event).state.id = id.to_string();
+        (event, until)
+    };
+    engine.receive_alerts(prometheus_alert(now, -300, 900)).await.expect("accepted");
+    engine.receive_alerts((1..catalog::received::RECEIVED_MAX).map(named).collect()).await.expect("accepted");
+    assert!(engine.receive_alerts([vec![named(0)], prometheus_alert(now, -300, -1)].concat()).await.is_err());
+    assert_eq!(engine.catalog().alerting().topics.level(RECEIVED, "Down"), Level::Ok);
     server.member.stop().await;
 }

@@ -159,7 +159,7 @@ async fn events_become_one_across_a_restart() {
     let member = Member::open(&data).await;
     member.write("m,h=a v=1 3\n").await;
     member.delivered().await;
-    assert_eq!(member.engine.catalog().alerting().windows().count(), 1, "they wait");
+    assert_eq!(member.engine.catalog().alerting().outbox.windows.len(), 1, "they wait");
     assert!(lines(&file).is_empty());
     // A shorter interval is over at once.
     let short = handler("g", "aggregate", json!({"id": "agg", "interval": "1ms", "topic": "sum"}));
@@ -173,7 +173,7 @@ async fn events_become_one_across_a_restart() {
     assert_eq!((&event["level"], &event["recoverable"]), (&json!("CRITICAL"), &json!(false)));
     assert_eq!(event["data"]["series"].as_array().map(Vec::len), Some(3));
     member.delivered().await;
-    assert_eq!(member.engine.catalog().alerting().windows().count(), 0);
+    assert_eq!(member.engine.catalog().alerting().outbox.windows.len(), 0);
     member.stop().await;
 }
 

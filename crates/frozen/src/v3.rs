@@ -3,7 +3,7 @@
 //!
 //! Its topics, log and groups are kept here. For each command it borrows the parts whose format is still current.
 
-pub mod aggregates;
+mod aggregates;
 mod alerts;
 mod convert;
 mod decide;
@@ -27,6 +27,7 @@ pub mod running;
 mod script_topics;
 mod silences;
 pub mod store;
+pub mod summaries;
 mod tasks;
 mod timers;
 mod topic;

@@ -215,6 +215,10 @@ struct Routed {
 
 impl Handler for Routed {
     fn limits(&self) -> Limits {
+        // Mail servers limit the connections of a client.
+        if self.sender.integration.kind == "email" {
+            return self.sample.limits();
+        }
         // Groups that share `group_wait` become due together, and a slow receiver must not delay the last one much.
         Limits { concurrency_max: 32, ..self.sample.limits() }
     }

@@ -313,3 +313,19 @@ async fn a_drain_ends_in_time() {
     let drained = rig.deliverer.drain(Duration::from_millis(30)).await;
     assert_eq!(drained.left, 2);
 }
+
+#[tokio::test]
+async fn refused_notifications_are_retried_less_often_the_more_there_are() {
+    let receiver = Receiver::start(&["404 Not Found\r\ncontent-length: 0\r\n\r\n"; 100]);
+    let (mut rig, spec, begun) = (Rig::new(fast()), post("p", &receiver.url()), common::now());
+    for number in 0..100 {
+        let mut refused =
+            delivery(DeliveryId::FIRST_PLANNED.0 + number, &format!("e{number}"), Level::Critical, &spec);
+        (refused.attempts, refused.next_at) = (30, begun);
+        rig.deliverer.submit(refused);
+    }
+    for _ in 0..100 {
+        let Report::Failed { next_at, .. } = rig.report().await else { panic!("it is retried") };
+        assert!(next_at - begun >= 40 * 1_000_000_000, "{}", next_at - begun);
+    }
+}

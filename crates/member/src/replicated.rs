@@ -254,7 +254,7 @@ impl ReplicatedState {
         self.flux_changed.notify_one();
     }
 
-    /// Finds the due timers. A topic's owner closes the windows of its handlers.
+    /// Finds the due timers that this member owns.
     pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
         let catalog = self.catalog.read_recursive();
         // While this member is isolated, clients may be renewing their alerts on the others.

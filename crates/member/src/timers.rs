@@ -1,8 +1,7 @@
-//! Catalog commands that the local clock causes: closing aggregate windows, ending abandoned rejoins, and expiring received
-//! alerts.
+//! Catalog commands that the local clock causes: ending abandoned rejoins, and expiring received alerts.
 
 use catalog::received::RECEIVED;
-use catalog::{Catalog, Command, Duty, OutboxLimits, Window};
+use catalog::{Catalog, Command, Duty, OutboxLimits};
 use limits::{MemoryPlan, Share};
 use model::Time;
 use std::time::Duration;
@@ -28,9 +27,7 @@ pub struct Timers {
 /// The pending commands, each with the time at which it is due.
 pub fn pending(catalog: &Catalog, now: Time) -> Vec<(Time, Command)> {
     let (alerting, limits) = (catalog.alerting(), outbox_limits(catalog));
-    let close = |Window { topic, handler, due }| (due, Command::CloseWindow { topic, handler, now, limits });
-    let mut timers =
-        frozen::timers(catalog, now, limits).unwrap_or_else(|| alerting.windows().map(close).collect());
+    let mut timers = frozen::timers(catalog, now, limits).unwrap_or_default();
     timers.extend(catalog.rejoin_timers().map(|(_, due)| (due, Command::Reconcile { now, limits })));
     timers.extend(
         alerting.deadlines.due(Time::MAX).next().map(|(due, _)| (*due, Command::EndReceived { now, limits })),

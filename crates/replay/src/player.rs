@@ -167,7 +167,7 @@ impl<W: World> Player<W> {
                 self.shard.tick(self.index, self.clock, None, &mut effects);
                 self.record(effects)?;
             }
-            self.recorder.close_windows(self.clock);
+            self.recorder.plan(self.clock);
         }
     }
 

@@ -5,7 +5,7 @@ use alert::Delivery;
 use alerting::plan::Latest;
 use alerting::planner::{Attempt, Sender};
 use alerting::{Alerting, Planner, Reason, Verdict};
-use catalog::{Catalog, Command, OutboxLimits, Outcome, Published, Window};
+use catalog::{Catalog, Command, OutboxLimits, Outcome, Published};
 use flate2::read::GzDecoder;
 use model::{Event, Name, Time};
 use pipeline::node::{Answer, Call, Effects, Influx, Log, LogLevel, Request, Write};
@@ -200,24 +200,11 @@ impl<W: World> Recorder<W> {
 
     /// The time at which an `aggregate` or `escalate` handler, a routed group, a reminder or an inhibited alert is due. `Time::MAX` means never.
     pub(crate) fn due(&self) -> Time {
-        let state = self.catalog.alerting();
-        let planned = self.planner.next().map(|due| due.max(state.clock));
-        state.windows().map(|window| window.due).chain(planned).min().unwrap_or(Time::MAX)
+        self.planner.next().map_or(Time::MAX, |due| due.max(self.catalog.alerting().clock))
     }
 
     /// Does what is [due](Self::due).
-    pub(crate) fn close_windows(&mut self, now: Time) {
-        self.plan(now);
-        let due: Vec<Window> = self.catalog.alerting().windows().filter(|window| window.due <= now).collect();
-        for Window { topic, handler, .. } in due {
-            let published =
-                self.apply(&Command::CloseWindow { topic, handler, now, limits: OutboxLimits::default() });
-            self.deliver_delayed(published.deliveries);
-        }
-        self.plan(now);
-    }
-
-    fn plan(&mut self, now: Time) {
+    pub(crate) fn plan(&mut self, now: Time) {
         while self.planner.next().is_some_and(|due| due <= now) {
             let mut planned = Planned::default();
             self.planner.run(self.catalog.alerting(), now, &Latest::new(), &mut planned);

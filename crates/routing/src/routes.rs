@@ -4,7 +4,7 @@ use crate::inhibition::Rule;
 use crate::intervals::Interval;
 use crate::tree::{Known, Route};
 use crate::{Problem, Problems, Section, Severities, templates};
-use model::{Name, Time};
+use model::{Name, TagSet, Time};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,6 +79,11 @@ impl Routes {
             intervals,
         };
         (routes, problems.into_inner())
+    }
+
+    /// The receivers of an alert, once for each route in which it ends.
+    pub fn receivers_of(&self, labels: &TagSet) -> Vec<&str> {
+        self.root.route(labels).into_iter().map(|route| &*route.receiver).collect()
     }
 
     pub fn has_interval(&self, name: &str) -> bool {

@@ -25,8 +25,7 @@ fn an_alert_ends_in_the_first_match_unless_that_continues() {
         ("team=db zone=eu x=1,2", "b,b"),
         ("team=odd", "a"),
     ] {
-        let receivers = tree.root.route(&labels(given)).into_iter().map(|route| &*route.receiver);
-        assert_eq!(Vec::from_iter(receivers).join(","), expected, "{given}");
+        assert_eq!(tree.receivers_of(&labels(given)).join(","), expected, "{given}");
     }
 }
 

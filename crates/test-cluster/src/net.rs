@@ -40,6 +40,8 @@ struct State {
     blocked: HashSet<(MemberId, u64)>,
     /// Longest additional delay of a message.
     slow: HashMap<(MemberId, MemberId), Duration>,
+    /// Shortest delay of every message.
+    latency: Duration,
     /// Messages and their bytes so far.
     traffic: (u64, u64),
 }
@@ -92,6 +94,10 @@ impl Net {
         self.change(|state| {
             state.slow.insert((from, to), delay_max);
         });
+    }
+
+    pub fn set_latency(&self, latency: Duration) {
+        self.change(|state| state.latency = latency);
     }
 
     /// Keeps members from replicating some Raft groups, as if copying them took very long.
@@ -159,8 +165,9 @@ impl Net {
         let mut changed = self.inner.changed.subscribe();
         let slow = self.inner.state.lock().slow.get(&(from, to)).copied().unwrap_or_default();
         let micros = self.inner.chance.below((self.inner.delay_max + slow).as_micros() as u64 + 1);
-        if micros > 0 {
-            tokio::time::sleep(Duration::from_micros(micros)).await;
+        let delay = self.inner.state.lock().latency + Duration::from_micros(micros);
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
         }
         let pair = if token == self.token(from, to) { (from, to) } else { return Err(unreachable(to)) };
         while self.inner.state.lock().cut.contains(&pair) {

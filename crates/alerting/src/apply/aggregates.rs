@@ -1,53 +1,30 @@
-//! Events that wait for an `aggregate` handler, which summarizes them when its interval is over. They wait in its queue.
+//! Turns the events in the queue of an `aggregate` handler into summaries. `plan` decides when.
 
 use super::{Published, Terms};
+use crate::Alerting;
 use crate::log::Has;
-use crate::{Alert, Alerting};
-use alert::aggregate::{Aggregated, aggregate};
-use alert::{Aggregate, Delivery, Handler, Role};
-use model::{EventState, Level, Name, Time};
-use std::sync::Arc;
-
-/// Bytes of the events that become one. A window with more is closed immediately, so that its queue drops nothing.
-const BATCH_BYTES_MAX: u64 = 16 << 20;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Window {
-    pub topic: Name,
-    pub handler: Name,
-    pub due: Time,
-}
+use crate::outbox::SUMMARY_BYTES_MAX;
+use alert::aggregate::summary_event;
+use alert::{Aggregate, Delivery, DeliveryId, Handler, Role};
+use model::{Event, EventState, Level, Name, TagSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// Topic and handler ID.
 type Lane = (Name, Name);
 
+#[derive(Default)]
+struct Group<'a> {
+    events: Vec<&'a Delivery>,
+    /// The latest states, by alert ID.
+    alerts: BTreeMap<&'a str, &'a EventState>,
+}
+
 impl Alerting {
-    /// Sorted by topic and handler.
-    pub fn windows(&self) -> impl Iterator<Item = Window> {
-        let lanes = self.outbox.windows.keys();
-        lanes.filter_map(|lane| {
-            Some(Window { due: self.window_due(lane)?, topic: lane.0.clone(), handler: lane.1.clone() })
-        })
-    }
-
-    fn window_due(&self, lane: &Lane) -> Option<Time> {
-        let (first, _) = *self.outbox.windows.get(lane)?.first()?;
-        let is_full = self.outbox.lanes.get(lane).is_some_and(|lane| lane.bytes > BATCH_BYTES_MAX);
-        let Some(role) = self.aggregate_of(lane).filter(|_| !is_full) else { return Some(first) };
-        let closed = self.outbox.closed.get(lane).filter(|_| role.wait.is_some());
-        let earliest = closed.map_or(Time::MIN, |closed| closed.saturating_add(role.interval));
-        Some(first.saturating_add(role.wait.unwrap_or(role.interval)).max(earliest))
-    }
-
-    fn aggregate_of(&self, (topic, handler): &Lane) -> Option<&Arc<Aggregate>> {
-        if let Role::Aggregate(role) = &self.handler(topic, handler)?.role { Some(role) } else { None }
-    }
-
-    /// The proposer may have a fast clock, or propose twice.
-    pub fn close_due_window(&mut self, topic: &Name, handler: &Name, terms: Terms) -> Published {
-        let lane = (topic.clone(), handler.clone());
-        let is_due = self.window_due(&lane).is_some_and(|due| due <= terms.now);
-        if is_due { self.summarize(&lane, terms) } else { Published::default() }
+    /// A plan may be committed twice, so it names the first event of its window.
+    pub(super) fn summarize_from(&mut self, first: DeliveryId, terms: Terms) -> Published {
+        let Some(first) = self.outbox.delivery(first.0) else { return Published::default() };
+        self.summarize(&(first.topic, first.handler.id.clone()), terms)
     }
 
     pub(super) fn close_window(&mut self, lane: &Lane, terms: Terms) -> Published {
@@ -66,25 +43,19 @@ impl Alerting {
         published
     }
 
-    /// Publishes the summary of a window's oldest events.
-    fn summarize(&mut self, lane @ (topic, handler): &Lane, terms: Terms) -> Published {
+    /// Publishes the summaries of a window's oldest events.
+    fn summarize(&mut self, lane @ (topic, id): &Lane, terms: Terms) -> Published {
         let batch = self.batch(lane);
         let mut summaries = Vec::new();
-        if let Some(role) = self.aggregate_of(lane).cloned() {
-            let firing =
-                self.handler(topic, handler).into_iter().flat_map(|handler| self.matching(topic, handler));
-            let is_latest = |(id, alert): &(&Name, &Alert)| {
-                self.topics.latest(topic, id).is_some_and(|latest| latest.source == alert.source)
-            };
-            let firing = firing.filter(is_latest).map(|(_, alert)| (&*alert.state, Some(&alert.tags)));
-            summaries = aggregate(
-                &role,
-                self.revision,
-                &batch,
-                firing,
-                &View { state: self, topic, handler },
-                terms.now,
-            );
+        if let Some(handler @ Handler { role: Role::Aggregate(role), .. }) = self.handler(topic, id)
+            && !batch.is_empty()
+        {
+            if role.follows_alerts() {
+                summaries = self.group_summaries(topic, handler, role, &batch);
+            } else {
+                let states = batch.iter().map(|delivery| delivery.event.state.clone()).collect();
+                summaries.push(summary_event(role, TagSet::empty(), states, &Vec::from_iter(&batch)));
+            }
             if role.wait.is_some() {
                 self.outbox.closed.insert(lane.clone(), terms.now);
             }
@@ -95,36 +66,57 @@ impl Alerting {
         published
     }
 
+    /// One for each group with events. It includes the other firing alerts, or it would be OK as soon as one alert is.
+    fn group_summaries(
+        &self,
+        topic: &Name,
+        handler: &Handler,
+        role: &Aggregate,
+        batch: &[Delivery],
+    ) -> Vec<Event> {
+        let level =
+            |state: &EventState| self.level_before_hold(topic, handler, &state.id).unwrap_or(state.level);
+        let mut groups: BTreeMap<TagSet, Group<'_>> = BTreeMap::new();
+        for delivery @ Delivery { event, .. } in batch {
+            let group = groups.entry(event.tags.project(&role.by)).or_default();
+            let latest =
+                self.topics.latest(topic, &event.state.id).map_or(&event.state, |alert| &*alert.state);
+            group.alerts.insert(&latest.id, latest);
+            group.events.push(delivery);
+        }
+        for (id, alert) in self.matching(topic, handler) {
+            let Some(group) = groups.get_mut(&alert.tags.project(&role.by)) else { continue };
+            let is_latest = self.topics.latest(topic, id).is_some_and(|latest| latest.source == alert.source);
+            if is_latest && level(&alert.state) != Level::Ok {
+                group.alerts.insert(id, &alert.state);
+            }
+        }
+        let summaries = groups.into_iter().map(|(tags, Group { events, alerts })| {
+            let mut states: Vec<_> = alerts
+                .into_values()
+                .map(|state| EventState { level: level(state), ..state.clone() })
+                .collect();
+            states.sort_by_key(|state| Reverse(state.level));
+            summary_event(role, tags, states, &events)
+        });
+        summaries.collect()
+    }
+
+    /// A group counts this level, because the handler gets no event if the alert changes back to it.
+    fn level_before_hold(&self, topic: &Name, handler: &Handler, id: &str) -> Option<Level> {
+        let key = self.log.key(topic, &handler.spec.id, &id.into())?;
+        let Has::Level(level) = self.log.get(&key).has else { return None };
+        self.expected_level(&key, level)
+    }
+
     fn batch(&self, lane: &Lane) -> Vec<Delivery> {
         let waiting = self.outbox.windows.get(lane).into_iter().flatten();
         let mut bytes = 0;
         let fits = |delivery: &Delivery| {
             let is_first = bytes == 0;
             bytes += delivery.bytes();
-            is_first || bytes <= BATCH_BYTES_MAX
+            is_first || bytes <= SUMMARY_BYTES_MAX
         };
         waiting.filter_map(|(_, id)| self.outbox.delivery(*id)).take_while(fits).collect()
-    }
-}
-
-struct View<'a> {
-    state: &'a Alerting,
-    topic: &'a Name,
-    handler: &'a Name,
-}
-
-impl Aggregated for View<'_> {
-    fn handler(&self) -> Option<&Handler> {
-        self.state.handler(self.topic, self.handler)
-    }
-
-    fn state(&self, id: &str) -> Option<&EventState> {
-        self.state.topics.get(self.topic)?.event(id)
-    }
-
-    fn known_level(&self, id: &str) -> Option<Level> {
-        let key = self.state.log.key(self.topic, self.handler, &id.into())?;
-        let Has::Level(level) = self.state.log.get(&key).has else { return None };
-        self.state.expected_level(&key, level)
     }
 }

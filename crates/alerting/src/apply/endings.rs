@@ -2,6 +2,7 @@
 
 use super::successors::is_same_receiver;
 use super::{Published, Terms};
+use crate::hold::INHIBITOR_GRACE;
 use crate::log::MemberKey;
 use crate::record::{Origin, Selected};
 use crate::resets::Reset;
@@ -148,7 +149,7 @@ impl Alerting {
             .map(|topic| Reset::to(Some(&event.state), last_event_time(topic), self.revision))
             .collect();
         // The node would release the alerts that it inhibits only with its next point.
-        self.holds.release_inhibitors(task, Some(terms.now), |source| {
+        self.holds.release_inhibitors(task, terms.now.saturating_add(INHIBITOR_GRACE), |source| {
             let is_its_node = alert.source.node.is_empty() || source.node == alert.source.node;
             !open.is_empty() && is_its_node && source.has_group_of(&alert.tags)
         });

@@ -2,7 +2,7 @@
 
 use super::queue::{Step, refusal};
 use super::{Decision, Published, Reason, Terms, TopicDecision, Verdict};
-use crate::hold::RELOAD_GRACE;
+use crate::hold::INHIBITOR_GRACE;
 use crate::log::digest;
 use crate::outbox::New;
 use crate::received::RECEIVED;
@@ -33,7 +33,7 @@ impl Alerting {
         self.clock = terms.now;
         let (mut decisions, first) = (Vec::with_capacity(events.len()), self.outbox.next_delivery);
         if events.iter().any(|event| event.inhibits.is_some()) {
-            self.holds.fading.retain(|_, until| until.saturating_add(RELOAD_GRACE) > terms.now);
+            self.holds.fading.retain(|_, until| *until > terms.now);
         }
         for event in events {
             let (reason, topics) = if self.marks.take(order, event) {
@@ -72,7 +72,8 @@ impl Alerting {
     fn accept(&mut self, event: &Arc<Event>, alert: Alert) -> (Reason, Vec<TopicDecision>) {
         // This comes first: as in Kapacitor, an alert that inhibits its own category is silent until it recovers.
         if let Some(inhibitors) = &event.inhibits {
-            self.holds.set_inhibitors(Source::of(event), inhibitors.clone(), Some(self.clock));
+            let until = self.clock.saturating_add(INHIBITOR_GRACE);
+            self.holds.set_inhibitors(Source::of(event), inhibitors.clone(), until);
         }
         let reason = match event.purpose {
             Purpose::Alert if self.holds.inhibitors.holding(&event.category, &event.tags).is_some() => {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 impl Alerting {
     /// `None` if the handler was deleted.
-    pub(super) fn key_of(&self, delivery: &Delivery) -> Option<GroupKey> {
+    pub(crate) fn key_of(&self, delivery: &Delivery) -> Option<GroupKey> {
         let id = self.topics.shared_id(&delivery.topic, &delivery.event.state.id);
         self.log.key(&delivery.topic, &delivery.handler.id, &id)
     }
@@ -106,6 +106,7 @@ impl Alerting {
                 Outcome::Forward(level, report) => {
                     published.append(self.forward(key, *level, report.as_deref(), terms))
                 }
+                Outcome::Summarize(first) => published.append(self.summarize_from(*first, terms)),
                 Outcome::Failing(failure) => {
                     self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new))
                 }
@@ -187,7 +188,7 @@ impl Alerting {
     ) -> Published {
         let entry = self.log.get(key);
         let found = self.subscription(key.receiver).and_then(|subscription| {
-            let alert = self.topics.latest(subscription.topic, &key.group).or(entry.ended.as_deref())?;
+            let alert = self.handler_alert(subscription.topic, key, terms.now)?;
             let alert = report
                 .filter(|report| alert.is_updated_by(report))
                 .map_or_else(|| alert.clone(), |report| alert.refreshed(report));

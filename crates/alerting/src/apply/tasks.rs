@@ -1,5 +1,6 @@
 //! What starting, stopping, renaming and deleting a task does to its topics and alerts.
 
+use crate::hold::RELOAD_GRACE;
 use crate::log::{Has, Receiver};
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
@@ -32,6 +33,7 @@ pub enum TaskChange {
 
 impl Alerting {
     pub fn follow_task(&mut self, change: TaskChange) {
+        let held_until = self.clock.saturating_add(RELOAD_GRACE);
         match change {
             TaskChange::Created(task) => {
                 self.free_topics(&task);
@@ -47,15 +49,15 @@ impl Alerting {
                         self.resets.take(&topic, &id);
                     }
                 }
-                self.holds.release_inhibitors(&task, None, |_| is_from_scratch);
+                self.holds.release_inhibitors(&task, held_until, |_| is_from_scratch);
             }
             TaskChange::Stopped(task) => {
-                self.holds.release_inhibitors(&task, None, |_| true);
+                self.holds.release_inhibitors(&task, held_until, |_| true);
                 self.set_task_state(&task, TaskState::Stopped);
             }
             TaskChange::Ended(task, topics) => {
                 // Its last events may have inhibited other alerts again.
-                self.holds.release_inhibitors(&task, None, |_| true);
+                self.holds.release_inhibitors(&task, held_until, |_| true);
                 topics.iter().for_each(|topic| self.close_topic(topic));
             }
             TaskChange::Renamed { from, to } => self.rename_task(&from, &to),

@@ -1,7 +1,7 @@
 //! The plan for one alert ID and one handler: catch up, remind or escalate.
 
 use super::{Action, Context, Plan, Planned, Reason};
-use crate::hold::RELOAD_GRACE;
+
 use crate::log::{GroupKey, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
@@ -27,13 +27,9 @@ pub(super) fn plan(
     context: Context<'_>,
 ) -> Plan {
     let (topic, entry) = (subscription.topic, state.log.get(key));
-    let Some(alert) = state.topics.latest(topic, &key.group).or(entry.ended.as_deref()) else {
+    let Some(alert) = state.handler_alert(topic, key, context.now) else {
         return Plan::nothing(Reason::UpToDate);
     };
-    // The hold of one task's alert does not apply to another with its ID.
-    let is_unheld =
-        |other: &&Alert| other.level() == alert.level() && state.hold(topic, other, context.now).is_none();
-    let alert = state.topics.with_id(topic, &key.group).iter().rfind(is_unheld).unwrap_or(alert);
     let case = Case { state, subscription, alert, entry, context };
     let has = entry.level_instead_of(alert.level());
     let repeat = subscription
@@ -68,23 +64,12 @@ impl Case<'_> {
             return self.skip(Reason::Unwanted);
         }
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
-        if let Some(due) = self.reload_deadline() {
-            return Plan::new(Action::WaitUntil(due), Reason::Held);
-        }
         if matches!(handler.role, Role::Aggregate(_)) {
             return Plan::new(Action::Record(Outcome::Forward(alert.level(), None)), reason);
         }
         // The event's own key may have been used.
         let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
         Plan::new(self.send(alert, has, is_correction), reason)
-    }
-
-    /// Until when a firing alert waits for the stopped task that has inhibited it.
-    fn reload_deadline(&self) -> Option<Time> {
-        let may_resume =
-            self.alert.is_firing() && self.state.holds.may_resume(self.alert.withheld.as_deref()?);
-        let due = self.context.released?.saturating_add(RELOAD_GRACE);
-        (may_resume && due > self.context.now).then_some(due)
     }
 
     fn remind(&self, interval: i64) -> Plan {
@@ -99,7 +84,8 @@ impl Case<'_> {
 
     fn escalate(&self, escalate: &Escalate) -> Plan {
         let Case { state, alert, context, .. } = self;
-        let report = || context.latest_report(alert).cloned().map(Box::new);
+        let report =
+            || context.latest_report(alert).map(|report| alert::proposable(&Arc::new(report.clone())));
         let forward = || Action::Record(Outcome::Forward(alert.level(), report()));
         if state.topics.level(&escalate.topic, &alert.state.id) == alert.level() {
             return self.skip(Reason::UpToDate);

@@ -24,7 +24,8 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
     let reminded = state.topics.get(topic).filter(|_| subscription.handler.repeat.is_some());
     let reminded = reminded.into_iter().flat_map(|topic| topic.firing()).map(|(id, _)| id);
     let groups = logged.map(|(key, _)| &key.group).chain(routed.map(|((_, group), _)| group)).chain(reminded);
-    groups.map(|group| GroupKey { receiver, group: group.clone() }).collect()
+    let window = state.window_key(&(topic.clone(), subscription.handler.spec.id.clone()));
+    groups.map(|group| GroupKey { receiver, group: group.clone() }).chain(window).collect()
 }
 
 /// Doubts the routed alerts that were due and have just ended without entering the log, so that they get their recoveries.

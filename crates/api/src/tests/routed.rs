@@ -3,16 +3,22 @@
 use super::explain::{explained, get};
 use super::fixture::Fixture;
 use serde_json::{Value, json};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use test_support::http::{Response, Server};
 use test_support::until;
 
 /// A server with a routing tree and alerts with these labels, and its webhook.
 async fn firing(labels: &[Value]) -> (Fixture, Server) {
-    let (server, webhook) = (Fixture::start(0).await, Server::start(|_| Response::status(200)));
+    firing_to(Server::start(|_| Response::status(200)), labels).await
+}
+
+async fn firing_to(webhook: Server, labels: &[Value]) -> (Fixture, Server) {
+    let server = Fixture::start(0).await;
     let tree = json!({"config": {
         "route": {"receiver": "ops", "group_by": ["alertname"], "group_wait": "0s", "routes": [
             {"matchers": ["alertname=Muted"], "mute_time_intervals": ["always"]},
             {"matchers": ["alertname=Slow"], "group_wait": "1h"},
+            {"matchers": ["alertname=Frequent"], "group_interval": "1s", "repeat_interval": "1s"},
         ]},
         "receivers": [{"name": "ops", "webhook_configs": [{"url": webhook.url()}]}],
         "inhibit_rules": [{"source_matchers": ["severity=critical"], "target_matchers": ["severity=warning"], "equal": ["host"]}],
@@ -85,5 +91,35 @@ async fn the_next_notification_has_a_reason_and_a_time() {
         let receiver = &topics[0]["receivers"][0];
         assert!(receiver["receiver"] == "ops" && receiver["due"].is_string(), "{receiver}");
         assert!(server.get(&format!("/console/alert?id={id}")).await.text().contains(text), "{id}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_do_not_wait_for_each_other_at_a_slow_receiver() {
+    let labels: Vec<Value> = (0..20).map(|number| json!({"alertname": format!("Rule{number}")})).collect();
+    let (server, webhook) = firing_to(Server::start(|_| Response::never()), &labels).await;
+    until("all groups", || webhook.requests().len() >= labels.len()).await;
+    let has_timed_out = !server.engine.catalog().alerting().health(engine::clock::wall()).is_empty();
+    assert!(!has_timed_out);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reminders_and_a_refused_recovery_have_the_latest_annotations() {
+    let has_refused = AtomicBool::new(false);
+    let webhook = Server::start(move |request| {
+        let refuses = request.json()["status"] == "resolved" && !has_refused.swap(true, Relaxed);
+        Response::status(if refuses { 403 } else { 200 })
+    });
+    let labels = json!({"alertname": "Frequent"});
+    let (server, webhook) = firing_to(webhook, std::slice::from_ref(&labels)).await;
+    let later = || "2100-01-01T00:00:00Z".to_owned();
+    let ends: [fn() -> String; 3] = [later, later, || jiff::Timestamp::now().to_string()];
+    for (value, end) in ["86", "94", "40"].into_iter().zip(ends) {
+        let alert = json!([{"labels": labels, "annotations": {"value": value}, "endsAt": end()}]);
+        assert_eq!(server.post("/api/v2/alerts", &alert.to_string()).await.status, 200);
+        let count = || {
+            webhook.requests().iter().filter(|one| one.json()["commonAnnotations"]["value"] == value).count()
+        };
+        until(value, || count() >= 2).await;
     }
 }

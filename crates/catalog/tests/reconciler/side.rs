@@ -68,11 +68,6 @@ impl Side {
             self.apply(Command::Reconcile { now, limits });
         }
         self.owner.plan(&mut self.member, now);
-        for window in
-            self.member.catalog.alerting().windows().filter(|window| window.due <= now).collect::<Vec<_>>()
-        {
-            self.apply(Command::CloseWindow { topic: window.topic, handler: window.handler, now, limits });
-        }
         self.member.index > before
     }
 

@@ -8,7 +8,7 @@ use alerting::Orphan;
 use alerting::log::MemberKey;
 use alerting::planner::Attempt;
 use alerting::record::Selected;
-use catalog::{Command, OutboxLimits, Status, Window, received};
+use catalog::{Command, OutboxLimits, Status, received};
 use model::{Event, Inhibitor, Level, Name, Purpose, TagSet};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -356,11 +356,7 @@ impl World {
 
     fn plan(&mut self) {
         let now = self.now();
-        let close = |Window { topic, handler, due }| {
-            (due, Command::CloseWindow { topic, handler, now, limits: limits() })
-        };
-        let timers = frozen::timers(&self.member.catalog, now, limits())
-            .unwrap_or_else(|| self.member.catalog.alerting().windows().map(close).collect());
+        let timers = frozen::timers(&self.member.catalog, now, limits()).unwrap_or_default();
         timers.into_iter().filter(|(due, _)| *due <= now).for_each(|(_, command)| self.apply(command));
         self.owner.plan(&mut self.member, now);
     }

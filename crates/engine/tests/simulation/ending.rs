@@ -234,8 +234,8 @@ async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
         if let Some(alert) = catalog.alerting().unsettled(engine::clock::wall()).pop() {
             return Err(format!("{alert:?} is not reconciled"));
         }
-        if let Some(window) = catalog.alerting().windows().next() {
-            return Err(format!("the handler {} of {} still has events", window.handler, window.topic));
+        if let Some((topic, handler)) = catalog.alerting().outbox.windows.keys().next() {
+            return Err(format!("the handler {handler} of {topic} still has events"));
         }
         match catalog.deliveries().count() {
             0 => Ok(catalog.entries()),

@@ -198,6 +198,21 @@ fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
     });
 }
 
+#[test]
+fn round_trips_longer_than_the_heartbeat_interval_keep_the_quorum() {
+    super::scene(async || {
+        let (story, clients) = open().await;
+        story.cluster.net.set_latency(Duration::from_millis(150));
+        // Longer than the leader's lease.
+        tokio::time::sleep(HEALTHY_FOR).await;
+        for client in &clients {
+            client.ask(|engine| async move { engine.linearizable().await }).await.unwrap().unwrap();
+        }
+        story.cluster.net.set_latency(Duration::ZERO);
+        end(story).await;
+    });
+}
+
 /// An election leaves a blank entry at the end of the control group's log, and no command follows in an idle cluster.
 #[test]
 fn a_follower_that_restarts_quickly_after_an_election_becomes_ready() {

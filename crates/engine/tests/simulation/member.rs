@@ -244,7 +244,7 @@ impl Member {
 
     /// A group or an escalation waits for its timer.
     pub fn has_timers(&self) -> bool {
-        self.life.as_ref().is_some_and(|life| life.engine.catalog().alerting().windows().next().is_some())
+        self.life.as_ref().is_some_and(|life| !life.engine.catalog().alerting().outbox.windows.is_empty())
     }
 
     pub fn client(&self) -> Option<Client> {

@@ -94,7 +94,7 @@ impl Machine<'_> {
             let is_withheld = self.suppressed.known_level(&key(topic, &state.id)) == Some(Level::Ok);
             !is_withheld && has_tags(tags.unwrap_or(&TagSet::empty()))
         });
-        crate::v3::aggregates::summarize(role, self.base.catalog.applied(), batch, firing, &self.topics, now)
+        crate::v3::summaries::summarize(role, self.base.catalog.applied(), batch, firing, &self.topics, now)
     }
 
     /// Publishes the alerts that have waited long enough to the handler's topic, in their latest state.

@@ -1,11 +1,12 @@
 //! Events that wait for an `aggregate` handler, which makes one event of them when its interval is over, or for an
 //! `escalate` handler. They wait in the outbox, so that neither a restart nor a failover loses them.
 
+use super::summaries::summarize;
 use super::*;
 
 /// Bytes of the events that become one. A window with more is closed at once, so that no message is too large for
 /// the memory, and the outbox does not drop what waits.
-const BATCH_BYTES_MAX: u64 = 16 << 20;
+pub const BATCH_BYTES_MAX: u64 = 16 << 20;
 
 impl Machine<'_> {
     fn window_due(&self, topic: &Name, handler: &Name, waiting: &BTreeSet<(Time, u64)>) -> Option<Time> {
@@ -97,40 +98,5 @@ impl Machine<'_> {
             is_first || bytes <= BATCH_BYTES_MAX
         };
         deliveries.take_while(fits).collect()
-    }
-}
-
-pub fn summarize<'a>(
-    role: &alert::Aggregate,
-    index: u64,
-    batch: &[Delivery],
-    firing: impl Iterator<Item = (&'a Arc<EventState>, Option<&'a TagSet>)>,
-    topics: &Topics,
-    now: Time,
-) -> Vec<Event> {
-    let Some(first) = batch.first() else { return Vec::new() };
-    let firing = firing.map(|(state, tags)| (&**state, tags));
-    alert::aggregate::aggregate(role, index, batch, firing, &View { topics, first }, now)
-}
-
-struct View<'a> {
-    topics: &'a Topics,
-    first: &'a Delivery,
-}
-
-impl alert::aggregate::Aggregated for View<'_> {
-    fn handler(&self) -> Option<&Handler> {
-        self.topics.get(&self.first.topic)?.handler(&self.first.handler.id)
-    }
-
-    fn state(&self, id: &str) -> Option<&EventState> {
-        self.topics.get(&self.first.topic)?.event(id)
-    }
-
-    fn known_level(&self, id: &str) -> Option<Level> {
-        let unsettled =
-            self.topics.unsettled.get(&self.first.topic, &id.into()).filter(|one| one.event.is_some())?;
-        let [one, other] = unsettled.known.candidates(&self.first.handler.id);
-        (one == other).then_some(one)
     }
 }

@@ -1,11 +1,13 @@
 //! What a member needs to work as version 3 during a rolling upgrade.
 
+use super::aggregates::BATCH_BYTES_MAX;
 use super::{State, rows};
 use alert::{Delivery, DropReason, RECEIVER_PREFIX, Role};
+use alerting::Alerting;
 use alerting::record::Selected;
 use catalog::received::RECEIVED;
 use catalog::retired::Merged;
-use catalog::{Catalog, Command, OutboxLimits, Window};
+use catalog::{Catalog, Command, OutboxLimits};
 use model::{Name, Time};
 use std::sync::Arc;
 
@@ -17,10 +19,11 @@ fn state(catalog: &Catalog) -> Option<&State> {
 pub fn timers(catalog: &Catalog, now: Time, limits: OutboxLimits) -> Option<Vec<(Time, Command)>> {
     let (State { topics, dispatcher, .. }, alerting) = (state(catalog)?, catalog.alerting());
     let mut timers = Vec::new();
-    for Window { topic, handler, due } in alerting.windows() {
-        let role = alerting.handler(&topic, &handler).map(|handler| &handler.role);
-        let delay = if let Some(Role::Escalate(escalate)) = role { escalate.after } else { 0 };
-        timers.push((due.saturating_add(delay), Command::CloseWindow { topic, handler, now, limits }));
+    for lane in alerting.outbox.windows.keys() {
+        let (topic, handler) = lane.clone();
+        timers.extend(
+            window_due(alerting, lane).map(|due| (due, Command::CloseWindow { topic, handler, now, limits })),
+        );
     }
     let has_room =
         |topic: &Name, handler: &Name| super::Timers::has_room(&alerting.outbox, topic, handler, &limits);
@@ -30,6 +33,20 @@ pub fn timers(catalog: &Catalog, now: Time, limits: OutboxLimits) -> Option<Vec<
         timers.push((due, Command::FlushGroups { intervals: routes.intervals_at(now), now, limits }));
     }
     Some(timers)
+}
+
+fn window_due(alerting: &Alerting, lane: &(Name, Name)) -> Option<Time> {
+    let outbox = &alerting.outbox;
+    let (first, _) = *outbox.windows.get(lane)?.first()?;
+    Some(match alerting.handler(&lane.0, &lane.1).map(|handler| &handler.role) {
+        Some(Role::Escalate(escalate)) => first.saturating_add(escalate.after),
+        Some(Role::Aggregate(role)) if outbox.lanes.get(lane)?.bytes <= BATCH_BYTES_MAX => {
+            let closed = outbox.closed.get(lane).filter(|_| role.wait.is_some());
+            let earliest = closed.map_or(Time::MIN, |closed| closed.saturating_add(role.interval));
+            first.saturating_add(role.wait.unwrap_or(role.interval)).max(earliest)
+        }
+        _ => first,
+    })
 }
 
 /// The memory that [`Command::ForgetAlerts`] counts.

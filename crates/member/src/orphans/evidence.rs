@@ -2,6 +2,7 @@
 
 use alert::{Handler, Role};
 use alerting::log::MemberKey;
+use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::{Alert, Orphan};
 use catalog::Catalog;
@@ -77,7 +78,8 @@ impl<'a> Evidence<'a> {
                 };
                 if reason.is_none() && !is_converted && is_detached(name, &upstream, alert) {
                     found.has_detached_copies = true;
-                    reason = (!self.has_firing_original(alert))
+                    reason = self
+                        .has_original_recovered(alert)
                         .then_some("it has ended in a topic that no longer forwards it");
                 }
                 found.orphans.extend(reason.map(|reason| Orphan {
@@ -90,14 +92,14 @@ impl<'a> Evidence<'a> {
         found
     }
 
-    fn has_firing_original(&self, copy: &Alert) -> bool {
+    /// An original that was orphaned or forgotten may still be firing.
+    fn has_original_recovered(&self, copy: &Alert) -> bool {
         let (alerting, source) = (self.catalog.alerting(), &copy.source);
         let mut topics = alerting.topics_of(&source.task);
         topics.push(source.topic.clone());
-        topics
-            .iter()
-            .filter_map(|topic| alerting.topics.alert(topic, &copy.state.id, &source.task))
-            .any(Alert::is_firing)
+        let mut originals =
+            topics.iter().filter_map(|topic| alerting.topics.alert(topic, &copy.state.id, &source.task));
+        !originals.clone().any(Alert::is_firing) && originals.any(|alert| alert.origin != Origin::Orphaned)
     }
 
     /// A topic, and those whose alerts are published or escalated to it.

@@ -1,0 +1,29 @@
+//! The plan for an `aggregate` handler. Its groups share one timer, which belongs to the alert of the oldest queued event.
+
+use super::{Action, Context, Plan, Reason};
+use crate::Alerting;
+use crate::log::GroupKey;
+use crate::outbox::SUMMARY_BYTES_MAX;
+use crate::results::Outcome;
+use crate::subscription::Subscription;
+use alert::Role;
+use model::Time;
+
+pub(super) fn plan(
+    state: &Alerting,
+    subscription: Subscription<'_>,
+    key: &GroupKey,
+    context: Context<'_>,
+) -> Option<Plan> {
+    let lane = (subscription.topic.clone(), subscription.handler.spec.id.clone());
+    let first = state.outbox.window_head(&lane).filter(|first| *first.event.state.id == *key.group)?;
+    let due = match &subscription.handler.role {
+        Role::Aggregate(role) if state.outbox.lanes.get(&lane)?.bytes <= SUMMARY_BYTES_MAX => {
+            let last = state.outbox.closed.get(&lane).filter(|_| role.wait.is_some());
+            let earliest = last.map_or(Time::MIN, |last| last.saturating_add(role.interval));
+            first.created.saturating_add(role.wait.unwrap_or(role.interval)).max(earliest)
+        }
+        _ => first.created,
+    };
+    Some(context.at(due, Reason::Queued, || Action::Record(Outcome::Summarize(first.id))))
+}

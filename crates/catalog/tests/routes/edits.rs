@@ -1,0 +1,70 @@
+//! Tasks, handlers and the routing tree change while alerts fire.
+
+use super::*;
+
+impl Story {
+    fn define(&mut self, handler: HandlerSpec) -> &mut Story {
+        self.apply(Command::DefineHandler { topic: "cpu".into(), handler })
+    }
+
+    fn set_webhooks(&mut self, urls: &[&str]) -> &mut Story {
+        let mut tree = tree(json!({}));
+        tree["receivers"][0]["webhook_configs"] = urls.iter().map(|url| json!({ "url": url })).collect();
+        self.apply(Command::SetRoutes { json: Some(tree.to_string()), now: self.now })
+    }
+}
+
+#[test]
+fn a_late_handler_reminds_until_the_task_stops() {
+    let mut story = Story::routed(json!({}));
+    story
+        .level("a", Critical)
+        .until(40)
+        .define(spec("late", "post", json!({ "repeat-interval": "1m" })))
+        .until(130);
+    story.apply(Command::StopTask { id: "a".into() }).until(1000);
+    assert_eq!(story.got, ["30 webhook0 +a", "60 late +a", "120 late +a"]);
+}
+
+#[test]
+fn a_recovery_follows_the_deletion_of_the_route_handler() {
+    for is_recreated in [false, true] {
+        let (mut story, limits) = (Story::routed(json!({})), OutboxLimits::default());
+        story.level("a", Critical).until(40);
+        story
+            .apply(Command::DeleteHandler { topic: "cpu".into(), id: "h".into(), now: story.now, limits })
+            .until(100);
+        if is_recreated {
+            story.define(spec("h", "route", json!({})));
+        }
+        story.until(200).level("a", Ok).until(1000);
+        assert_eq!(story.got, ["30 webhook0 +a", "210 webhook0 -a"]);
+    }
+}
+
+#[test]
+fn a_pending_recovery_follows_its_endpoint() {
+    for (urls, expected) in [
+        (&["inserted", "one", "two"][..], &["100 webhook1 -a", "100 webhook2 -a"][..]),
+        (&["two"], &["100 webhook0 -a"]),
+        (&["one", "edited"], &["100 webhook0 -a", "100 webhook1 -a"]),
+    ] {
+        let mut story = Story::with("route", json!({}));
+        story.set_webhooks(&["one", "two"]).level("a", Critical).until(40).level("a", Ok).got.clear();
+        story.now = 90 * SECOND;
+        story.owner.plan(&mut story.member, story.now);
+        story.set_webhooks(urls).until(500).got.sort();
+        assert_eq!(story.got, expected);
+    }
+}
+
+#[test]
+fn a_changed_matcher_opens_another_group_and_both_are_resolved() {
+    let mut story = Story::routed(json!({ "routes": [{ "matchers": ["dc=eu"] }] }));
+    story
+        .level("a", Critical)
+        .until(40)
+        .set_route(json!({ "routes": [{ "matchers": ["dc=eu", "env!=test"] }] }));
+    story.until(120).level("a", Ok).until(1000);
+    assert_eq!(story.got, ["30 webhook0 +a", "50 webhook0 +a", "150 webhook0 -a", "170 webhook0 -a"]);
+}
