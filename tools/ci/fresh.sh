@@ -48,7 +48,7 @@ outside() {
     machine=
     if [ -f "$root/tmp/times" ]; then
         echo
-        echo "On a fresh Debian 12 with $(nproc) processors, at $(git -C "$checkout" log -1 --format='%h (%s)'):"
+        echo "On a fresh Debian 12 with $(nproc) processors, at $(git -C "$root/root/farad" log -1 --format='%h (%s)'):"
         cat "$root/tmp/times"
     fi
     return "$status"
