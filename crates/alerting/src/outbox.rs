@@ -252,11 +252,14 @@ impl Outbox {
         lanes.filter(|(_, lane)| !lane.pending.is_empty()).map(|((_, handler), _)| handler.clone()).collect()
     }
 
+    pub(crate) fn of_lane(&self, topic: &Name, handler: &Name) -> Vec<Delivery> {
+        let lane = self.lanes.get(&(topic.clone(), handler.clone()));
+        lane.iter().flat_map(|lane| &lane.pending).filter_map(|id| self.delivery(*id)).collect()
+    }
+
     /// Gives the deliveries of a handler to the handler with the same id in another topic.
     pub fn move_lane(&mut self, (from, handler): (&Name, &Name), to: &Name) {
-        let lane = self.lanes.get(&(from.clone(), handler.clone()));
-        let deliveries: Vec<Delivery> =
-            lane.iter().flat_map(|lane| &lane.pending).filter_map(|id| self.delivery(*id)).collect();
+        let deliveries = self.of_lane(from, handler);
         for delivery in &deliveries {
             let Some(stored) = self.remove(delivery.id) else { continue };
             if !self.events.contains_key(&stored.event) {

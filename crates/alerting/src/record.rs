@@ -191,7 +191,10 @@ impl Alert {
         if before.level() == self.level() {
             self.phase = before.phase.clone();
             self.previous.clone_from(&before.previous);
-            self.occurrence = before.occurrence;
+            // Each summary has its own.
+            if self.source.via.is_empty() {
+                self.occurrence = before.occurrence;
+            }
             self.ack.clone_from(&before.ack);
             // An import has no tags.
             self.phase.routed.take_if(|tags| before.origin == Origin::Imported && tags.is_empty());

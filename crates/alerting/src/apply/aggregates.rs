@@ -6,7 +6,7 @@ use crate::log::Has;
 use crate::outbox::SUMMARY_BYTES_MAX;
 use alert::aggregate::summary_event;
 use alert::{Aggregate, Delivery, DeliveryId, Handler, Role};
-use model::{Event, EventState, Level, Name, TagSet};
+use model::{Event, EventState, Identity, Level, Name, TagSet};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -62,7 +62,12 @@ impl Alerting {
         }
         self.delivered(&batch.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), 0, terms.now);
         let mut published = Published::default();
-        summaries.into_iter().for_each(|event| published.append(self.publish_own(event, terms, |_| ())));
+        // An earlier summary may have had the time and text of an event that was held, and so the same key.
+        let catches_up = batch.iter().any(|delivery| delivery.event.identity == Identity::default());
+        let occurrence = if catches_up { self.revision } else { 0 };
+        for event in summaries {
+            published.append(self.publish_own(event, terms, |summary| summary.occurrence = occurrence));
+        }
         published
     }
 

@@ -123,7 +123,7 @@ impl Alerting {
     }
 
     /// The topics that the alerts of a topic are published or escalated to, directly or not.
-    fn downstream(&self, topic: &Name) -> BTreeSet<Name> {
+    pub(super) fn downstream(&self, topic: &Name) -> BTreeSet<Name> {
         let (mut found, mut waiting) = (BTreeSet::new(), vec![topic]);
         while let Some(from) = waiting.pop() {
             let targets = self.topics.handlers(from).iter().flat_map(|handler| handler.role.topics());

@@ -159,6 +159,9 @@ impl Alerting {
         let mut needs_sample = step.hold.is_some() || self.rejoins.is_active() || self.rejoins.fork.is_some();
         for handler in self.topics.handlers(&topic).to_vec() {
             let verdict = self.offer(publication, &handler, &step, &alert);
+            if !handler.defined && alert.origin == Origin::Reported {
+                self.supersede_deleted(&topic, &handler.spec, id);
+            }
             if let (Verdict::Acknowledged, Some(ack)) = (&verdict, &mut alert.ack) {
                 *ack.deliveries.entry(handler.spec.id.clone()).or_default() += 1;
             }

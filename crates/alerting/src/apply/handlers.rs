@@ -16,6 +16,10 @@ impl Alerting {
         self.topics.set_open(topic, true);
         self.swap_handler(topic, &spec.id, Some(handler.clone()));
         self.subscribe(topic, &handler);
+        // It inherits the queue of a deleted handler with its ID, which lacks the events since.
+        for delivery in self.outbox.of_lane(topic, &spec.id) {
+            self.key_of(&delivery).inspect(|key| self.fall_behind(key, delivery.previous_level));
+        }
         Ok(())
     }
 

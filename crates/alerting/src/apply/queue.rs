@@ -61,7 +61,11 @@ impl Alerting {
         // A planned notification may be bringing the receiver to `before`.
         let may_have_before = !step.was_held && !is_merging;
         let expected = self.expected_level(&key, level).unwrap_or(before);
-        let previous = if may_have_before && expected == level { before } else { expected };
+        let previous = if may_have_before && expected == level && self.queued(&key).next().is_none() {
+            before
+        } else {
+            expected
+        };
 
         let is_recovery = level == Level::Ok && previous != Level::Ok;
         if let Some(hold) = step.hold.as_ref().filter(|_| !is_recovery) {
@@ -142,6 +146,11 @@ impl Alerting {
             return verdict;
         }
         let escalated = self.topics.level(&escalate.topic, step.id);
+        if escalated == level && step.before != level {
+            // An acknowledgement ends with its level, and the copy has not seen that end.
+            let topics = self.downstream(&escalate.topic).into_iter().chain([escalate.topic.clone()]);
+            self.unacknowledge(&Vec::from_iter(topics.map(|topic| (topic, step.id.clone()))));
+        }
         if escalated != level && self.log.get(&key).has == Has::Current {
             self.log.edit(&key, |entry| (entry.has, entry.since) = (Has::Level(escalated), Some(now)));
         }

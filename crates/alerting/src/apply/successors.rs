@@ -1,6 +1,8 @@
 //! Matches the handlers and anonymous topics of an edited script with their predecessors. Both are named by their position in
 //! the script, but logs and queues belong to the receiver.
 
+use crate::log::Has;
+use crate::scripts::{DELETED, task_of_topic};
 use crate::{Alerting, Topic};
 use alert::{Handler, HandlerSpec};
 use model::Name;
@@ -40,6 +42,26 @@ impl Alerting {
                 id
             });
             Arc::make_mut(&mut handler.spec).id = id;
+        }
+    }
+
+    /// Discards what a deleted task still had to send of an alert that its successor now reports to the same receiver. The two
+    /// queues have no common order, so an old recovery could close the new incident.
+    pub(super) fn supersede_deleted(&mut self, topic: &Name, handler: &HandlerSpec, id: &Name) {
+        let mut left = self.topics.names_with_prefix(DELETED);
+        left.retain(|old| task_of_topic(old.trim_start_matches(DELETED)) == task_of_topic(topic));
+        for old in left {
+            let same = own_handlers(self.topics.get(&old)).find(|old| is_same_receiver(&old.spec, handler));
+            let Some(old) = same.and_then(|same| self.log.key(&old, &same.spec.id, id)) else { continue };
+            let queued: Vec<_> = self.queued(&old).collect();
+            if queued.is_empty() && self.log.get(&old).has == Has::Current {
+                continue;
+            }
+            queued.iter().for_each(|delivery| self.outbox.withdraw(delivery.id));
+            self.log.remove(&old);
+            if let Some(key) = self.log.key(topic, &handler.id, id) {
+                self.log.edit(&key, |entry| entry.has = Has::Unknown(0));
+            }
         }
     }
 

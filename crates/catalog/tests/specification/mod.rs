@@ -104,3 +104,42 @@ fn version_3_breaks_each_property() {
         assert_eq!(play(SUPPORTED, &steps).model.violations, [].into(), "{steps:?}");
     }
 }
+
+#[test]
+fn rare_sequences() {
+    use Step::*;
+    let (a, b) = ((0, 0), (0, 1));
+    for steps in [
+        vec![Level((1, 0), 2), Level(a, 2), Wait(3), Delete(0)],
+        vec![
+            Respond("escalated", Response::Refuse),
+            Level(a, 2),
+            Wait(3),
+            Acknowledge(a),
+            Level(a, 3),
+            Level(a, 2),
+        ],
+        vec![
+            Level(a, 2),
+            Respond("script", Response::Unavailable),
+            Level(a, 0),
+            Silence(0, 8),
+            Level(a, 2),
+            Wait(2),
+            Level(a, 0),
+            Wait(1),
+        ],
+        vec![
+            LateHandler(true),
+            Respond("late", Response::Unavailable),
+            Level(a, 3),
+            LateHandler(false),
+            Level(a, 0),
+            LateHandler(true),
+        ],
+        vec![Respond("script", Response::TimeOut), Level(a, 2), Delete(0), Start(0, 2), Level(a, 2)],
+        vec![Level(b, 3), Silence(1, 60), Level(a, 0), Level(a, 0), Level(a, 3), Level(b, 2), Wait(5)],
+    ] {
+        assert_eq!(play(SUPPORTED, &steps).model.violations, [].into(), "{steps:?}");
+    }
+}

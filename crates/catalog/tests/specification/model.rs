@@ -25,6 +25,7 @@ pub struct Alert {
     since: i64,
     /// How often it has begun to fire.
     occurrence: u32,
+    held_at: Option<i64>,
     pub is_acknowledged: bool,
 }
 
@@ -51,6 +52,8 @@ pub struct Incident {
     open: BTreeMap<AlertId, (u8, u32)>,
     last: Vec<(AlertId, u8)>,
     at: i64,
+    /// The sender does not know that the last notification has arrived.
+    is_unreported: bool,
     /// An edit has changed the grouping since it was opened.
     pub is_replaced: bool,
 }
@@ -61,7 +64,11 @@ pub struct Notification {
     pub incident: String,
     pub firing: Vec<(AlertId, u8)>,
     pub resolved: Vec<AlertId>,
+    pub time: i64,
+    pub is_unreported: bool,
     pub is_reminder: bool,
+    /// The current tree has no such group.
+    pub is_replaced: bool,
 }
 
 #[derive(Debug, Default)]
@@ -72,6 +79,8 @@ pub struct Model {
     pub silences: BTreeMap<usize, i64>,
     /// The hosts on which an alert node inhibits rule 0.
     pub inhibited: BTreeSet<usize>,
+    /// When alerts recovered just as their holds ended. See "Known limits" in `guarantees.md`.
+    recoveries_after_holds: BTreeSet<i64>,
     pub stopped: BTreeSet<usize>,
     pub endpoints: BTreeMap<String, Endpoint>,
     pub violations: BTreeMap<Property, String>,
@@ -86,7 +95,11 @@ impl Model {
         let alert = self.alerts.entry(id).or_default();
         if alert.level != level {
             let occurrence = alert.occurrence + u32::from(alert.level == 0);
-            *alert = Alert { level, since: self.now, occurrence, is_acknowledged: false };
+            let was_held = alert.held_at.is_some_and(|at| at + RETRY >= self.now);
+            *alert = Alert { level, since: self.now, occurrence, ..Alert::default() };
+            if level == 0 && was_held && !self.is_held(id) {
+                self.recoveries_after_holds.insert(self.now);
+            }
         }
     }
 
@@ -107,6 +120,7 @@ impl Model {
             |property| _ = self.violations.entry(property).or_insert(format!("{name} at {now}: {got:?}"));
         let incident = endpoint.incidents.entry(got.incident.clone()).or_default();
 
+        incident.is_replaced |= got.is_replaced;
         let is_new = endpoint.keys.insert(got.key.clone());
         let is_reminder_due =
             !got.firing.is_empty() && endpoint.repeat.is_some_and(|repeat| now >= incident.at + repeat);
@@ -116,7 +130,12 @@ impl Model {
             got.firing != incident.last || endpoint.is_routed && !got.resolved.is_empty() || has_events;
         // A handler gets every event, even if it has refused the one before, or was added after it.
         let has_gap = !endpoint.is_routed && endpoint.disturbed >= incident.at;
-        if !(endpoint.is_in_doubt || is_new && (has_news || is_reminder_due || has_gap)) {
+        let follows_hold = !endpoint.is_routed && self.recoveries_after_holds.contains(&got.time);
+        let was_in_flight = std::mem::replace(&mut incident.is_unreported, got.is_unreported);
+        if !(endpoint.is_in_doubt
+            || was_in_flight
+            || is_new && (has_news || is_reminder_due || has_gap || follows_hold))
+        {
             violate(Property::Duplicate);
         }
         if !is_new {
@@ -155,7 +174,7 @@ impl Model {
             .filter(|id| self.level(*id) > 0 && self.is_held(*id))
             .collect::<Vec<_>>()
         {
-            self.alerts.get_mut(&id).unwrap().since = now;
+            self.alerts.entry(id).and_modify(|alert| (alert.since, alert.held_at) = (now, Some(now)));
         }
         for (name, endpoint) in &mut self.endpoints {
             if endpoint.is_failing {

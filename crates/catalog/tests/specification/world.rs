@@ -339,7 +339,7 @@ impl World {
         for delivery in self.owner.deliveries(&self.member) {
             let endpoint = self.endpoint(&delivery);
             if self.response(&endpoint) == Response::Accept {
-                self.arrive(&endpoint, &delivery);
+                self.arrive(&endpoint, &delivery, true);
             }
         }
         recovering.inspect(|id| self.report(*id, 0));
@@ -384,7 +384,7 @@ impl World {
         let response = self.response(&endpoint);
         let may_have_arrived = response == Response::TimeOut;
         if response == Response::Accept || may_have_arrived {
-            self.arrive(&endpoint, delivery);
+            self.arrive(&endpoint, delivery, may_have_arrived);
         }
         self.model.endpoints.entry(endpoint).and_modify(|endpoint| endpoint.is_in_doubt |= may_have_arrived);
         let (attempts, next_at, error) = (delivery.attempts + 1, 0, format!("{response:?}"));
@@ -415,7 +415,7 @@ impl World {
         options.get("url").or_else(routed).and_then(Value::as_str).unwrap_or_default().to_owned()
     }
 
-    fn arrive(&mut self, endpoint: &str, delivery: &Delivery) {
+    fn arrive(&mut self, endpoint: &str, delivery: &Delivery, is_unreported: bool) {
         let state = &delivery.event.state;
         let routed = |(_, alert): &(_, routing::Alert)| {
             let [rule, host] =
@@ -429,9 +429,12 @@ impl World {
         };
         let notification = Notification {
             key: delivery.key(),
+            time: state.time / SECOND,
+            is_unreported,
             incident: state.id.clone(),
             resolved: alerts.iter().filter(|(_, level)| *level == 0).map(|(id, _)| *id).collect(),
             firing: alerts.iter().copied().filter(|(_, level)| *level > 0).collect(),
+            is_replaced: delivery.group.is_some() && state.id.contains("host=") != self.by_host,
             is_reminder: delivery.previous_level == state.level,
         };
         self.trace.push(format!("{}   {endpoint} {alerts:?} {}", self.model.now, notification.key));
