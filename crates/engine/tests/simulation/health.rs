@@ -208,8 +208,7 @@ fn round_trips_longer_than_the_heartbeat_interval_keep_the_quorum() {
         for client in &clients {
             client.ask(|engine| async move { engine.linearizable().await }).await.unwrap().unwrap();
         }
-        story.cluster.net.set_latency(Duration::ZERO);
-        end(story).await;
+        story.close().await;
     });
 }
 
