@@ -141,7 +141,7 @@ impl Reason {
     }
 
     /// Whether only the passing of time causes the notification.
-    pub(crate) fn is_timer(self) -> bool {
+    fn is_timer(self) -> bool {
         matches!(self, Reason::Reminder | Reason::Escalation)
     }
 
@@ -175,12 +175,10 @@ impl Context<'_> {
         if time > self.now.saturating_add(SKEW_MAX) { Time::MIN } else { time }
     }
 
-    fn latest_report(&self, alert: &Alert) -> Option<&Event> {
-        let report = self.latest.get(&(alert.source.task.clone(), alert.state.id.as_str().into()));
-        report.filter(|report| alert.is_updated_by(report))
-    }
-
     fn with_latest_values<'a>(&self, alert: &'a Alert) -> Cow<'a, Alert> {
-        self.latest_report(alert).map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
+        let report = self.latest.get(&(alert.source.task.clone(), alert.state.id.as_str().into()));
+        let report = report
+            .filter(|report| report.state.level == alert.level() && report.state.time >= alert.state.time);
+        report.map_or(Cow::Borrowed(alert), |report| Cow::Owned(alert.refreshed(report)))
     }
 }

@@ -5,7 +5,7 @@ mod agenda;
 mod takeover;
 
 use crate::log::{Failure, GroupKey, ReceiverId};
-use crate::plan::{Action, Context, Latest, Plan, Planned, members, plan};
+use crate::plan::{Action, Context, Latest, Plan, Planned, Reason, members, plan};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::{Alert, Alerting, Changes};
 use agenda::{Agenda, Trigger, Watch};
@@ -146,20 +146,18 @@ impl Planner {
         self.agenda.next()
     }
 
-    /// The alerts of tasks whose latest values the next run should get: those of timers, and old ones of routed groups.
+    /// The alerts of tasks whose latest values the next run should get: those of reminders, and old ones of routed groups.
     pub fn reminded<'a>(&self, state: &'a Alerting, now: Time) -> Vec<&'a Alert> {
         let context = Context { now, released: None, latest: &Latest::new() };
         let mut found = Vec::new();
         for key in self.agenda.due(now).take(PLANNED_MAX).filter(|key| !self.pending.contains_key(key)) {
-            let is_timer = self.agenda.get(key).is_some_and(|watch| watch.reason.is_timer());
+            let is_reminder = self.agenda.get(key).is_some_and(|watch| watch.reason == Reason::Reminder);
             let is_old = |alert: &Alert| {
                 alert.phase.routed.is_some() && now.saturating_sub(alert.phase.since) > VALUES_AGE_MAX
             };
             let mut alerts = members(state, key);
-            alerts.retain(|alert| !alert.source.task.is_empty() && (is_timer || is_old(alert)));
-            if !alerts.is_empty()
-                && matches!(plan(state, key, context).action, Action::Send(_) | Action::Record(_))
-            {
+            alerts.retain(|alert| !alert.source.task.is_empty() && (is_reminder || is_old(alert)));
+            if !alerts.is_empty() && matches!(plan(state, key, context).action, Action::Send(_)) {
                 found.extend(alerts);
             }
         }
@@ -336,7 +334,7 @@ fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context
         planned = plan(state, key, context);
     }
     let Plan { mut action, reason, holds, awaited } = planned;
-    if reason.is_timer() && before.reason != reason && !matches!(action, Action::WaitUntil(_)) {
+    if reason == Reason::Reminder && before.reason != reason && matches!(action, Action::Send(_)) {
         // The next run has the latest values.
         action = Action::WaitUntil(now);
     }

@@ -216,12 +216,6 @@ impl Alert {
         }
     }
 
-    pub(crate) fn is_updated_by(&self, report: &Event) -> bool {
-        report.task == self.source.task
-            && report.state.level == self.level()
-            && report.state.time >= self.state.time
-    }
-
     /// The alert with the texts and values of a later report. Its times stay, because they identify it to receivers.
     pub(crate) fn refreshed(&self, report: &Event) -> Alert {
         let state =

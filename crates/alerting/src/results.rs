@@ -2,9 +2,8 @@
 
 use crate::log::{Failure, GroupKey, Listed, Listing};
 use alert::{DeliveryId, DropReason};
-use model::{Event, Level, TagSet, Time};
+use model::{Level, TagSet, Time};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// A listing above this size is recorded without annotations, so that it fits into a command.
 const LISTING_BYTES_MAX: u64 = 8 << 20;
@@ -23,7 +22,7 @@ pub struct Content {
 }
 
 /// Stored by number: new variants go to the end.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Delivered(Content),
     /// It may have arrived: an attempt timed out, or the previous owner may have made one.
@@ -32,16 +31,15 @@ pub enum Outcome {
     Dropped(Content, DropReason, String),
     /// The receiver does not want it.
     Skipped(Content),
-    /// The alert is to go to the handler's topic or window, if it still has this level. It takes the values of the
-    /// later report, if there is one.
-    Forward(Level, Option<Arc<Event>>),
+    /// The alert is to go to the handler's topic or window, if it still has this level.
+    Forward(Level),
     /// It is being retried or, with `None`, no longer needed.
     Failing(Option<Failure>),
     /// The window of an `aggregate` that begins with this event is due.
     Summarize(DeliveryId),
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanResult {
     pub key: GroupKey,
     pub at: Time,
@@ -52,14 +50,13 @@ impl PlanResult {
     /// Approximate size in a command.
     pub fn bytes(&self) -> u64 {
         use Outcome::*;
-        let content = match &self.outcome {
+        let listing = match &self.outcome {
             Delivered(content) | Uncertain(content) | Dropped(content, ..) | Skipped(content) => {
-                content.listing.as_ref().map(|listing| listed_bytes(&listing.alerts))
+                &content.listing
             }
-            Forward(_, report) => report.as_deref().map(alert::event_bytes),
-            Failing(_) | Summarize(_) => None,
+            Forward(_) | Failing(_) | Summarize(_) => &None,
         };
-        self.key.group.len() as u64 + content.unwrap_or(0)
+        self.key.group.len() as u64 + listing.as_ref().map_or(0, |listing| listed_bytes(&listing.alerts))
     }
 }
 

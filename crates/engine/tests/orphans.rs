@@ -190,22 +190,6 @@ async fn a_copy_whose_handler_is_deleted_ends_after_its_original() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_escalation_has_the_latest_value() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let member = open(dir.path()).await;
-    let escalate = handler("e", "escalate", json!({ "after": "1h", "topic": "escalated" }));
-    member.engine.define_handler("t", escalate).await.expect("a valid handler");
-    member.define("t", &(script("t") + ".message('at {{ .Fields.v }}')")).await;
-    member.write("m,host=a v=86 1\nm,host=a v=94 2\n").await;
-    member.delivered().await;
-    let sooner = handler("e", "escalate", json!({ "after": "1s", "topic": "escalated" }));
-    member.engine.replace_handler("t", "e", sooner).await.expect("a valid handler");
-    until("the escalation", || !messages(&member, "escalated", Level::Critical).is_empty()).await;
-    assert_eq!(messages(&member, "escalated", Level::Critical), ["at 94"]);
-    member.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_routed_reminder_has_the_latest_value() {
     let dir = tempfile::tempdir().expect("a directory");
     let (member, webhook) = (open(dir.path()).await, Server::start(|_| Response::status(200)));

@@ -231,13 +231,13 @@ impl Alerting {
                 {
                     self.log.edit(&key, |entry| entry.has = Has::Unknown(0));
                     if level == Level::Ok {
-                        published.append(self.forward(&key, level, None, terms));
+                        published.append(self.forward(&key, level, terms));
                     }
                 } else if is_grouping(&handler)
                     && !is_held
                     && self.log.get(&key).sent.is_some_and(|sent| sent.isolated)
                 {
-                    self.forward(&key, level, None, terms);
+                    self.forward(&key, level, terms);
                     windows.insert((topic.clone(), handler.spec.id.clone()));
                 }
             }

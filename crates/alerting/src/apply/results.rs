@@ -103,9 +103,7 @@ impl Alerting {
                     self.log.edit(key, |entry| (entry.since, entry.failure) = (Some(*at), None));
                     self.note_lost_plan(key, content, *reason, error);
                 }
-                Outcome::Forward(level, report) => {
-                    published.append(self.forward(key, *level, report.as_deref(), terms))
-                }
+                Outcome::Forward(level) => published.append(self.forward(key, *level, terms)),
                 Outcome::Summarize(first) => published.append(self.summarize_from(*first, terms)),
                 Outcome::Failing(failure) => {
                     self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new))
@@ -179,20 +177,11 @@ impl Alerting {
     }
 
     /// Gives the current state of an alert to the topic of an `escalate` handler, or to the window of an `aggregate`.
-    pub(super) fn forward(
-        &mut self,
-        key: &GroupKey,
-        level: Level,
-        report: Option<&Event>,
-        terms: Terms,
-    ) -> Published {
+    pub(super) fn forward(&mut self, key: &GroupKey, level: Level, terms: Terms) -> Published {
         let entry = self.log.get(key);
         let found = self.subscription(key.receiver).and_then(|subscription| {
             let alert = self.handler_alert(subscription.topic, key, terms.now)?;
-            let alert = report
-                .filter(|report| alert.is_updated_by(report))
-                .map_or_else(|| alert.clone(), |report| alert.refreshed(report));
-            Some((subscription, alert, entry.level_instead_of(level)?))
+            Some((subscription, alert.clone(), entry.level_instead_of(level)?))
         });
         let Some((subscription, alert, previous_level)) =
             found.filter(|(_, alert, _)| alert.level() == level)

@@ -1,7 +1,6 @@
 //! The plan for one alert ID and one handler: catch up, remind or escalate.
 
 use super::{Action, Context, Plan, Planned, Reason};
-
 use crate::log::{GroupKey, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
@@ -65,7 +64,7 @@ impl Case<'_> {
         }
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
         if matches!(handler.role, Role::Aggregate(_)) {
-            return Plan::new(Action::Record(Outcome::Forward(alert.level(), None)), reason);
+            return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);
         }
         // The event's own key may have been used.
         let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
@@ -84,9 +83,7 @@ impl Case<'_> {
 
     fn escalate(&self, escalate: &Escalate) -> Plan {
         let Case { state, alert, context, .. } = self;
-        let report =
-            || context.latest_report(alert).map(|report| alert::proposable(&Arc::new(report.clone())));
-        let forward = || Action::Record(Outcome::Forward(alert.level(), report()));
+        let forward = || Action::Record(Outcome::Forward(alert.level()));
         if state.topics.level(&escalate.topic, &alert.state.id) == alert.level() {
             return self.skip(Reason::UpToDate);
         }
