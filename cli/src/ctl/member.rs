@@ -204,6 +204,13 @@ fn remove(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         None => session.progress(&format!("Removing {id}...")),
     }
     let id = known.map_or(id, |member| &member.id);
+    let stranded = cluster.shards.iter().filter(|view| {
+        view.group.leader.is_none() && view.group.voters.iter().any(|voter| voter.starts_with(id))
+    });
+    let stranded: Vec<String> = stranded.map(|view| view.shard.to_string()).collect();
+    if !stranded.is_empty() {
+        session.progress(&format!("warning: it votes in {} without quorum, and its replicas can no longer restore that. Start the other voters, or run: kapacitorctl shard recover {}", count(stranded.len(), "shard"), stranded.join(" ")));
+    }
     session.client.delete(&format!("{BASE}/members/{}", escape(id)))?;
     if session.json {
         return session.print(&json!({"removed": id}));

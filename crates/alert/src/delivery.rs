@@ -66,7 +66,7 @@ impl fmt::Display for DropReason {
 }
 
 /// An event on its way to a handler. Cheap to clone.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Delivery {
     pub id: DeliveryId,
     pub event: Arc<Event>,

@@ -104,7 +104,7 @@ impl Alert {
 }
 
 /// What a receiver is notified of.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {
     pub receiver: Name,
     /// Alertmanager's `groupKey`.
@@ -113,6 +113,8 @@ pub struct Notification {
     /// Each with its topic and id.
     pub alerts: Vec<(AlertKey, Alert)>,
     pub time: Time,
+    /// The group counts as firing although these alerts have all ended, because it may have others.
+    pub is_kept_open: bool,
 }
 
 impl Notification {
@@ -147,11 +149,12 @@ impl Notification {
 
     /// The highest level of the firing alerts.
     pub fn level(&self) -> Level {
-        self.firing().map(|alert| alert.level).max().unwrap_or(Level::Ok)
+        let open = self.alerts.iter().filter(|(_, alert)| self.is_kept_open || alert.ends.is_none());
+        open.map(|(_, alert)| alert.level).max().unwrap_or(Level::Ok)
     }
 
     pub fn status(&self) -> &'static str {
-        status(self.firing().next().is_some())
+        status(self.is_kept_open || self.firing().next().is_some())
     }
 
     /// The pairs that all alerts share.

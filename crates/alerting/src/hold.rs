@@ -27,7 +27,8 @@ pub enum Hold {
     Muted(Vec<Name>),
     /// This task is disabled or deleted, or no longer has the alert's node.
     Stopped(Name),
-    /// A rejoining member has reported the alert, and its points are not all processed.
+    /// A rejoining member has reported the alert, and its points are not all processed. Or this member is isolated, and
+    /// cannot confirm the state.
     Unconfirmed,
 }
 

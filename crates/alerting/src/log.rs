@@ -138,7 +138,9 @@ impl Listing {
 
     /// Notes that the receiver may or may not have the alerts as firing.
     pub fn doubt(&mut self) {
-        self.alerts.iter_mut().for_each(|(_, listed)| listed.is_confirmed = false);
+        for (_, listed) in &mut self.alerts {
+            (listed.is_confirmed, listed.alert.ends) = (false, None);
+        }
     }
 }
 

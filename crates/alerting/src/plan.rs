@@ -1,6 +1,7 @@
 //! Decides what one receiver needs of one group, from the facts and the time. It runs outside of `apply`, so it can change
 //! without a cluster version.
 
+mod freshness;
 pub(crate) mod group;
 mod handler;
 mod summary;
@@ -36,7 +37,7 @@ pub struct Plan {
     pub reason: Reason,
     /// One for each alert that is held.
     pub holds: Vec<Hold>,
-    /// Alerts outside of the group whose recoveries the receiver needs.
+    /// Alerts outside of the group whose recoveries or confirmations the receiver needs.
     pub awaited: Vec<AlertKey>,
 }
 
@@ -82,26 +83,10 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
         return summary::plan(state, subscription, key, context).unwrap_or(Plan::nothing(Reason::Queued));
     }
     let plan = match subscription.mode {
-        Mode::Routed { send_resolved } => group::plan(state, subscription.topic, key, send_resolved, context),
+        Mode::Routed(integration) => group::plan(state, subscription.topic, key, integration, context),
         Mode::EveryEvent | Mode::Escalation(_) => handler::plan(state, subscription, key, context),
     };
-    if !plan.reason.is_timer() || matches!(plan.action, Action::WaitUntil(_)) {
-        return plan;
-    }
-    let mut alerts = members(state, key);
-    alerts.retain(|alert| {
-        !alert.source.via.is_empty() || state.hold(&alert.source.topic, alert, context.now).is_none()
-    });
-    let stopped: Option<Vec<_>> = alerts.into_iter().map(|alert| stopped_tasks(state, alert)).collect();
-    match stopped.filter(|stopped| !stopped.is_empty()) {
-        Some(stopped) => Plan {
-            action: Action::Nothing,
-            reason: Reason::Held,
-            holds: [plan.holds, stopped.concat()].concat(),
-            ..plan
-        },
-        None => plan,
-    }
+    freshness::check(state, key, plan, context)
 }
 
 /// The firing alerts of a group.
@@ -111,19 +96,6 @@ pub fn members<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
     let routed = group.into_iter().flat_map(|group| &group.members);
     let routed = routed.filter_map(|MemberKey { topic, id, task }| state.topics.alert(topic, id, task));
     routed.chain(state.topics.latest(&receiver.topic, &key.group).filter(|alert| alert.is_firing())).collect()
-}
-
-/// For the summary of an `aggregate`, the holds of its alerts' tasks if all of them are stopped.
-fn stopped_tasks(state: &Alerting, summary: &Alert) -> Option<Vec<Hold>> {
-    let [handler] = &summary.source.via[..] else { return None };
-    let firing = state.topics.get(handler.rsplit_once('/')?.0)?.firing().map(|(_, alert)| alert);
-    let is_member = |alert: &&Alert| {
-        summary.tags.iter().all(|(name, value)| alert.tags.get(name).unwrap_or_default() == value)
-    };
-    let tasks = firing.filter(is_member).map(|alert| &alert.source.task);
-    let holds: Option<Vec<Hold>> =
-        tasks.map(|task| state.scripts.is_stopped(task).then(|| Hold::Stopped(task.clone()))).collect();
-    holds.filter(|holds| !holds.is_empty())
 }
 
 impl Reason {

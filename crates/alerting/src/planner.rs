@@ -2,12 +2,13 @@
 //! one pending notification. The sender retries it, and the planner replaces it when the state changes.
 
 mod agenda;
+mod late;
 mod takeover;
 
 use crate::log::{Failure, GroupKey, ReceiverId};
 use crate::plan::{Action, Context, Latest, Plan, Planned, Reason, members, plan};
 use crate::results::{Content, Outcome, PlanResult};
-use crate::{Alert, Alerting, Changes};
+use crate::{Alert, Alerting, Changes, Hold};
 use agenda::{Agenda, Trigger, Watch};
 use alert::{Delivery, DeliveryId, DropReason};
 use model::Time;
@@ -115,7 +116,7 @@ impl Planner {
 
     fn replan_at(&self, state: &Alerting, key: &GroupKey, now: Time) -> Time {
         let is_waiting = !self.pending.contains_key(key)
-            && self.agenda.get(key).is_some_and(|watch| watch.reason.is_change() || watch.held > 0);
+            && self.agenda.get(key).is_some_and(|watch| watch.reason.is_change() || watch.is_held());
         let receiver = state.log.receivers().get(&key.receiver).filter(|_| is_waiting);
         let group = receiver
             .and_then(|receiver| state.groups.all().get(&(receiver.topic.clone(), key.group.clone())));
@@ -329,7 +330,9 @@ impl Planner {
 fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context<'_>) -> (Action, Watch) {
     let now = context.now;
     let mut planned = plan(state, key, context);
-    if planned.holds.len() < before.held && !before.reason.is_change() {
+    // Nobody attends to an alert just because it is unconfirmed, so that hold restarts no delay.
+    let count = |holds: &[Hold]| holds.iter().filter(|hold| **hold != Hold::Unconfirmed).count();
+    if count(&planned.holds) < before.held && !before.reason.is_change() {
         context.released = Some(before.held_until.map_or(now, |until| until.min(now)));
         planned = plan(state, key, context);
     }
@@ -338,7 +341,7 @@ fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context
         // The next run has the latest values.
         action = Action::WaitUntil(now);
     }
-    let (held, holds) = (holds.len(), BTreeSet::from_iter(holds));
+    let (held, holds) = (count(&holds), BTreeSet::from_iter(holds));
     let timer = if let Action::WaitUntil(due) = action { Some(due) } else { None };
     let held_until = holds.iter().filter_map(|hold| state.holds.end_of(hold, now)).min();
     let due = held_until.into_iter().chain(timer).min();

@@ -77,7 +77,7 @@ pub struct Alert {
     pub previous: Option<Box<Phase>>,
     /// Unless 0, it distinguishes this occurrence from an earlier one with the same times.
     pub occurrence: u64,
-    /// The index of the command that set the state.
+    /// The index of the command that set the state, or that first confirmed it in an isolated member.
     pub revision: u64,
     pub origin: Origin,
     pub ack: Option<Box<Ack>>,
@@ -96,7 +96,7 @@ pub struct Selected {
 }
 
 impl Selected {
-    pub(crate) fn is(&self, alert: &Alert) -> bool {
+    pub fn is(&self, alert: &Alert) -> bool {
         alert.is_firing()
             && alert.level() == self.level
             && self.task.as_ref().is_none_or(|task| *task == alert.source.task)
@@ -173,6 +173,11 @@ impl Alert {
 
     pub fn is_firing(&self) -> bool {
         self.level() != Level::Ok
+    }
+
+    /// The topic that its source names, and its ID.
+    pub(crate) fn source_key(&self) -> alert::AlertKey {
+        (self.source.topic.clone(), self.state.id.as_str().into())
     }
 
     pub fn previous_level(&self) -> Level {

@@ -32,6 +32,10 @@ pub struct Unconfirmed {
     pub reported: Option<Time>,
     /// Level and time of the alert node's last event, if the topic ignored it as outdated.
     pub ignored: Option<(Level, Time)>,
+    /// The [`Phase::event_time`](crate::record::Phase) and `since` of the reported level.
+    pub began: Option<(Time, Time)>,
+    /// The reported level, if it is acknowledged.
+    pub acknowledged: Option<Level>,
 }
 
 /// A fact of an isolated member.

@@ -45,7 +45,7 @@ pub struct Changes {
     pub(crate) groups: BTreeSet<GroupKey>,
     pub(crate) receivers: BTreeSet<ReceiverId>,
     pub(crate) holds: BTreeSet<Hold>,
-    /// Routed alerts. A group that an edit has taken them from may still list them.
+    /// Alerts that a plan may [await](crate::plan::Plan::awaited).
     pub(crate) alerts: BTreeSet<AlertKey>,
 }
 
@@ -213,6 +213,9 @@ impl Alerting {
             let key = self.log.key(topic, &handler.spec.id, id);
             let key = key.filter(|key| handler.repeat.is_some() || self.log.get(key).has != Has::Current);
             self.log.touched.extend(key);
+        }
+        if self.rejoins.fork.is_some() {
+            self.changes.alerts.extend(before.iter().map(Alert::source_key));
         }
         let Some(tree) = &self.tree else { return };
         let (after, is_routed) = (self.topics.with_id(topic, id), self.is_routed(topic));

@@ -21,7 +21,7 @@ pub enum Mode<'a> {
     /// Alerts go to another topic after a delay.
     Escalation(&'a Escalate),
     /// The routes provide the filter, the grouping and the timing.
-    Routed { send_resolved: bool },
+    Routed(&'a Integration),
 }
 
 impl<'a> Subscription<'a> {
@@ -73,6 +73,6 @@ impl Tree {
         let integrations = self.routes.receivers.get(topic.strip_prefix(RECEIVER_PREFIX)?)?;
         let mut pairs = integrations.iter().zip(self.handlers.get(topic)?);
         let (integration, handler) = pairs.find(|(integration, _)| *integration.id == *id)?;
-        Some(Subscription { topic, handler, mode: Mode::Routed { send_resolved: integration.send_resolved } })
+        Some(Subscription { topic, handler, mode: Mode::Routed(integration) })
     }
 }

@@ -29,6 +29,10 @@ impl Call {
         self.parts.extensions.get::<Client>().map_or(IpAddr::from([0; 4]), Client::address)
     }
 
+    pub fn user(&self) -> Option<&catalog::User> {
+        self.parts.extensions.get::<Client>()?.user().map(|user| &**user)
+    }
+
     /// The sender, for group commit. A proxy's connections are shared, so only the address that it forwards counts. That need
     /// not be trusted: a false one can at most keep writes from being batched.
     pub fn writer(&self) -> engine::Client {

@@ -273,9 +273,11 @@ async fn run(route: &'static Route, server: Arc<Server>, request: Request) -> Re
     let reads = route.method == Method::GET && consistency::is_of_alerts(&path);
     let engine = server.engine.clone();
     let server = if reads { server.for_reading() } else { server };
-    let call = Call { server, parts, path, body, memory };
+    let mut call = Call { server, parts, path, body, memory };
     let answered = async {
-        if consistency::linearizable(&call)? {
+        if route.method != Method::GET && consistency::is_on_call(&call.path) {
+            call.server = call.server.clone().for_on_call().await?;
+        } else if consistency::linearizable(&call)? {
             consistency::reached(&engine).await?;
         }
         Ok((route.handler)(call).await)

@@ -20,6 +20,15 @@ pub struct User {
     pub permissions: BTreeSet<Permission>,
 }
 
+impl User {
+    /// Whether the user may acknowledge, resolve and silence alerts.
+    pub fn is_on_call(&self) -> bool {
+        self.admin
+            || self.permissions.contains(&Permission::Api)
+            || self.permissions.contains(&Permission::OnCall)
+    }
+}
+
 /// The order of the variants is part of the encoding: new ones go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Permission {

@@ -66,6 +66,14 @@ pub mod kind {
     pub const TRACE: u32 = 31;
     /// Asks what the latest points of firing alerts would report. Needs cluster version 4.
     pub const LATEST: u32 = 32;
+    /// Asks a member to make an attempt of a delivery. Needs cluster version 4, like the kinds below.
+    pub const DELIVER: u32 = 33;
+    /// Fetches that attempt from the member that has asked.
+    pub const TAKE_ATTEMPT: u32 = 34;
+    /// Announces a receiver's `Retry-After`.
+    pub const PAUSE: u32 = 35;
+    /// Announces that points are being backfilled.
+    pub const BACKFILLING: u32 = 36;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

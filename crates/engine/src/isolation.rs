@@ -3,6 +3,7 @@
 //! cluster's shards ([`rejoin`]) and its other state is dropped (`docs/internals/consensus.md`). An operator can instead
 //! bootstrap a new cluster from it ([`recover`]).
 
+pub(crate) mod on_call;
 mod recover;
 mod rejoin;
 
@@ -75,6 +76,7 @@ impl Engine {
                 // The data from an isolation was deleted during the rejoin, which nothing else would end.
                 let is_rejoining = self.catalog().is_rejoining(self.host.replicated.me);
                 if is_rejoining && self.is_caught_up().await {
+                    self.wait_for_events().await;
                     self.correct().await?;
                 }
             }
@@ -125,6 +127,7 @@ impl Engine {
             close(isolated).await;
         } else {
             isolated.host.replicas().iter().for_each(|replica| replica.intake.admit_points());
+            *isolated.on_call.lock().await = None;
             isolated.host.replicated.set_delivering(true);
             self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
         }
@@ -177,9 +180,10 @@ impl Engine {
     /// only to backfill its data.
     async fn open_isolated(&self, settings: &Alone, quiet: bool) -> Result<Arc<Engine>, Failure> {
         let (settings, host, dir) = (settings.clone(), self.host.clone(), self.data_dir.alone_dir());
+        let lost = self.membership.lost().unwrap_or_default();
         let opening = tokio::task::spawn_blocking(move || {
             if !fork::exists(&dir) {
-                fork::make(&host, &dir)?;
+                fork::make(&host, &dir, lost)?;
             }
             *host.isolation.lock() = fork::left_over(&dir);
             let data_dir = DataDir::open(&dir).map_err(Failure::transient)?;

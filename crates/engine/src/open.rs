@@ -42,6 +42,7 @@ impl Engine {
             unread: Unread::default(),
             started: Instant::now(),
             isolated: watch::Sender::default(),
+            on_call: tokio::sync::Mutex::default(),
             force_standalone: watch::Sender::default(),
             reported,
             runtime: tokio::runtime::Handle::current(),

@@ -4,7 +4,7 @@ use crate::engine::Engine;
 use crate::error::TaskError;
 use alert::SilenceSpec;
 use alerting::record::Selected;
-use catalog::Command;
+use catalog::{Command, User};
 use member::batches::command_parts;
 use model::{Event, Name, Time};
 use shard::clock::wall;
@@ -12,17 +12,17 @@ use std::sync::Arc;
 
 impl Engine {
     /// Defines a silence, in place of an earlier one with its id.
-    pub async fn put_silence(&self, silence: SilenceSpec) -> Result<(), TaskError> {
+    pub async fn put_silence(&self, silence: SilenceSpec, user: Option<&User>) -> Result<(), TaskError> {
         let command = match silence.zone.clone() {
             None => Command::PutSilence { silence, now: wall() },
             Some(zone) => Command::PutZonedSilence { silence, zone, now: wall() },
         };
-        self.propose(command).await.map(drop)
+        self.propose_on_call(command, user).await
     }
 
     /// Ends a silence, or removes one that has expired. A missing one is no error.
-    pub async fn end_silence(&self, id: &str) -> Result<(), TaskError> {
-        self.propose(Command::EndSilence { id: id.into(), now: wall() }).await.map(|_| ())
+    pub async fn end_silence(&self, id: &str, user: Option<&User>) -> Result<(), TaskError> {
+        self.propose_on_call(Command::EndSilence { id: id.into(), now: wall() }, user).await
     }
 
     /// Acknowledges alerts.
@@ -31,12 +31,10 @@ impl Engine {
         alerts: Vec<Selected>,
         author: String,
         comment: String,
+        user: Option<&User>,
     ) -> Result<(), TaskError> {
-        let command = frozen::proposal(
-            &self.catalog(),
-            Command::AcknowledgeSelected { alerts, author, comment, now: wall() },
-        );
-        self.propose(command).await.map(|_| ())
+        self.propose_on_call(Command::AcknowledgeSelected { alerts, author, comment, now: wall() }, user)
+            .await
     }
 
     /// Resolves alerts and resets their nodes.
@@ -78,7 +76,11 @@ impl Engine {
     }
 
     /// Withdraws acknowledgements: topic and event id.
-    pub async fn unacknowledge(&self, alerts: Vec<(Name, Name)>) -> Result<(), TaskError> {
-        self.propose(Command::Unacknowledge { alerts }).await.map(|_| ())
+    pub async fn unacknowledge(
+        &self,
+        alerts: Vec<(Name, Name)>,
+        user: Option<&User>,
+    ) -> Result<(), TaskError> {
+        self.propose_on_call(Command::Unacknowledge { alerts }, user).await
     }
 }

@@ -156,12 +156,12 @@ async fn a_recovery_is_sent_once_and_during_a_silence() {
     }
     server.write(CRITICAL).await;
     server.reconciled().await;
-    server.member.engine.put_silence(silence("a")).await.expect("a valid silence");
+    server.member.engine.put_silence(silence("a"), None).await.expect("a valid silence");
     server.write(OK).await;
     assert_eq!(server.levels().await, [CRITICAL, OK]);
     assert_eq!(server.receivers.violations(&server.member.engine.catalog()), [""; 0]);
     server.disable_and_enable().await;
-    server.member.engine.end_silence("a").await.expect("it exists");
+    server.member.engine.end_silence("a", None).await.expect("it exists");
     server.reconciled().await;
     for receiver in ["topic", "published", "escalated"] {
         assert_eq!(server.receivers.levels(receiver, "a"), [CRITICAL, OK], "{receiver}");
@@ -173,12 +173,12 @@ async fn a_recovery_is_sent_once_and_during_a_silence() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_alert_that_began_in_a_silence_is_sent_after_it_despite_a_task_restart() {
     let mut server = Server::with_task("").await;
-    server.member.engine.put_silence(silence("a")).await.expect("a valid silence");
+    server.member.engine.put_silence(silence("a"), None).await.expect("a valid silence");
     server.write(CRITICAL).await;
     server.disable_and_enable().await;
     server.write(CRITICAL).await;
     assert_eq!(server.levels().await, [""; 0]);
-    server.member.engine.end_silence("a").await.expect("it exists");
+    server.member.engine.end_silence("a", None).await.expect("it exists");
     server.end(&[CRITICAL]).await;
 }
 
@@ -314,7 +314,7 @@ async fn only_an_alert_that_stays_critical_and_unacknowledged_is_escalated() {
     }
     let alerts =
         vec![Selected { topic: TOPIC.into(), id: "acknowledged".into(), task: None, level: Level::Critical }];
-    server.member.engine.acknowledge(alerts, "ann".into(), String::new()).await.expect("it is firing");
+    server.member.engine.acknowledge(alerts, "ann".into(), String::new(), None).await.expect("it is firing");
     server.write_to("m", "recovered", OK).await;
     server.write_to("m", "warning", WARNING).await;
     // The shorter time applies to the timers that are running.

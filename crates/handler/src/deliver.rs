@@ -3,12 +3,15 @@
 //! CRITICAL). Failed ones are tried again with growing waits. Each result is reported, and the
 //! owner of the outbox must read the reports.
 
+mod failover;
 mod lane;
 mod probe;
 mod queue;
+mod remote;
 mod runner;
 mod stats;
 
+pub use remote::{Pause, Peers, RemoteAttempt, RemoteResult};
 pub(crate) use runner::sleep_until;
 pub use stats::LaneStats;
 
@@ -20,8 +23,8 @@ use lane::Lane;
 use model::{Name, Time};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -98,6 +101,9 @@ struct Shared {
     unreported: Mutex<BTreeMap<DeliveryId, Delivery>>,
     runners: Mutex<JoinSet<()>>,
     closing: AtomicBool,
+    /// Unset on a single server.
+    peers: OnceLock<Arc<dyn Peers>>,
+    probes: failover::Probes,
 }
 
 impl Deliverer {
@@ -109,7 +115,7 @@ impl Deliverer {
         reports: mpsc::Sender<Report>,
         runtime: Handle,
     ) -> Deliverer {
-        let (lanes, unreported, runners) = Default::default();
+        let (lanes, unreported, runners, peers, probes) = Default::default();
         let closing = AtomicBool::new(false);
         let handlers = ArcSwap::from_pointee(handlers);
         Deliverer {
@@ -122,6 +128,8 @@ impl Deliverer {
                 unreported,
                 runners,
                 closing,
+                peers,
+                probes,
             }),
         }
     }

@@ -1,11 +1,12 @@
 //! Rate limits of receivers. All lanes that send to one URL or key share a [`Destination`], so a `Retry-After` pauses
 //! them all. For a while after the pause they take turns, so that a limit that still holds costs one request.
 
-use crate::{Cause, DeliveryError, Settings};
+use crate::{Cause, DeliveryError, Pause, Settings};
 use limits::Backoff;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedMutexGuard;
 
@@ -14,24 +15,37 @@ const PROBATION: Duration = Duration::from_secs(30);
 
 /// Cheap to clone. Keys are hashed because they contain secrets.
 #[derive(Clone, Debug, Default)]
-pub struct Destinations(Arc<Mutex<HashMap<u128, Arc<Destination>>>>);
+pub struct Destinations(Arc<Mutex<HashMap<u64, Arc<Destination>>>>);
 
 impl Destinations {
     /// The destination that `key` identifies. A `serial` one never gets concurrent requests.
     pub(crate) fn get(&self, key: &[&str], serial: bool) -> Arc<Destination> {
-        let key = xxhash_rust::xxh3::xxh3_128(key.join("\0").as_bytes());
+        let destination = self.entry(xxhash_rust::xxh3::xxh3_64(key.join("\0").as_bytes()));
+        destination.serial.fetch_or(serial, Relaxed);
+        destination
+    }
+
+    /// Applies a pause that a receiver has asked another member for.
+    pub(crate) fn pause(&self, Pause { destination, duration }: Pause) {
+        let destination = self.entry(destination);
+        let mut limit = destination.limit.lock();
+        limit.paused_until = limit.paused_until.max(Some(Instant::now() + duration));
+    }
+
+    fn entry(&self, key: u64) -> Arc<Destination> {
         let mut known = self.0.lock();
         if known.len() == known.capacity() {
             let now = Instant::now();
             known.retain(|_, destination| Arc::strong_count(destination) > 1 || destination.is_limited(now));
         }
-        known.entry(key).or_insert_with(|| Arc::new(Destination { serial, ..Destination::default() })).clone()
+        known.entry(key).or_insert_with(|| Arc::new(Destination { key, ..Destination::default() })).clone()
     }
 }
 
 #[derive(Debug, Default)]
 pub struct Destination {
-    serial: bool,
+    key: u64,
+    serial: AtomicBool,
     /// Granted in order of arrival, so a long backlog does not starve other lanes.
     turn: Arc<tokio::sync::Mutex<()>>,
     limit: Mutex<Limit>,
@@ -65,7 +79,7 @@ impl Destination {
     pub(crate) fn admits(&self, turn: Option<&Turn>, now: Instant) -> bool {
         match turn.filter(|turn| std::ptr::eq(&*turn.destination, self)) {
             Some(_) => self.paused_until(now).is_none(),
-            None => !self.serial && !self.is_limited(now),
+            None => !self.serial.load(Relaxed) && !self.is_limited(now),
         }
     }
 
@@ -78,15 +92,15 @@ impl Destination {
         Turn { destination: self, _guard: guard }
     }
 
-    /// Starts a pause if the result of an attempt asks for one.
-    pub(crate) fn record(&self, result: &Result<(), DeliveryError>, settings: &Settings) {
+    /// Starts a pause if the result of an attempt asks for one. Returns it if the receiver has named its duration.
+    pub(crate) fn record(&self, result: &Result<(), DeliveryError>, settings: &Settings) -> Option<Pause> {
         let (mut limit, now) = (self.limit.lock(), Instant::now());
         let Err(error) = result else {
             limit.pauses = 0;
-            return;
+            return None;
         };
         if error.cause != Cause::RateLimit && error.retry_after.is_none() {
-            return;
+            return None;
         }
         // Concurrent requests that hit the same limit count once.
         if limit.paused_until.is_none_or(|until| until <= now) {
@@ -97,5 +111,6 @@ impl Destination {
             None => Backoff::new(settings.backoff_min, settings.backoff_max).jittered(limit.pauses, 0),
         };
         limit.paused_until = limit.paused_until.max(Some(now + pause));
+        error.retry_after.map(|duration| Pause { destination: self.key, duration })
     }
 }

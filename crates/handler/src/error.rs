@@ -45,7 +45,7 @@ fn hint(nearest: &Option<String>) -> String {
 }
 
 /// What the deliverer can do about a failure, apart from retrying.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Cause {
     Other,
     /// The receiver refused what the notification contains, and may accept a minimal one.

@@ -132,7 +132,7 @@ pub struct Limits {
 pub type Attempt<'a> = Pin<Box<dyn Future<Output = Result<(), DeliveryError>> + Send + 'a>>;
 
 /// What earlier attempts of a delivery imply for the next one. It is not persisted.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Retry {
     /// Why the receiver refused the full notification.
     pub refusal: Option<String>,

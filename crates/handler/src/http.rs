@@ -42,7 +42,7 @@ impl Clients {
         if let Some((_, client)) = clients.iter().find(|(known, _)| known == tls) {
             return Ok(client.clone());
         }
-        let client = http_client::client(tls, None).map_err(Error::Invalid)?;
+        let client = http_client::client_for_receivers(tls).map_err(Error::Invalid)?;
         clients.push((tls.clone(), client.clone()));
         Ok(client)
     }
@@ -52,12 +52,16 @@ impl Clients {
 pub fn no_answer(error: reqwest::Error) -> DeliveryError {
     // An invalid URL stays invalid.
     let retryable = !error.is_builder();
-    let cause = if retryable && !error.is_connect() { Cause::NoResponse } else { Cause::Other };
+    let cause = cause_of(&error);
     DeliveryError {
         retryable,
         cause,
         ..DeliveryError::retryable("failed to POST alert data", without_secrets(error))
     }
+}
+
+pub(crate) fn cause_of(error: &reqwest::Error) -> Cause {
+    if error.is_builder() || error.is_connect() { Cause::Other } else { Cause::NoResponse }
 }
 
 /// An error of a request, with the host in place of the URL, which may hold a secret.

@@ -30,7 +30,9 @@ mod view;
 mod web;
 
 pub use charts::Rendering;
-pub use deliver::{Deliverer, Drained, LaneStats, Report, Settings};
+pub use deliver::{
+    Deliverer, Drained, LaneStats, Pause, Peers, RemoteAttempt, RemoteResult, Report, Settings,
+};
 pub use deprecation::deprecation;
 pub use error::{Cause, DeliveryError, Error};
 pub use handlers::{

@@ -66,6 +66,7 @@ fn sample() -> Notification {
         labels,
         alerts: vec![(AlertKey::default(), alert)],
         time: 0,
+        is_kept_open: false,
     }
 }
 
@@ -176,6 +177,12 @@ impl Sender {
         notification.alerts.retain(|(_, alert)| self.integration.send_resolved || alert.ends.is_none());
         notification.add_generator_urls(|key, alert| self.links.routed(key, alert));
         let (mut plan, findings) = self.plan(&notification);
+        if delivery.provisional
+            && self.integration.kind == "webhook"
+            && let Some((_, body)) = &mut plan.webhook
+        {
+            body["provisional"] = true.into();
+        }
         for problem in findings.warnings.iter().filter(|_| plan.has_failed) {
             tracing::warn!(receiver = &*notification.receiver, err = %problem, "a template has failed; sending a plain notification");
         }

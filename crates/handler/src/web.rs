@@ -316,9 +316,9 @@ impl Ready {
         }
         // The URL may hold a secret.
         let answer = http_client::send(post).await.map_err(|error| {
-            let retryable = !error.is_builder();
+            let (retryable, cause) = (!error.is_builder(), crate::http::cause_of(&error));
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));
-            DeliveryError { retryable, ..failed.with("address", address) }
+            DeliveryError { retryable, cause, ..failed.with("address", address) }
         })?;
         self.check(answer, bytes_max).await
     }

@@ -187,8 +187,14 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
         )
     });
     let labels = TagSet::new([("alertname", "cpu"), ("severity", "critical")]);
-    let group =
-        Notification { receiver: "ops".into(), key: "k".into(), labels, alerts: alerts.collect(), time: 1 };
+    let group = Notification {
+        receiver: "ops".into(),
+        key: "k".into(),
+        labels,
+        alerts: alerts.collect(),
+        time: 1,
+        is_kept_open: false,
+    };
     let id = &routes.receivers["ops"][0].id;
     let handler = spec(id, alert::RECEIVER, json!({ "receiver": "ops", "integration": &**id }));
     let event = Arc::new(group.summary(Identity::default(), Level::Ok));

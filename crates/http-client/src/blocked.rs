@@ -49,7 +49,7 @@ fn is_in(networks: &[IpNet], address: IpAddr) -> bool {
     networks.iter().any(|network| network.contains(&address))
 }
 
-fn is_blocked(address: IpAddr) -> bool {
+pub fn is_blocked(address: IpAddr) -> bool {
     BLOCKED.get().is_some_and(|networks| is_in(networks, address))
 }
 
@@ -70,7 +70,8 @@ pub async fn send(request: RequestBuilder) -> reqwest::Result<Response> {
         // Cannot fail: the URL has a host already.
         let _ = request.url_mut().set_host(Some(BLOCKED_HOST));
     }
-    client.execute(request).await
+    crate::reachability::report_http(request.url());
+    client.execute(request).await.inspect(|_| crate::reachability::report_reached())
 }
 
 /// The system's resolver, without blocked addresses. Connections are made to what it returns, so a name cannot lead elsewhere a

@@ -2,6 +2,7 @@
 
 mod blocked;
 mod listed;
+pub mod reachability;
 mod tls;
 
 pub use blocked::{block, send};
@@ -29,6 +30,14 @@ pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, String
         builder = builder.read_timeout(silence_max);
     }
     finish(builder)
+}
+
+/// Makes a client that notices early when a server becomes [unreachable](reachability), even on an open connection.
+pub fn client_for_receivers(tls: &Tls) -> Result<Client, String> {
+    let builder = builder(tls, Policy::custom(follow))?;
+    #[cfg(target_os = "linux")]
+    let builder = builder.tcp_user_timeout(reachability::TIMEOUT);
+    finish(builder.connector_layer(tower::util::MapFutureLayer::new(reachability::limit_http)))
 }
 
 /// Makes a client for requests without a body. It follows all redirects. `proxy` is a URL, or empty for what the environment

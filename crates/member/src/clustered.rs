@@ -5,7 +5,8 @@
 //! shard leader; [`backfill`] sends those accepted while isolated. [`bootstrap`] and [`join`] form the cluster,
 //! [`placement`] assigns replicas, and [`admin`] serves operators. [`serve`] handles peer requests; [`gather`] queries
 //! peers. [`peers`] probes them and finds relays, [`health`] draws conclusions, and [`recovery`] restarts a lost shard.
-//! [`outdated`] deals with a cluster that is too old for a rolling upgrade.
+//! [`outdated`] deals with a cluster that is too old for a rolling upgrade. [`deliveries`] fails deliveries over to peers,
+//! [`late`] corrects those of a member that has vanished, and [`repair`] replaces damaged replicas.
 
 mod admin;
 mod backfill;
@@ -13,12 +14,14 @@ mod bootstrap;
 mod checkpoint;
 #[cfg(test)]
 mod checkpoint_tests;
+pub(crate) mod deliveries;
 mod frames;
 pub mod gather;
 #[cfg(test)]
 pub(crate) mod golden;
 mod health;
 mod join;
+mod late;
 mod leadership;
 mod machine;
 mod membership;
@@ -28,6 +31,7 @@ mod placement;
 mod propose;
 pub(crate) mod recovery;
 mod refusals;
+mod repair;
 pub mod replica;
 mod sender;
 mod serve;
@@ -203,6 +207,7 @@ impl Member {
     async fn listen(self: &Arc<Self>) -> Result<(), Error> {
         gather::serve(self);
         recovery::serve(self);
+        deliveries::serve(self);
         self.host.calls.serve(self, |member, peers::GetReport| async move { member.report() });
         let names = Arc::downgrade(self);
         let names = Names::new(move |id| names.upgrade().and_then(|member| member.host_of(id)));

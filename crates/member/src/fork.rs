@@ -12,14 +12,18 @@ use cluster::raft::{
 };
 use frozen::Levels;
 use limits::{Failure, permanent, transient};
+use model::{TagSet, Time};
+use pipeline::node::Isolation;
 use serde::{Deserialize, Serialize};
 use shard::clock::wall;
 use shard::entry::{group, kind};
 use shard::saved::{POSITION, SavedShard, prefix};
 use status::AloneView;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind::NotFound;
 use std::path::Path;
+use std::time::Duration;
 use store::{Batch, DataDir, Family, Log, State};
 
 /// Marker file that shows the copy is complete. Contains the time in Unix seconds.
@@ -27,6 +31,12 @@ const BEGUN: &str = "begun";
 
 /// Key of a [`Begin`], in the Raft family, which a standalone member does not otherwise use.
 const BEGIN: &[u8] = b"begin";
+
+/// Key of the [`RecentSeries`]. A copy that an earlier release has made lacks it.
+const SERIES: &[u8] = b"series";
+
+/// See [`Isolation::series`].
+pub(crate) type RecentSeries = Vec<(TagSet, i64)>;
 
 /// The committed state at the start of isolation.
 #[derive(Serialize, Deserialize)]
@@ -51,20 +61,21 @@ pub fn forget(dir: &Path) -> std::io::Result<()> {
     }
 }
 
-pub fn make(host: &Host, dir: &Path) -> Result<(), Failure> {
+/// `lost` is the time since the loss of quorum.
+pub fn make(host: &Host, dir: &Path, lost: Duration) -> Result<(), Failure> {
     if let Err(error) = fs::remove_dir_all(dir)
         && error.kind() != NotFound
     {
         return Err(transient!("cannot remove {}: {error}", dir.display()));
     }
-    fill(host, dir).map_err(|error| transient!("cannot copy the committed state: {error}"))?;
+    fill(host, dir, lost).map_err(|error| transient!("cannot copy the committed state: {error}"))?;
     let now = (wall() / 1_000_000_000).to_string();
     // The marker must survive a power failure, or the next start would discard accepted points.
     let begun = DataDir::open(dir).and_then(|data_dir| data_dir.read_or_create(BEGUN, &now));
     begun.map(drop).map_err(Failure::transient)
 }
 
-fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
+fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let data_dir = DataDir::open(dir)?;
     host.recovery.state.copy_to(&data_dir.state_dir())?;
     let state = State::open(data_dir.state_dir())?;
@@ -114,10 +125,35 @@ fn fill(host: &Host, dir: &Path) -> Result<(), Error> {
         BEGIN,
         crate::wire::encode(&Begin { first, levels: Levels::new(), last_delivery: 0 }),
     );
+    batch.put(Family::Raft, SERIES, crate::wire::encode(&recent_series(host, lost)));
     state.write(&batch, true)?;
     // The merge reports them, in order with later deliveries.
     host.replicated.forget_reported(delivered);
     Ok(())
+}
+
+/// The series that deadmen may watch, as far as they were written to this member.
+fn recent_series(host: &Host, lost: Duration) -> RecentSeries {
+    let (tasks, lost_at) = (host.router.tasks(), host.recovery.clock.now() - lost.as_nanos() as Time);
+    let deadmen = tasks.iter().filter(|task| task.graph.deadmen().next().is_some());
+    let watched: BTreeSet<_> =
+        deadmen.flat_map(|task| task.selections()).map(|(.., measurement)| measurement).collect();
+    let mut ages = BTreeMap::new();
+    for directory in &*host.router.directories() {
+        for (series, written) in directory.lock().written() {
+            if watched.contains(&None) || watched.contains(&Some(&series.origin.name)) {
+                let age = ages.entry(series.tags.clone()).or_insert(i64::MAX);
+                *age = (lost_at - written).min(*age);
+            }
+        }
+    }
+    ages.into_iter().collect()
+}
+
+pub(crate) fn isolation(state: &State) -> Result<Isolation, Failure> {
+    let series = state.get(Family::Raft, SERIES).map_err(Failure::transient)?;
+    let series: Option<RecentSeries> = series.map(|bytes| crate::wire::decode(&bytes)).transpose()?;
+    Ok(Isolation { first: Begin::load(state)?.first, series: series.unwrap_or_default() })
 }
 
 /// Copies a shard's log after its checkpoint, including entries not known to be committed: they may have been acknowledged.

@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 fn formats_are_unchanged() {
     golden::check("member", |samples| {
         samples.hint("Var.value", Hint::Text("1.5"));
+        samples.hint("HandlerSpec.options", Hint::Text(r#"{"path":"alerts.log"}"#));
         calls(samples);
         stored(samples);
         crate::clustered::golden::declare(samples);
@@ -57,6 +58,10 @@ fn calls(samples: &mut Samples) {
     call::<GetCardinality>(samples, "GetCardinality");
     call::<GetTrace>(samples, "GetTrace");
     call::<GetLatest>(samples, "GetLatest");
+    call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
+    call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
+    call::<handler::Pause>(samples, "Pause");
+    call::<crate::interruption::Backfilling>(samples, "Backfilling");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");
@@ -70,4 +75,5 @@ fn stored(samples: &mut Samples) {
     message::<Founder>(samples, "bootstrap promise");
     samples.constants("isolation key", "member/src/fork.rs");
     message::<crate::fork::Begin>(samples, "start of isolation");
+    message::<crate::fork::RecentSeries>(samples, "series before the isolation");
 }

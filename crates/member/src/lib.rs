@@ -18,6 +18,7 @@ pub mod freeing;
 mod golden;
 pub mod host;
 mod intake;
+pub mod interruption;
 mod journal;
 mod latest;
 pub mod membership;

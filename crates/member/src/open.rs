@@ -72,12 +72,19 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
     migrate::migrate(data_dir, me, &options.server)?;
     let state = Arc::new(State::open(data_dir.state_dir())?);
+    let mut catalog = load_catalog(&state)?;
+    if let Some(cluster) = catalog.cluster()
+        && shard_count::stored(&state)?.is_none()
+    {
+        // The process ended while it discarded damaged checkpoints.
+        shard_count::save(&state, cluster.shards)?;
+    }
     let adopts_shard_count = options.shards == 0;
     options.shards = shard_count::open(&state, options.shards, cluster.is_some())?;
     let log = open_log(data_dir, &options)?;
     let kills = limits::process::out_of_memory_kills().unwrap_or_default();
     let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
-    let mut catalog = load_catalog(&state)?;
+
     if options.provisional.is_some() && catalog.is_outdated() {
         fork::upgrade(data_dir, &state, &mut catalog)?;
     }
@@ -96,9 +103,12 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         deliverer.clone(),
         options.clock.clone(),
     ));
-    let begin = options.provisional.map(|_| fork::Begin::load(&state).map_err(Error::cluster)).transpose()?;
-    let isolated_from = begin.map(|begin| begin.first).unwrap_or_default();
-    let for_resharding = tasks(&options, &replicated, &configuration, Vec::new());
+    let isolation = options
+        .provisional
+        .map(|_| fork::isolation(&state).map(Arc::new))
+        .transpose()
+        .map_err(Error::cluster)?;
+    let for_resharding = tasks(&options, &replicated, &configuration, None);
     shard_count::finish_change(&state, me, options.shards, (&for_resharding, settings(&options).lifetimes))?;
     drop(for_resharding);
     let recovery = Arc::new(Recovery {
@@ -107,7 +117,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         state,
         crashes: Arc::new(crashes),
         clock: options.clock.clone(),
-        tasks: tasks(&options, &replicated, &configuration, isolated_from),
+        tasks: tasks(&options, &replicated, &configuration, isolation),
     });
     let threads = options.worker_count();
     let burst = usize::try_from(options.memory.max(Share::Events)).unwrap_or(usize::MAX);
@@ -161,6 +171,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         restart: watch::Sender::new(false),
     });
     queries::serve(&host);
+    crate::interruption::serve(&host);
     let stopped = |_: &Error| {
         host.close();
         host.end_workers();
@@ -239,12 +250,12 @@ fn tasks(
     options: &Options,
     replicated: &Arc<ReplicatedState>,
     configuration: &Arc<Configuration>,
-    isolated_from: Vec<u64>,
+    isolation: Option<Arc<pipeline::node::Isolation>>,
 ) -> Tasks {
     let (configuration, replicated) = (configuration.clone(), replicated.clone());
     let tasks = Tasks::new(options.shards, move || {
         let mut server = Server::clone(&configuration.server.load());
-        server.isolated_from.clone_from(&isolated_from);
+        server.isolation.clone_from(&isolation);
         if let Some(cluster) = replicated.catalog.read_recursive().cluster() {
             server.cluster_id.clone_from(&cluster.id);
         }

@@ -309,7 +309,7 @@ impl Membership for Standalone {
         }
         host.replicated.set_delivering(!host.options.is_quiet());
         host.update_runs();
-        let led = self.shards.iter().map(|shard| supervisor::lead(host, &shard.replica));
+        let led = self.shards.iter().map(|shard| supervisor::lead(host, &shard.replica, true));
         for led in futures::executor::block_on(join_all(led)) {
             led.map_err(|why| Error::Shard(why.into()))?;
         }

@@ -26,13 +26,16 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PADDING_BATCH_MAX: u64 = 10_000;
 
 /// Restores the pipeline up to the end of the log, and returns the leader's term. The shard accepts points after the first
-/// [`reconcile`].
-pub async fn lead(host: &Host, replica: &Replica) -> Result<u64, Failure> {
+/// [`reconcile`]. `was_down` is false after a failover, for which the writes have only waited.
+pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64, Failure> {
     let begun = Instant::now();
     let _held = replica.hold_checkpoints().await;
     let term = replica.journal.begin().await?;
     let led = replica.feed.lead().await;
     let led = led.map_err(|_| transient!("the server is stopping"))?.map_err(Failure::permanent)?;
+    if was_down {
+        *replica.interrupted.lock() = Some(led.clock);
+    }
     replica.intake.open(replica.journal.clone(), term, led, host.router.memory.logged.clone());
     // Replays the log after the checkpoint even if no new entry arrives.
     host.worker(replica.shard).push(Job::CarryOut);
@@ -48,7 +51,7 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
         routed.borrow_and_update();
         if !replica.intake.is_open() {
             runs = None;
-            if let Err(why) = lead(&host, &replica).await {
+            if let Err(why) = lead(&host, &replica, true).await {
                 tracing::error!(shard = replica.shard, %why, "cannot restore the shard; retrying");
             }
         }
@@ -73,6 +76,7 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -
     }
     let is_logged =
         runs.is_some() && log_resets(host, replica, &changes).await && log_tables(host, replica).await;
+    crate::interruption::log(host, replica).await;
     if is_logged {
         replica.reconciled.send_if_modified(|reconciled| std::mem::replace(reconciled, index) != index);
     }

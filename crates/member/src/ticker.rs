@@ -59,6 +59,9 @@ async fn write_tick(host: &Host, shard: u32) {
 
 async fn log_tick(host: &Host, shard: u32, idle: Option<i64>) {
     let Some(replica) = host.replica(shard) else { return };
+    if !crate::interruption::log(host, &replica).await {
+        return;
+    }
     if let Err(why) = replica.log_other(|clock| Other::Tick(Tick { clock, idle })).await {
         tracing::debug!(shard, %why, "the tick of a shard was not logged; retrying");
     }

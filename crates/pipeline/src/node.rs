@@ -24,7 +24,7 @@ use std::sync::Arc;
 pub use effects::{
     Answer, Call, Effects, Influx, Log, LogLevel, Platform, Request, Resource, ToAgent, Write,
 };
-pub use server::{Endpoint, Server};
+pub use server::{Endpoint, Isolation, Server};
 
 /// A kind of node: one line of the list in `nodes.rs`.
 pub struct Kind {

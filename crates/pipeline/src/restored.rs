@@ -17,20 +17,30 @@ const INHERITED: &str = " inherited";
 const RESETS: &str = " resets";
 
 /// The levels that a node is to take, and when the alerts left OK. A reset applies to an alert only while the node's last
-/// event for it has a certain time: a later event has brought the topic and the node into agreement again.
+/// event for it has a certain time: a later event has brought the topic and the node into agreement again. With
+/// `Time::MIN`, it applies while the node has no event since the alert left OK.
 #[derive(Clone, Copy)]
-pub(crate) struct Resets<'a>(&'a Table);
+pub(crate) struct Resets<'a> {
+    table: &'a Table,
+    /// Some have the time `Time::MIN`.
+    has_untimed: bool,
+}
 
 impl Resets<'_> {
     /// False if no alert whose last event has this time is reset, which saves rendering its id.
     pub fn any_after(self, last: Time) -> bool {
-        let prefix = reset_key(last, "");
-        self.0.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(&prefix))
+        self.has_untimed || last != Time::MIN && has_time(self.table, last)
     }
 
     pub fn get(self, last: Time, id: &str) -> Option<(Level, Time)> {
-        self.0.get(&reset_key(last, id)).copied()
+        let untimed = || self.table.get(&reset_key(Time::MIN, id)).filter(|(_, begun)| last < *begun);
+        self.table.get(&reset_key(last, id)).or_else(untimed).copied()
     }
+}
+
+fn has_time(resets: &Table, after: Time) -> bool {
+    let prefix = reset_key(after, "");
+    resets.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(&prefix))
 }
 
 fn reset_key(after: Time, id: &str) -> String {
@@ -63,7 +73,7 @@ impl Restored {
 
     pub(crate) fn resets(&self, node: &str) -> Option<Resets<'_>> {
         let found = self.0.iter().find(|(name, _)| name.strip_suffix(RESETS) == Some(node));
-        found.map(|(_, table)| Resets(table))
+        found.map(|(_, table)| Resets { table, has_untimed: has_time(table, Time::MIN) })
     }
 
     /// Replaces all resets by those of `new`. Returns true if they differ.

@@ -6,6 +6,7 @@ mod feed;
 mod latest;
 mod lifetime;
 mod moving;
+mod resume;
 mod series;
 mod tasks;
 mod traces;

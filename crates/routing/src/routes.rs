@@ -39,6 +39,13 @@ pub struct Integration {
     pub path: Vec<String>,
 }
 
+impl Integration {
+    /// Whether its service opens an incident for a firing group.
+    pub fn opens_incidents(&self) -> bool {
+        matches!(&*self.kind, "pagerduty" | "opsgenie" | "victorops" | "incidentio" | "jira")
+    }
+}
+
 impl Routes {
     /// Leaves out the parts that have problems, so that a tree that another release accepted still loads.
     pub fn read(document: Value) -> (Routes, Vec<Problem>) {

@@ -2,11 +2,13 @@
 
 use crate::series_memory::{Kept, Room};
 use hashbrown::HashTable;
-use model::{Origin, Series, SeriesTable, TagSet};
+use model::{Origin, Series, SeriesTable, SourceRun, TagSet, Time};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
+
+const SECOND: Time = 1_000_000_000;
 
 pub type SharedDirectory = Arc<Mutex<Directory>>;
 
@@ -25,6 +27,8 @@ pub struct Directory {
     claimed: u32,
     /// Those of them that are not [`InFlight`].
     settled: u32,
+    /// In the directory of a cluster member's router, when each series was last written, in Unix seconds.
+    written: Vec<u32>,
 }
 
 /// The series that a write has added to a router's directories. Until the write ends and drops this, their shards may not
@@ -109,6 +113,22 @@ impl Directory {
     /// There is no memory for the name of another series.
     pub fn is_full(&self) -> bool {
         self.names.is_full()
+    }
+
+    pub fn note_written(&mut self, runs: &[SourceRun], now: Time) {
+        self.written.resize(self.len() as usize, 0);
+        let seconds = (now / SECOND) as u32;
+        runs.iter()
+            .flat_map(|run| run.series.iter())
+            .for_each(|series| self.written[*series as usize] = seconds);
+    }
+
+    /// The series of [`Self::note_written`], each with the end of the second of its last write.
+    pub fn written(&self) -> impl Iterator<Item = (&Series, Time)> {
+        self.series
+            .since(0)
+            .iter()
+            .zip(self.written.iter().map(|seconds| (Time::from(*seconds) + 1) * SECOND))
     }
 
     pub fn table(&self) -> &SeriesTable {

@@ -121,6 +121,8 @@ pub enum TaskEntry {
     Stop { task: String },
     /// Replaces the resets of all alert nodes, by task. Needs cluster version 3.
     Resets(BTreeMap<String, Restored>),
+    /// The shard has not observed its points for this many nanoseconds. Needs cluster version 4.
+    Resume { gap: i64 },
 }
 
 impl TaskEntry {

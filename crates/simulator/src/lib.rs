@@ -13,7 +13,7 @@ mod sockets;
 mod threads;
 
 pub use process::{Outcome, Test};
-pub use scheduler::{in_group, pause_group};
+pub use scheduler::{in_group, pause_group, set_offline};
 
 /// Calls the C library's version of a function that this crate replaces.
 macro_rules! real {

@@ -44,6 +44,8 @@ pub struct Scheduler {
     running: usize,
     /// Groups, and the times until which they do not run.
     pauses: Vec<(u64, Duration)>,
+    /// The groups that cannot use TCP.
+    offline: Vec<u64>,
     trace: DefaultHasher,
 }
 
@@ -73,6 +75,7 @@ pub fn start(seed: u64) {
         created: 0,
         running: 0,
         pauses: Vec::new(),
+        offline: Vec::new(),
         trace: DefaultHasher::new(),
     };
     scheduler.add(0, Turn::new());
@@ -152,6 +155,19 @@ pub fn in_group<T>(group: u64, start: impl FnOnce() -> T) -> T {
 /// Keeps the threads of a group from running for some time, as if their process were stopped.
 pub fn pause_group(group: u64, time: Duration) {
     with(|scheduler| scheduler.pauses.push((group, scheduler.now + time))).expect("a simulated thread");
+}
+
+/// Makes the TCP connections of a group's threads fail, both new and open ones.
+pub fn set_offline(group: u64, is_offline: bool) {
+    let set = |scheduler: &mut Scheduler| {
+        scheduler.offline.retain(|other| *other != group);
+        scheduler.offline.extend(is_offline.then_some(group));
+    };
+    with(set).expect("a simulated thread");
+}
+
+pub fn is_offline() -> bool {
+    with(|all| all.offline.contains(&all.threads[all.running].group)) == Some(true)
 }
 
 impl Scheduler {

@@ -8,7 +8,7 @@
 
 use crate::clock::now;
 use crate::real;
-use crate::scheduler::{Wait, block, is_simulated, with};
+use crate::scheduler::{Wait, block, is_offline, is_simulated, with};
 use libc::{c_int, c_void, sockaddr, sockaddr_in, sockaddr_un, socklen_t};
 use std::time::Duration;
 
@@ -58,6 +58,11 @@ unsafe fn as_loopback(
     result
 }
 
+unsafe fn unreachable() -> c_int {
+    *libc::__errno_location() = libc::ENETUNREACH;
+    -1
+}
+
 /// Lets other threads run until a blocking socket can be read.
 unsafe fn await_input(socket: c_int) {
     if is_simulated() && libc::fcntl(socket, libc::F_GETFL) & libc::O_NONBLOCK == 0 {
@@ -79,6 +84,9 @@ unsafe extern "C" fn bind(socket: c_int, address: *const sockaddr, length: sockl
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn connect(socket: c_int, address: *const sockaddr, length: socklen_t) -> c_int {
+    if is_offline() {
+        return unreachable();
+    }
     let connect = |address, length| real!(connect(socket, address, length): UseAddress);
     if is_simulated() { with_unix(address, connect) } else { connect(address, length) }
 }
@@ -140,4 +148,17 @@ unsafe extern "C" fn epoll_wait(
         u64::try_from(millis).ok().map(|millis| now() + Duration::from_millis(millis)),
     );
     wait(0)
+}
+
+/// HTTP clients send their requests with this.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn writev(file: c_int, buffers: *const libc::iovec, count: c_int) -> isize {
+    let mut status = std::mem::zeroed::<libc::stat>();
+    if is_offline()
+        && libc::fstat(file, &raw mut status) == 0
+        && status.st_mode & libc::S_IFMT == libc::S_IFSOCK
+    {
+        return unreachable() as isize;
+    }
+    real!(writev(file, buffers, count): unsafe extern "C" fn(c_int, *const libc::iovec, c_int) -> isize)
 }

@@ -22,6 +22,10 @@ pub struct Details {
     pub lost_shards: BTreeSet<u32>,
     /// The error of each member that cannot write to its disk.
     pub disk_failures: BTreeMap<String, String>,
+    /// For each member that has reported, the shards whose replicas would not work there. `None` is the control group.
+    pub failing_replicas: BTreeMap<String, BTreeSet<Option<u32>>>,
+    /// The names of the members that run with an empty data directory, and have not been admitted yet.
+    pub returned_empty: BTreeSet<String>,
     /// For each pair of members without a direct link, in sorted order, their relay.
     pub relays: BTreeMap<(String, String), String>,
 }

@@ -101,6 +101,8 @@ pub enum Subject {
     MemberDown(String),
     /// The member with this name cannot write to its disk.
     DiskFailure(String),
+    /// The member with this name is up, but some of its replicas do not work.
+    ReplicasFailing(String),
     /// Shards are lost or have no leader.
     ShardsUnavailable,
 }
@@ -364,6 +366,19 @@ impl ClusterStatus {
         self.members.iter().find(named).or_else(|| {
             let mut matching = self.members.iter().filter(|member| member.id.starts_with(text));
             matching.next().filter(|_| text.len() >= ABBREVIATED_MIN && matching.next().is_none())
+        })
+    }
+
+    /// The voters of a shard's group, or else of the control group, that are up and whose replicas work.
+    pub fn working_voters<'s>(
+        &'s self,
+        group: &'s GroupView,
+        shard: Option<u32>,
+    ) -> impl Iterator<Item = &'s String> {
+        group.voters.iter().filter(move |id| {
+            let is_up =
+                self.members.iter().any(|member| member.id == **id && problems::format::is_available(member));
+            is_up && !self.details.failing_replicas.get(*id).is_some_and(|failing| failing.contains(&shard))
         })
     }
 

@@ -193,7 +193,7 @@ impl DataDir {
 }
 
 /// Removes a folder, which may be missing.
-fn remove_dir(path: &Path) -> Result<()> {
+pub(crate) fn remove_dir(path: &Path) -> Result<()> {
     match fs::remove_dir_all(path) {
         Err(source) if source.kind() != ErrorKind::NotFound => Err(Error::io("remove", path, 0, source)),
         _ => Ok(()),

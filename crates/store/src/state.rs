@@ -2,6 +2,7 @@
 //! Raft groups.
 
 mod batch;
+mod damage;
 mod options;
 mod simulated;
 
@@ -27,6 +28,8 @@ pub struct State {
     db: Mutex<Option<Arc<DB>>>,
     /// Set when a write met a full disk. RocksDB refuses all writes from then on until it is reopened.
     full: AtomicBool,
+    /// RocksDB's first report of a damaged file.
+    damage: Mutex<Option<String>>,
     simulated: Simulated,
 }
 
@@ -42,9 +45,9 @@ impl State {
     pub fn open(dir: impl AsRef<Path>) -> Result<State> {
         let path = dir.as_ref().to_owned();
         files::create_own_dir(&path)?;
-        let db = Mutex::new(Some(Arc::new(open_db(&path)?)));
+        let db = Mutex::new(Some(Arc::new(open_db(&path, false)?)));
         let simulated = Simulated::new(&path);
-        Ok(State { path, db, full: AtomicBool::new(false), simulated })
+        Ok(State { path, db, full: AtomicBool::new(false), damage: Mutex::default(), simulated })
     }
 
     /// Returns the database, and reopens it first if an earlier attempt failed.
@@ -52,7 +55,7 @@ impl State {
         let mut db = self.db.lock();
         match &*db {
             Some(db) => Ok(Arc::clone(db)),
-            None => Ok(Arc::clone(db.insert(Arc::new(open_db(&self.path)?)))),
+            None => Ok(Arc::clone(db.insert(Arc::new(open_db(&self.path, self.damage().is_some())?)))),
         }
     }
 
@@ -75,7 +78,7 @@ impl State {
                 return Err(full());
             }
         }
-        *db = Some(Arc::new(open_db(&self.path)?));
+        *db = Some(Arc::new(open_db(&self.path, self.damage().is_some())?));
         self.full.store(false, Ordering::SeqCst);
         tracing::info!(path = %self.path.display(), "disk space is available again; the state accepts writes");
         Ok(())
@@ -88,6 +91,10 @@ impl State {
     /// [`Error::DiskFull`] (the first write after space has returned succeeds), [`Error::Corrupt`],
     /// or [`Error::State`].
     pub fn write(&self, batch: &Batch, durable: bool) -> Result<()> {
+        self.write_once(batch, durable, true)
+    }
+
+    fn write_once(&self, batch: &Batch, durable: bool, may_reopen: bool) -> Result<()> {
         let bytes = batch.bytes() as u64;
         if self.simulated.is_full.load(Ordering::Relaxed) {
             return Err(Error::DiskFull { path: self.path.clone(), needed: bytes });
@@ -113,13 +120,18 @@ impl State {
         }
         let mut options = WriteOptions::default();
         options.set_sync(durable);
-        db.write_opt(writes, &options).map_err(|error| {
-            let error = translate("write to", &self.path, bytes, error);
-            if matches!(error, Error::DiskFull { .. }) {
-                self.full.store(true, Ordering::SeqCst);
+        let written = db.write_opt(writes, &options).map_err(|error| self.failed("write to", bytes, error));
+        drop(db);
+        match written {
+            Err(Error::DiskFull { .. }) => self.full.store(true, Ordering::SeqCst),
+            // A compaction has met the damage, and nothing was written.
+            Err(Error::Corrupt { .. }) if may_reopen => {
+                self.reopen(|_| Ok(()))?;
+                return self.write_once(batch, durable, false);
             }
-            error
-        })?;
+            _ => {}
+        }
+        written?;
         if durable {
             self.simulated.flushed();
         }
@@ -137,7 +149,7 @@ impl State {
     /// [`Error::Corrupt`] or [`Error::State`].
     pub fn get(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let db = self.db()?;
-        db.get_cf(self.handle(&db, family)?, key).map_err(|error| translate("read", &self.path, 0, error))
+        db.get_cf(self.handle(&db, family)?, key).map_err(|error| self.failed("read", 0, error))
     }
 
     /// Calls `each` with every key that starts with `prefix` and its value, in the order of the keys,
@@ -176,7 +188,7 @@ impl State {
             }
             cursor.next();
         }
-        cursor.status().map_err(|error| translate("read", &self.path, 0, error))
+        cursor.status().map_err(|error| self.failed("read", 0, error))
     }
 
     /// Deletes every key that starts with `prefix`.
@@ -269,8 +281,13 @@ impl Drop for State {
     }
 }
 
-fn open_db(path: &Path) -> Result<DB> {
-    let families = Family::ALL.map(|family| (family.name(), options::family(family)));
+fn open_db(path: &Path, is_damaged: bool) -> Result<DB> {
+    let families = Family::ALL.map(|family| {
+        let mut options = options::family(family);
+        // A compaction that meets a damaged block makes RocksDB refuse all writes.
+        options.set_disable_auto_compactions(is_damaged);
+        (family.name(), options)
+    });
     DB::open_cf_with_opts(&options::database(), path, families)
         .map_err(|error| translate("open", path, 0, error))
 }

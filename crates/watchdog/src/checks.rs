@@ -12,7 +12,7 @@ use model::Level;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// Members that are down or have a full disk, and one finding for all shards that accept no writes.
+/// Members that are down or have a full disk or failing replicas, and one finding for all shards that accept no writes.
 pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
     let (mut findings, mut shards) = (Vec::new(), Vec::new());
     for problem @ Problem { severity, what, advice, subject } in problems {
@@ -29,6 +29,9 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
                     what,
                     advice,
                 ));
+            }
+            Some(Subject::ReplicasFailing(name)) => {
+                findings.push(Finding::new(Kind::ReplicaFailing, &[("member", name)], level, what, advice));
             }
             Some(Subject::ShardsUnavailable) => shards.push(problem),
             None => {}
@@ -78,6 +81,23 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
         Finding::new(Kind::ReceiverFailing, &subject, Level::Critical, &message, advice)
     };
     failures.map(finding).collect()
+}
+
+/// Receivers to which other members deliver, because this one cannot connect.
+pub fn egress(engine: &Engine, me: &str) -> Vec<Finding> {
+    let finding = |(address, handlers): (String, Vec<_>)| {
+        let Problem { what, advice, .. } =
+            engine::status::problems::services::unreachable(me, &address, &handlers);
+        let finding = Finding::new(
+            Kind::ReceiverUnreachable,
+            &[("member", me), ("address", &address)],
+            Level::Warning,
+            &what,
+            &advice,
+        );
+        Finding { tags: finding.tags.with(REPORTER_TAG, me), ..finding }
+    };
+    engine.deliverer.unreachable().into_iter().map(finding).collect()
 }
 
 /// The databases that stream tasks read, each with the InfluxDBs that are configured to forward it.

@@ -20,10 +20,14 @@ pub enum Kind {
     ReceiverFailing,
     SubscriptionSilent,
     SeriesRefused,
+    ReceiverUnreachable,
+    ReplicaFailing,
 }
 
 impl Kind {
-    const ALL: [Kind; 7] = [
+    const ALL: [Kind; 9] = [
+        Kind::ReceiverUnreachable,
+        Kind::ReplicaFailing,
         Kind::MemberDown,
         Kind::DiskFull,
         Kind::ShardsUnavailable,
@@ -42,6 +46,8 @@ impl Kind {
             Kind::ReceiverFailing => "receiver-failing",
             Kind::SubscriptionSilent => "subscription-silent",
             Kind::SeriesRefused => "series-refused",
+            Kind::ReceiverUnreachable => "receiver-unreachable",
+            Kind::ReplicaFailing => "replica-failing",
         }
     }
 

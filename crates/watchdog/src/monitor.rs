@@ -105,6 +105,7 @@ impl Monitor {
     async fn findings(&mut self, engine: &Engine, view: &View, window: Duration) -> Vec<Finding> {
         let now = Instant::now();
         let mut findings = checks::series(engine, &view.me, &mut self.refused_points, window, now);
+        findings.extend(checks::egress(engine, &view.me));
         if !view.is_owner {
             self.cluster = None;
             return findings;

@@ -86,6 +86,7 @@ impl Alerting {
             Purpose::Restore => {
                 self.inherit(event);
                 self.align_topics(event);
+                self.confirm_in_isolation(event);
                 return (Reason::NoAlert, Vec::new());
             }
         };

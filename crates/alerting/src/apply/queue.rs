@@ -95,7 +95,7 @@ impl Alerting {
     }
 
     /// Why an event that backfilled points produce is not sent: the isolated member has sent it, or withheld it for a silence
-    /// that may be over by now.
+    /// that may be over by now, or for an acknowledgement that is not merged yet.
     fn backfill_verdict(&self, key: &GroupKey, step: &Step<'_>, alert: &Alert) -> Option<Verdict> {
         if !self.rejoins.is_active() {
             return None;
@@ -105,7 +105,11 @@ impl Alerting {
         }
         let was_silenced =
             self.holds.silences.covering(&self.labels(step.topic, alert), alert.state.time).is_some();
-        (was_silenced && alert.is_firing() && step.hold.is_none()).then_some(Verdict::Suppressed)
+        let was_acknowledged = self.rejoins.get(step.topic, step.id).is_some_and(|merged| {
+            merged.acknowledged == Some(alert.level()) && merged.reported >= Some(alert.state.time)
+        });
+        ((was_silenced || was_acknowledged) && alert.is_firing() && step.hold.is_none())
+            .then_some(Verdict::Suppressed)
     }
 
     fn withhold(&mut self, key: &GroupKey, handler: &Handler, step: &Step<'_>, hold: &Hold) -> Verdict {

@@ -38,6 +38,7 @@ impl Alerting {
                 if renewed != *known {
                     self.put_alert(&topic, renewed);
                 }
+                self.confirm_in_isolation(event);
             }
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }

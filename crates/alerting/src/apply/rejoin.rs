@@ -9,11 +9,14 @@ use crate::rejoin::{BUILT_IN, Report};
 use crate::resets::Reset;
 use crate::{Alert, Alerting, Hold};
 use alert::{AlertKey, Delivery, Handler, Role};
-use model::{Event, EventState, Level, Name, TagSet};
+use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeSet;
 
 /// Begins the ID of the alert that a member raises about its isolation.
 const ISOLATED: &str = "isolated:member=";
+
+/// The measurement of the `stats` node. Its points come from the clock, so no backfill reproduces them.
+const COUNTS: &str = "stats";
 
 impl Alerting {
     /// Raises the alert about the isolation. It ends in the merge, because the cluster does not have it.
@@ -25,8 +28,7 @@ impl Alerting {
             id: format!("{ISOLATED}{member}"),
             message: format!("Farad member {member} is isolated from its cluster"),
             details: "It alerts only on the points that it receives itself. It raises no deadman alerts for groups that \
-                      have not written to it since it became isolated. Run kapacitorctl status, and restore quorum."
-                .to_owned(),
+                      write to other members. Run kapacitorctl status, and restore quorum.".to_owned(),
             time: terms.now,
             duration: 0,
             level: Level::Critical,
@@ -36,6 +38,26 @@ impl Alerting {
             Event { topics: vec![BUILT_IN.into()], ..received::event(state, Level::Ok, tags, Vec::new()) };
         published.append(self.publish_own(event, terms, |_| ()));
         published
+    }
+
+    /// Notes that an alert's source reports to this isolated member, although the state has not changed.
+    pub(super) fn confirm_in_isolation(&mut self, event: &Event) {
+        let Some(fork) = self.rejoins.fork else { return };
+        for topic in &event.topics {
+            let find = |task| self.topics.alert(topic, &event.state.id, task);
+            // A converted or imported record may lack its task.
+            if let Some(alert) = find(&event.task).or_else(|| find("")).filter(|alert| alert.revision <= fork)
+            {
+                let (id, task, revision) =
+                    (self.topics.shared_id(topic, &alert.state.id), alert.source.task.clone(), self.revision);
+                self.edit_alerts(topic, &id, |alerts| {
+                    alerts
+                        .iter_mut()
+                        .filter(|alert| alert.source.task == task)
+                        .for_each(|alert| alert.revision = revision)
+                });
+            }
+        }
     }
 
     /// Ends the isolation of a member that becomes a new cluster.
@@ -95,16 +117,24 @@ impl Alerting {
         }
     }
 
-    /// Backfilled points reproduce the events of tasks. The later states of received alerts, summaries and escalations are
-    /// adopted, and then the result is true.
+    /// Backfilled points reproduce the events of tasks. The later states of received alerts, summaries, escalations and
+    /// deadman alerts are adopted, and then the result is true.
     fn merge_alert(&mut self, topic: &Name, alert: &Alert, fork: u64) -> bool {
         let id = self.topics.shared_id(topic, &alert.state.id);
         let unconfirmed = self.rejoins.mark(topic, &id);
-        unconfirmed.reported = unconfirmed.reported.max(Some(alert.state.time));
+        if unconfirmed.reported <= Some(alert.state.time) {
+            unconfirmed.reported = Some(alert.state.time);
+            unconfirmed.began = Some((alert.phase.event_time, alert.phase.since));
+            unconfirmed.acknowledged = alert.ack.as_ref().map(|ack| ack.level);
+        }
         let is_derived =
             (alert.source.task.is_empty() || alert.origin == Origin::Escalated) && !is_built_in(alert);
         let is_later = self.topics.latest(topic, &id).is_none_or(|ours| ours.state.time < alert.state.time);
-        let is_adopted = is_derived && is_later && alert.revision > fork;
+        let is_deadman = !is_derived && *alert.source.measurement == *COUNTS;
+        let is_adopted = (is_derived || is_deadman) && is_later && alert.revision > fork;
+        if is_adopted && is_deadman {
+            self.reset_node(topic, &id, alert);
+        }
         if is_adopted {
             let since = alert.phase.since.min(self.clock);
             let phase =
@@ -124,6 +154,14 @@ impl Alerting {
             });
         }
         is_adopted
+    }
+
+    /// Has an alert node continue from a state that is about to be adopted.
+    fn reset_node(&mut self, topic: &Name, id: &Name, adopted: &Alert) {
+        let pending = self.resets.take(topic, id).map(|reset| reset.after);
+        let firing = self.topics.alert(topic, id, &adopted.source.task).filter(|ours| ours.is_firing());
+        let after = pending.or(firing.map(|ours| ours.state.time)).unwrap_or(Time::MIN);
+        self.resets.put(topic, id, Reset::to(Some(&adopted.state), after, self.revision));
     }
 
     /// Sets a state that the topic's handlers have yet to catch up with.
@@ -219,6 +257,10 @@ impl Alerting {
             let level = latest.map_or(Level::Ok, Alert::level);
             let is_held =
                 latest.is_some_and(|alert| alert.is_firing() && self.hold(topic, alert, terms.now).is_some());
+            // The backfill has only just reproduced a level that the member has had for longer.
+            let began = unconfirmed
+                .began
+                .filter(|(time, _)| latest.is_some_and(|alert| alert.phase.event_time == *time));
             if let Some((_, time)) =
                 unconfirmed.ignored.filter(|(ignored, _)| level.max(*ignored) != Level::Ok)
             {
@@ -229,7 +271,10 @@ impl Alerting {
                 if let Role::Escalate(escalate) = &handler.role
                     && self.topics.level(&escalate.topic, id) != level
                 {
-                    self.log.edit(&key, |entry| entry.has = Has::Unknown(0));
+                    self.log.edit(&key, |entry| {
+                        entry.has = Has::Unknown(0);
+                        entry.since = entry.since.into_iter().chain(began.map(|(_, since)| since)).min();
+                    });
                     if level == Level::Ok {
                         published.append(self.forward(&key, level, terms));
                     }

@@ -144,7 +144,6 @@ impl Alerting {
         self.log.edit(key, |entry| entry.doubts += 1);
         self.log.edit(key, |entry| match content.listing.clone() {
             Some(mut listing) => {
-                listing.alerts.iter_mut().for_each(|(_, listed)| listed.alert.ends = None);
                 listing.doubt();
                 listing.include(entry.listed().to_vec());
                 entry.listing = Some(listing);

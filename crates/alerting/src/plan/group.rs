@@ -9,7 +9,7 @@ use crate::results::{Content, Outcome};
 use crate::{Alert, Alerting, Hold};
 use alert::RECEIVER_PREFIX;
 use model::{Identity, Level, Name, TagSet, Time};
-use routing::{Notification, Timing};
+use routing::{Integration, Notification, Timing};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -41,6 +41,7 @@ struct Survey<'a> {
     labels: &'a TagSet,
     timing: &'a Timing,
     revision: u64,
+    is_isolated: bool,
     context: Context<'a>,
 }
 
@@ -48,16 +49,20 @@ pub(super) fn plan(
     state: &Alerting,
     topic: &Name,
     key: &GroupKey,
-    send_resolved: bool,
+    integration: &Integration,
     context: Context<'_>,
 ) -> Plan {
     let Some(survey) = Survey::of(state, topic, key, context) else { return Plan::nothing(Reason::UpToDate) };
     if let Some(hold) = state.tree.as_ref().and_then(|tree| tree.muted(survey.timing, context.now)) {
         return Plan::held(hold);
     }
-    let holds = survey.holds();
+    let (mut holds, send_resolved) = (survey.holds(), integration.send_resolved);
     let plan = match survey.next(send_resolved) {
         Some((due, Reason::Unwanted)) => context.at(due, Reason::Unwanted, || survey.forget(send_resolved)),
+        Some((_, Reason::Resolved)) if survey.recoveries_wait(integration) => {
+            holds.push(Hold::Unconfirmed);
+            Plan::nothing(Reason::Held)
+        }
         Some((due, reason)) => context.at(due, reason, || survey.send(topic, key)),
         None if holds.is_empty() => Plan::nothing(Reason::UpToDate),
         None => Plan::nothing(Reason::Held),
@@ -152,7 +157,16 @@ impl<'a> Survey<'a> {
         let former = entry.listed().iter().filter(|(id, _)| !members.contains_key(id));
         let former =
             former.map(|(id, listed)| (*id, (listed, fate(state, group, listed, context.now)))).collect();
-        Some(Survey { members, former, entry, labels, timing, revision: state.revision, context })
+        Some(Survey {
+            members,
+            former,
+            entry,
+            labels,
+            timing,
+            revision: state.revision,
+            is_isolated: state.rejoins.fork.is_some(),
+            context,
+        })
     }
 
     fn holds(&self) -> Vec<Hold> {
@@ -165,6 +179,36 @@ impl<'a> Survey<'a> {
 
     fn has_unheld(&self) -> bool {
         self.members.values().any(|member| member.hold.is_none())
+    }
+
+    /// The firing alerts that the receiver has, each with its hold.
+    fn still_listed(&self) -> impl Iterator<Item = (&Listed, &Option<Hold>)> {
+        let former = self.former.values().filter_map(|(listed, fate)| {
+            if let Fate::Firing(hold) = fate { Some((*listed, hold)) } else { None }
+        });
+        self.members.values().filter_map(|member| Some((member.listed?, &member.hold))).chain(former)
+    }
+
+    /// An isolated member cannot know the group's other alerts, so it reports recoveries without closing the group.
+    fn is_kept_open(&self) -> bool {
+        self.is_isolated && !self.has_unheld() && self.still_listed().next().is_none()
+    }
+
+    /// Whether recoveries wait for the end of a rejoin.
+    fn recoveries_wait(&self, integration: &Integration) -> bool {
+        if self.is_kept_open() {
+            let has_news = self
+                .former
+                .values()
+                .any(|(listed, fate)| listed.is_confirmed && matches!(fate, Fate::Ended(_)));
+            // A firing notification would reopen an incident that the other side has closed.
+            return !has_news || integration.opens_incidents();
+        }
+        // The notification would list an alert as firing whose recovery the isolated member may have sent.
+        !self.has_unheld()
+            && self
+                .still_listed()
+                .any(|(listed, hold)| !listed.is_confirmed && *hold == Some(Hold::Unconfirmed))
     }
 
     /// The next thing to do. Of those that are due together, the first in this list counts.
@@ -253,7 +297,9 @@ impl<'a> Survey<'a> {
         // Held alerts are left out, unless the group would then look resolved.
         let has_unheld = self.has_unheld();
         let held = |listed: &Listed, hold: &Option<Hold>| {
-            let is_shown = !has_unheld || matches!(hold, Some(Hold::Acknowledged | Hold::Unconfirmed));
+            let is_shown = !has_unheld
+                || *hold == Some(Hold::Acknowledged)
+                || *hold == Some(Hold::Unconfirmed) && listed.is_confirmed;
             Listed { is_confirmed: is_shown, ..listed.clone() }
         };
         let members = self.members.iter().filter_map(|(id, member)| match member.hold {
@@ -297,16 +343,22 @@ impl<'a> Survey<'a> {
             labels: self.labels.clone(),
             alerts: shown.iter().map(entry).collect(),
             time: self.context.now,
+            is_kept_open: self.is_kept_open(),
         };
         let (level, time, history) = (notification.level(), notification.time, self.history(&shown));
         let previous_level =
             self.entry.listed().iter().map(|(_, listed)| listed.alert.level).max().unwrap_or(Level::Ok);
+        let mut content = Content { level, time, history, ..self.content(alerts) };
+        if let Some(listing) = content.listing.as_mut().filter(|_| notification.is_kept_open) {
+            // The notification that closes the group needs them again.
+            listing.doubt();
+        }
         Action::Send(Box::new(Planned {
             event: Arc::new(notification.summary(Identity::default(), previous_level)),
             previous_level,
             variant: history,
             group: Some(Arc::new(notification)),
-            content: Content { level, time, history, ..self.content(alerts) },
+            content,
         }))
     }
 }

@@ -19,7 +19,7 @@ pub struct Watch {
     pub due: Option<Time>,
     pub triggers: Vec<Trigger>,
     pub reason: Reason,
-    /// The number of held alerts.
+    /// The number of held alerts, except for unconfirmed ones.
     pub held: usize,
     /// When the first hold may end by the clock.
     pub held_until: Option<Time>,
@@ -27,6 +27,12 @@ pub struct Watch {
     pub released: Option<Time>,
     /// It has not been planned since this member became its owner.
     pub is_inherited: bool,
+}
+
+impl Watch {
+    pub fn is_held(&self) -> bool {
+        self.triggers.iter().any(|trigger| matches!(trigger, Trigger::Hold(_)))
+    }
 }
 
 #[derive(Debug, Default)]

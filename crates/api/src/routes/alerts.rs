@@ -224,9 +224,11 @@ pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
     let Selection { alerts, shown, author, comment } = select(&call, &body)?;
     let engine = &call.server.engine;
     let changed = if matches!(member(&body, "undo"), Some(Value::Bool(true))) {
-        engine.unacknowledge(alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect()).await
+        engine
+            .unacknowledge(alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(), call.user())
+            .await
     } else {
-        engine.acknowledge(alerts, author, comment).await
+        engine.acknowledge(alerts, author, comment, call.user()).await
     };
     changed.map_err(|error| failed(&error))?;
     Ok(Reply::json(&json!({ "alerts": shown })))

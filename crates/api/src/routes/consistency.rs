@@ -5,9 +5,11 @@ use super::cluster::refusal;
 use crate::call::{Call, one_of};
 use crate::path::BASE;
 use crate::reply::Reply;
+use crate::state::Server;
 use engine::Engine;
 use engine::status::ClusterError;
 use http::Method;
+use std::sync::Arc;
 
 /// Routes below these answer from replicated state.
 const AGREED: [&str; 7] = ["tasks", "templates", "recordings", "replays", "alerts", "cluster", "api"];
@@ -42,7 +44,23 @@ pub fn agreed(path: &str) -> bool {
 
 /// The path shows tasks or alerts, which go on in a member that is alone.
 pub fn is_of_alerts(path: &str) -> bool {
-    matches!(first(path), Some("tasks" | "alerts")) || path.starts_with("/api/v2/alerts")
+    matches!(first(path), Some("tasks" | "alerts")) || path.starts_with("/api/v2/alerts") || is_on_call(path)
+}
+
+/// The path is about silences or acknowledgements, which an isolated member can change.
+pub fn is_on_call(path: &str) -> bool {
+    let of_alerts =
+        path.strip_prefix(BASE).and_then(|path| path.strip_prefix("/alerts/")).unwrap_or_default();
+    matches!(of_alerts.split('/').next(), Some("acknowledge" | "silences"))
+        || path.starts_with("/api/v2/silence")
+}
+
+impl Server {
+    /// The server that accepts silences and acknowledgements, with or without quorum.
+    pub(super) async fn for_on_call(self: Arc<Server>) -> Result<Arc<Server>, Reply> {
+        self.engine.ready_for_on_call().await.map_err(|error| refusal(&error))?;
+        Ok(self.for_reading())
+    }
 }
 
 /// The first part of a path below that of the API.

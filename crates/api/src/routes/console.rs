@@ -185,13 +185,21 @@ pub async fn act(mut call: Call) -> Result<Reply, Reply> {
         return Ok(complete::complete(&call.server.engine, &text, at).await);
     }
     let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
-    let sent = Sent {
+    let mut sent = Sent {
         server: call.server.clone(),
         asked: Asked::of(&call),
         form: Query(form.collect()),
         client: call.address(),
         is_secure: is_secure(&call),
     };
+    let is_on_call = match sent.asked.path.first().map(String::as_str) {
+        Some("acknowledge" | "silence" | "end-silence" | "silences") => true,
+        Some("alerts") => sent.form.get("do") != "resolve",
+        _ => false,
+    };
+    if is_on_call {
+        sent.server = sent.server.for_on_call().await?;
+    }
     match sent.asked.path.first().map(String::as_str) {
         Some("login") => sent.log_in().await,
         Some("acknowledge" | "resolve" | "alerts") => alerts::act(&sent).await,

@@ -80,7 +80,7 @@ fn view(spec: &SilenceSpec, now: Time) -> api_types::Silence {
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let spec = spec(&read(&mut call).await?)?;
     let id = spec.id.clone();
-    call.server.engine.put_silence(spec).await.map_err(|error| failed(&error))?;
+    call.server.engine.put_silence(spec, call.user()).await.map_err(|error| failed(&error))?;
     let permit = call.server.cpu.acquire().await;
     Ok(permit.run(|| whole(&call, &id)))
 }
@@ -151,6 +151,6 @@ fn duration(body: &Value, name: &str) -> Result<Option<i64>, Reply> {
 
 /// DELETE /alerts/silences/ID
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
-    call.server.engine.end_silence(call.rest(PREFIX)).await.map_err(|error| failed(&error))?;
+    call.server.engine.end_silence(call.rest(PREFIX), call.user()).await.map_err(|error| failed(&error))?;
     Ok(Reply::no_content())
 }

@@ -109,7 +109,7 @@ impl Group {
             },
             RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => match error {
                 ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_) => {
-                    Error::Retry(error.to_string())
+                    Error::Retry(format!("group {} is completing another change", self.number()))
                 }
                 error => Error::Refused(error.to_string()),
             },

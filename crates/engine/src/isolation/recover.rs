@@ -61,7 +61,7 @@ impl Engine {
         self.data_dir.replace_at_next_open().map_err(Failure::transient)
     }
 
-    async fn wait_isolated(&self) -> Arc<Engine> {
+    pub(super) async fn wait_isolated(&self) -> Arc<Engine> {
         let mut isolated = self.isolated.subscribe();
         // The sender lives as long as the engine.
         let found = isolated.wait_for(Option::is_some).await.ok().and_then(|isolated| isolated.clone());

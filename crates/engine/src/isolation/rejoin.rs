@@ -1,6 +1,7 @@
 //! Rejoins the cluster: merges what the member has notified in isolation, so that receivers do not get it again, and then
 //! backfills its points. The member keeps accepting points meanwhile. Only the last round holds up its writers.
 
+use super::on_call::Phase;
 use crate::engine::Engine;
 use catalog::Command;
 use catalog::rejoin::Report;
@@ -9,6 +10,7 @@ use limits::{Failure, permanent, transient};
 use member::batches::{command_parts, sized_parts};
 use member::fork::Begin;
 use member::host::Host;
+use member::interruption::Backfilling;
 use member::membership::WriteTarget;
 use member::wire::Settled;
 use shard::entry::group;
@@ -47,8 +49,22 @@ impl Engine {
     /// Backfills everything to the cluster. Safe to cancel and retry: data that has already arrived is deduplicated.
     pub(super) async fn rejoin(&self, isolated: &Engine) -> Result<Rejoined, Failure> {
         tracing::info!("quorum is restored: backfilling the points that this member accepted while isolated");
-        let points = self.backfill_all(isolated).await?;
+        let since = self.host.isolation.lock().as_ref().map_or(0, |view| view.since);
+        let announce = || {
+            Backfilling(shard::clock::wall() - since * 1_000_000_000).announce(&self.host, &*self.membership)
+        };
+        let announcing = async {
+            loop {
+                tokio::join!(announce(), tokio::time::sleep(SHORT_ROUND));
+            }
+        };
+        let points = tokio::select! {
+            points = self.backfill_all(isolated) => points?,
+            never = announcing => never,
+        };
         self.membership.set_write_target(WriteTarget::Cluster);
+        tokio::join!(announce(), self.wait_for_events());
+        self.merge_on_call(isolated, Phase::Complete).await?;
         Ok(Rejoined { points, differing: self.correct().await? })
     }
 
@@ -86,6 +102,8 @@ impl Engine {
                 isolated.host.replicated.finish_deliveries(IN_FLIGHT_TIMEOUT).await;
                 let _ = tokio::time::timeout(IN_FLIGHT_TIMEOUT, isolated.reports_passed()).await;
             }
+            // First, because the others resume their deliveries after the merge.
+            self.merge_on_call(isolated, Phase::Backfilling).await?;
             self.merge(isolated, fork, &mut merged).await?;
             self.membership.set_isolated(false);
             let shards = (0..)
@@ -146,8 +164,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Has the cluster send corrections for alerts that differ from what receivers were notified of. Returns their number.
-    pub(super) async fn correct(&self) -> Result<u64, Failure> {
+    /// Waits until the topics have the events of the backfilled points.
+    pub(super) async fn wait_for_events(&self) {
         let me = self.host.replicated.me;
         for _ in 0..DIFFERENCE_CHECKS {
             if !self.wait_until_published().await {
@@ -162,7 +180,6 @@ impl Engine {
             // A shard whose leader is changing may not have published its events yet.
             tokio::time::sleep(DIFFERENCE_CHECK_INTERVAL).await;
         }
-        self.notify_differing(me).await
     }
 
     /// Waits until all members have processed the points and their events are in the topics. Returns false on timeout.
@@ -178,7 +195,9 @@ impl Engine {
         true
     }
 
-    async fn notify_differing(&self, me: cluster::MemberId) -> Result<u64, Failure> {
+    /// Has the cluster send corrections for alerts that differ from what receivers were notified of. Returns their number.
+    pub(super) async fn correct(&self) -> Result<u64, Failure> {
+        let me = self.host.replicated.me;
         let differing: Vec<String> = {
             let catalog = self.catalog();
             catalog.alerting().differing(me).map(|(topic, id)| format!("{id} ({topic})")).collect()

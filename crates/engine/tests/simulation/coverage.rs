@@ -51,7 +51,7 @@ counted! {
         BadSector,
         FullDisk,
         ReplacedDisk,
-        ReceiverError,
+        ReceiverError, BrokenEgress,
         LeadershipTransfer,
         Join,
         Removal,

@@ -137,7 +137,7 @@ impl Story {
             // An operation that has timed out may still take effect.
             let ended = client.ask(|engine| async move {
                 let is_held = engine.catalog().alerting().unsettled(engine::clock::wall()).pop().is_some();
-                if is_held { engine.end_silence(super::operations::SPARE).await } else { Ok(()) }
+                if is_held { engine.end_silence(super::operations::SPARE, None).await } else { Ok(()) }
             });
             ended.await;
         }

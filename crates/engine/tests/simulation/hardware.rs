@@ -57,6 +57,11 @@ impl Story {
                 self.log.note("all disks have space".to_owned());
                 clients.iter().for_each(|client| client.set_disk_full(false));
             }
+            10 => {
+                Fault::BrokenEgress.count();
+                self.log.note(format!("{} cannot reach the receivers", name(id)));
+                self.members.iter().for_each(|member| simulator::set_offline(member.id, member.id == id));
+            }
             _ => {}
         }
     }
@@ -82,6 +87,7 @@ impl Story {
     /// Replaces all that is slow or broken.
     pub fn renew_hardware(&self) {
         self.cluster.net.heal();
+        self.members.iter().for_each(|member| simulator::set_offline(member.id, false));
         for client in self.clients.lock().iter() {
             client.set_disk_full(false);
             client.with_disk(|log, state| {

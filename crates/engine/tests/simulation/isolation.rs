@@ -1,104 +1,18 @@
 //! What receivers get while a member is isolated, and when it rejoins.
 
-use super::member::{Client, name};
-use super::scenes::open_with;
-use super::story::Story;
+use super::member::name;
+use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::writers::write_lines;
-use crate::support::receivers::{
-    CRITICAL, OK, TOPIC, alert_script, group_id, handler, point, prometheus_alert, silence,
-};
+use crate::support::receivers::{CRITICAL, OK, TOPIC, group_id, handler, point, prometheus_alert, silence};
 use catalog::received::RECEIVED;
 use catalog::rejoin::BUILT_IN;
 use engine::clock::wall;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
-use store::Sync;
+
 use test_support::{until, until_async};
-
-/// Several election timeouts, so that a busy machine alone rarely isolates a member.
-const ISOLATED_AFTER: Duration = Duration::from_secs(2);
-
-const HOSTS: [&str; 6] = ["h0", "h1", "h2", "h3", "h4", "h5"];
-
-/// A cluster with the task `t`, whose alerts reach every kind of receiver.
-struct Scene {
-    story: Story,
-    /// The timestamp of the last point.
-    seconds: AtomicU64,
-}
-
-impl Scene {
-    async fn open(members: u64) -> Scene {
-        Scene::open_with(members, Some(ISOLATED_AFTER)).await
-    }
-
-    async fn open_with(members: u64, isolated_after: Option<Duration>) -> Scene {
-        let mut story = open_with(members, Sync::Always, isolated_after).await;
-        story.define_routes().await.unwrap();
-        let alert = format!("{}.topic('{TOPIC}')", alert_script("m", ""));
-        let count = "stream|from().measurement('m')|eval(lambda: count()).as('n')|httpOut('n')";
-        let script = format!("{alert}.post('{}')\n{count}", story.receivers.url("script"));
-        story.define_task("t", &script).await.unwrap();
-        story.prepare().await.unwrap();
-        Scene { story, seconds: AtomicU64::new(1_700_000_000) }
-    }
-
-    fn client(&self, id: u64) -> Client {
-        self.story.members[id as usize - 1].client().expect("it runs")
-    }
-
-    /// The owner of a topic, as a member knows it.
-    async fn owner(&self, member: u64, topic: &'static str) -> u64 {
-        let client = self.client(member);
-        let owner =
-            client.ask(move |engine| async move { engine.catalog().owner(catalog::Duty::Topic(topic)) });
-        owner.await.flatten().expect("an owner")
-    }
-
-    async fn write_to(&self, member: u64, measurement: &str, hosts: &[&str], level: &str) {
-        let (client, seconds) = (self.client(member), self.seconds.fetch_add(1, Relaxed) + 1);
-        let lines: String = hosts.iter().map(|host| point(measurement, host, level, seconds)).collect();
-        until_async("a write", async || write_lines(&client, seconds.to_string(), lines.clone()).await).await;
-    }
-
-    async fn write(&self, member: u64, hosts: &[&str], level: &str) {
-        self.write_to(member, "m", hosts, level).await;
-    }
-
-    async fn wait_for(&self, hosts: &[&str], level: &str) {
-        for host in hosts {
-            self.story.receivers.wait_for("script", host, level).await;
-        }
-    }
-
-    /// Kills members 1 and 2, and waits until member 3 is isolated.
-    async fn kill_majority(&mut self) {
-        for member in &mut self.story.members[..2] {
-            member.kill(false).await;
-        }
-        self.story.list_clients();
-        self.client(3).until_isolated().await;
-    }
-
-    /// Ends all faults, and waits until the members have rejoined and have nothing more to send. Then the invariant must hold.
-    async fn settle(&mut self) {
-        self.story.renew_hardware();
-        self.story.restart_all().await.unwrap();
-        until_async("the receivers to have the true levels", async || self.story.check_receivers().await)
-            .await;
-    }
-
-    /// Checks the changes of an alert at every kind of receiver.
-    fn assert_changes(&self, host: &str, expected: &[&str]) {
-        let receivers = &self.story.receivers;
-        for receiver in ["script", "topic", "published", "escalated"] {
-            assert_eq!(receivers.changes(receiver, host), expected, "{host} at `{receiver}`");
-        }
-        assert_eq!(receivers.changes("grouped", &group_id(host)), expected, "the group of {host}");
-    }
-}
 
 #[test]
 fn groups_and_escalations_keep_firing_when_the_majority_returns() {
@@ -382,7 +296,7 @@ fn an_isolated_member_reports_itself_accepts_prometheus_alerts_and_obeys_silence
         scene.settle().await;
         for host in ["begins", "ends", "passes"] {
             let put = |engine: std::sync::Arc<engine::Engine>| async move {
-                engine.put_silence(silence(host)).await
+                engine.put_silence(silence(host), None).await
             };
             scene.story.change(put).await.unwrap();
         }
@@ -409,7 +323,7 @@ fn an_isolated_member_reports_itself_accepts_prometheus_alerts_and_obeys_silence
         assert_eq!(reports(&scene)[earlier..earlier + 2], [CRITICAL, OK]);
         assert_eq!(scene.story.receivers.levels("script", "begins"), [""; 0]);
         for host in ["begins", "ends", "passes"] {
-            scene.story.change(|engine| async move { engine.end_silence(host).await }).await.unwrap();
+            scene.story.change(|engine| async move { engine.end_silence(host, None).await }).await.unwrap();
         }
         scene.settle().await;
         scene.assert_changes("begins", &[CRITICAL]);
@@ -490,6 +404,44 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
             scene.assert_changes(host, &[CRITICAL, OK]);
             assert!(!scene.story.receivers.accepted("script").iter().any(|one| one.provisional));
         }
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_late_delivery_is_corrected_although_its_member_never_returns() {
+    super::scene(async || {
+        let (mut scene, owner, other) = with_slow_receiver().await;
+        let held = scene.story.receivers.hold_next("slow");
+        scene.write(other, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        scene.story.cut_off(owner);
+        scene.write(other, &["h0"], OK).await;
+        scene.story.receivers.wait_for("slow", "h0", OK).await;
+        drop(held);
+        scene.story.receivers.wait_for("slow", "h0", CRITICAL).await;
+        scene.kill(owner).await;
+        scene.story.receivers.wait_for("slow", "h0", OK).await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_cluster_with_round_trips_of_300_ms_forms_alerts_and_rejoins() {
+    super::scene(async || {
+        let mut cluster = super::scenes::cluster(3, store::Sync::Always, Some(Duration::from_secs(10)));
+        cluster.checkpoint_interval = Duration::from_secs(10);
+        cluster.net.set_latency(Duration::from_millis(150));
+        let chance = test_support::chance::Chance::new;
+        let mut scene =
+            Scene::of(super::story::Story::open(cluster, chance(1), chance(2)).await.unwrap()).await;
+        scene.write(1, &HOSTS, CRITICAL).await;
+        scene.wait_for(&HOSTS, CRITICAL).await;
+        scene.kill_majority().await;
+        scene.write(3, &HOSTS, OK).await;
+        scene.story.restart_all().await.unwrap();
+        until_async("the rejoin", async || scene.story.check_receivers().await).await;
+        scene.wait_for(&HOSTS, OK).await;
         scene.story.close().await;
     });
 }

@@ -253,6 +253,10 @@ impl Member {
         Some(Client { id: self.id, engine, runtime })
     }
 
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
     /// It has opened what it took alone.
     pub fn uses_alone_dir(&self) -> bool {
         open_file(&self.dir.path().join("alone")).is_some()
@@ -272,6 +276,7 @@ impl Member {
         let mut options = options_in(self.dir.path(), sync);
         options.clock.set_offset(self.clock_offset);
         options.server.server_id.clone_from(&uuid);
+        options.server.hostname = name(self.id);
         options.server.cluster_id = uuid::Uuid::from_u64_pair(1, self.id).to_string();
         options.cluster = (!self.cluster.is_alone()).then(|| self.cluster_options(uuid));
         options.alone = self.cluster.alone_after.map(|after| Alone {

@@ -9,7 +9,7 @@
 //! # Faults and operations
 //!
 //! * Members are killed, stall, join, are removed, restart with an empty disk, and transfer leadership. Their clocks jump.
-//! * Links are slow, or fail in one direction or both. Receivers respond with errors.
+//! * Links are slow, or fail in one direction or both. Receivers respond with errors, or one member cannot reach them.
 //! * Disks are slow or full, and some reads fail.
 //! * One member or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
 //!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
@@ -48,19 +48,25 @@
 
 mod batching;
 mod coverage;
+mod damage;
+mod deadman;
+mod egress;
 mod ending;
+mod freshness;
 mod hardware;
 mod health;
 mod isolation;
 mod log;
 mod member;
 mod network;
+mod on_call;
 mod operations;
 mod oracle;
 mod points;
 mod power;
 mod scenes;
 mod setup;
+mod stage;
 mod story;
 mod traffic;
 mod unkeyed;

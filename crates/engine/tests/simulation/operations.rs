@@ -88,10 +88,10 @@ async fn perform(engine: &Engine, operation: Operation) -> Result<(), TaskError>
         }
         Operation::ToggleHandler(_) if has_handler => engine.delete_handler(TOPIC, SPARE).await,
         Operation::ToggleHandler(handler) => engine.define_handler(TOPIC, handler).await,
-        Operation::ToggleSilence if is_silenced => engine.end_silence(SPARE).await,
+        Operation::ToggleSilence if is_silenced => engine.end_silence(SPARE, None).await,
         Operation::ToggleSilence => {
             engine
-                .put_silence(SilenceSpec { matchers: vec![format!("topic={TOPIC}")], ..silence(SPARE) })
+                .put_silence(SilenceSpec { matchers: vec![format!("topic={TOPIC}")], ..silence(SPARE) }, None)
                 .await
         }
     }

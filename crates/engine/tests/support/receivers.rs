@@ -236,7 +236,9 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         .clone()
         .filter_map(|one| Some((one["labels"]["host"].as_str()?, level(one)?.name())))
         .collect();
-    let levels = firing.filter_map(level);
+    // An isolated member keeps a group open although the alerts that it knows have ended.
+    let is_kept_open = body["status"] == "firing" && firing.clone().next().is_none();
+    let levels = firing.filter_map(level).chain(is_kept_open.then_some(Level::Critical));
     let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').nth(1)?.parse().ok());
     json!({
         "id": group_id(body["groupLabels"]["dc"].as_str().unwrap_or_default()),
@@ -244,6 +246,7 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         "time": jiff::Timestamp::from_nanosecond(nanos.expect("a time")).expect("a time").to_string(),
         "duration": 0,
         "hosts": hosts,
+        "provisional": body["provisional"],
     })
 }
 

@@ -136,10 +136,10 @@ impl Machine<'_> {
         match unsettled.filter(|unsettled| {
             unsettled.wakes.contains(&Wake::Rejoined) && !self.topics.rejoining.is_empty()
         }) {
-            Some(merged) => view
-                .rejoins
-                .unconfirmed
-                .insert(key.clone(), Unconfirmed { reported: None, ignored: merged.ignored }),
+            Some(merged) => view.rejoins.unconfirmed.insert(
+                key.clone(),
+                Unconfirmed { reported: None, ignored: merged.ignored, ..Unconfirmed::default() },
+            ),
             None => view.rejoins.unconfirmed.remove(key),
         };
     }

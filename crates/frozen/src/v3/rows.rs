@@ -58,5 +58,5 @@ pub fn decode(event: &Event) -> Notification {
         alerts.push((AlertKey::default(), alert));
     }
     let (receiver, key, labels) = (event.name.clone(), event.state.id.clone(), event.tags.clone());
-    Notification { receiver, key, labels, alerts, time: event.state.time }
+    Notification { receiver, key, labels, alerts, time: event.state.time, is_kept_open: false }
 }

@@ -114,6 +114,10 @@ impl Lane {
         state.retired && !state.running
     }
 
+    pub(super) fn route(&self) -> super::failover::Route {
+        self.state.lock().route.lock().clone()
+    }
+
     pub(super) fn is_running(&self) -> bool {
         self.state.lock().running
     }

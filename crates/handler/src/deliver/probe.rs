@@ -30,7 +30,14 @@ impl Deliverer {
                 ends: None,
             };
             let (key, alerts) = (ID.to_owned(), vec![(AlertKey::default(), alert)]);
-            Arc::new(Notification { receiver: receiver.into(), key, labels, alerts, time: now })
+            Arc::new(Notification {
+                receiver: receiver.into(),
+                key,
+                labels,
+                alerts,
+                time: now,
+                is_kept_open: false,
+            })
         });
         let event = match &group {
             Some(group) => group.summary(identity, Level::Ok),

@@ -1,11 +1,13 @@
 //! The deliveries that wait in a lane, and the choice of the next step. The runner carries it out.
 
+use super::failover::Route;
 use super::{Report, Settings, Shared, span, wall_clock};
 use crate::destination::{Destination, Turn};
 use crate::{Cause, DeliveryError, Error, Handler, Handlers, Retry};
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use limits::Backoff;
 use model::{Name, Time};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -54,6 +56,7 @@ pub(super) struct State {
     /// When the receiver was last found to be back.
     recovered_at: Time,
     pub counts: Counts,
+    pub route: Arc<Mutex<Route>>,
 }
 
 #[derive(Default)]
@@ -71,6 +74,7 @@ pub(super) struct Job {
     pub delivery: Delivery,
     pub handler: Arc<dyn Handler>,
     pub retry: Retry,
+    pub route: Arc<Mutex<Route>>,
 }
 
 /// The next step of a lane's runner.
@@ -111,6 +115,7 @@ impl State {
             paused: None,
             recovered_at: Time::MIN,
             counts: Counts::default(),
+            route: Arc::default(),
         }
     }
 
@@ -125,6 +130,7 @@ impl State {
     pub fn rebuild(&mut self, handlers: &Handlers) {
         self.handler = handlers.accepted(&self.spec);
         self.failures = 0;
+        self.route = Arc::default();
         self.paused = None;
         self.stop_waiting();
     }
@@ -295,7 +301,9 @@ impl State {
                         && let Some(delivery) = self.start()
                     {
                         let retry = self.retries.get(&delivery.id).cloned().unwrap_or_default();
-                        return Step::Start(Job { delivery, handler, retry });
+                        // Another member builds its handler from the delivery, which may predate an edit.
+                        let delivery = Delivery { handler: self.spec.clone(), ..delivery };
+                        return Step::Start(Job { delivery, handler, retry, route: self.route.clone() });
                     }
                 }
             }

@@ -2,7 +2,7 @@
 
 use super::lane::Lane;
 use super::queue::{Job, Step};
-use super::{Settings, Shared};
+use super::{Shared, failover};
 use crate::destination::{Destination, Turn};
 use crate::{Cause, DeliveryError, Handler, Retry, fallback};
 use alert::{Delivery, DeliveryId};
@@ -25,13 +25,13 @@ struct Attempts {
 }
 
 impl Attempts {
-    fn start(&mut self, job: Job, turn: Option<Turn>, settings: Settings) {
-        let Job { delivery, handler, mut retry } = job;
-        let id = delivery.id;
+    fn start(&mut self, job: Job, turn: Option<Turn>, shared: Arc<Shared>) {
+        let (id, destination) = (job.delivery.id, job.handler.destination().cloned());
         let task = self.tasks.spawn(async move {
-            let result = attempt(&delivery, &*handler, &mut retry).await;
-            if let Some(destination) = handler.destination() {
-                destination.record(&result, &settings);
+            let (result, retry) = failover::attempt(&shared, job).await;
+            let pause = destination.and_then(|destination| destination.record(&result, &shared.settings));
+            if let Some((pause, peers)) = pause.zip(shared.peers.get()) {
+                peers.announce(pause);
             }
             // Only now, so that the next lane sees a pause that this attempt has started.
             drop(turn);
@@ -51,6 +51,21 @@ impl Attempts {
 
 fn panicked(error: &JoinError) -> DeliveryError {
     DeliveryError::retryable("the handler failed because of a bug, please report it", error)
+}
+
+/// Also returns the receiver's address if the attempt has failed without reaching it.
+pub(super) async fn observed_attempt(
+    delivery: &Delivery,
+    handler: &dyn Handler,
+    retry: &mut Retry,
+    connect_timeout: Option<Duration>,
+) -> (Result<(), DeliveryError>, Option<String>) {
+    let (result, unreachable) =
+        http_client::reachability::observe(connect_timeout, attempt(delivery, handler, retry)).await;
+    let may_fail_over = result
+        .as_ref()
+        .is_err_and(|error| error.retryable && error.retry_after.is_none() && error.reached.is_empty());
+    (result, unreachable.filter(|_| may_fail_over))
 }
 
 /// Sends the notification, or the minimal one once the receiver has refused its content.
@@ -105,7 +120,7 @@ pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
                     let _ = shared.reports.send(report).await;
                 }
             }
-            Step::Start(job) => attempts.start(job, turn.take(), shared.settings),
+            Step::Start(job) => attempts.start(job, turn.take(), shared.clone()),
             Step::Wait { until, turn_at } => {
                 drop(turn.take());
                 let kept = place.take();

@@ -10,12 +10,12 @@ use crate::web::{FAILED, Request, Web, below, by_status, disabled, without_empty
 use crate::{Cause, DeliveryError};
 use alert::Delivery;
 use http_client::Tls;
+use http_client::reachability::connect_tcp;
 use model::Level;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 pub(super) static KIND: Kind = Kind {
     name: "sensu",
@@ -147,7 +147,7 @@ impl Sensu {
 
     /// Sends the result and returns the answer, which may come without an end of the connection.
     async fn exchange(&self, result: &[u8]) -> std::io::Result<String> {
-        let mut stream = TcpStream::connect(&self.address).await?;
+        let mut stream = connect_tcp(&self.address).await?;
         stream.write_all(result).await?;
         let mut answer = Vec::new();
         let mut stream = stream.take(ANSWER_BYTES_MAX);

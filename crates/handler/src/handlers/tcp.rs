@@ -5,10 +5,10 @@ use crate::DeliveryError;
 use crate::error::os_text;
 use crate::options::{Options, text};
 use alert::Delivery;
+use http_client::reachability::connect_tcp;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 
 pub(super) static KIND: Kind = Kind {
     name: "tcp",
@@ -44,7 +44,7 @@ impl Handler for Tcp {
             let failed = |what: &'static str, error: &str| {
                 DeliveryError::retryable(what, error).with("address", &self.address)
             };
-            let mut stream = TcpStream::connect(dialable(&self.address)).await.map_err(|error| {
+            let mut stream = connect_tcp(&dialable(&self.address)).await.map_err(|error| {
                 let error = format!("dial tcp {}: connect: {}", self.address, os_text(&error));
                 failed("tcp handler failed to connect", &error)
             })?;

@@ -81,7 +81,10 @@ impl Connector {
         let server = (self.settings.host.as_str(), self.port);
         let connecting =
             Connection::connect_tokio1(server, Some(CONNECT_TIMEOUT), &self.hello, implicit, None);
-        let mut connection = connecting.await.map_err(failed)?;
+        let address = format!("{}:{}", self.settings.host, self.port);
+        let connected = http_client::reachability::connect(&address, connecting).await;
+        let mut connection =
+            connected.map_err(|timeout| DeliveryError::retryable(FAILED, timeout))?.map_err(failed)?;
         if self.security == Security::StartTls
             || (self.security == Security::StartTlsIfOffered && connection.can_starttls())
         {

@@ -18,7 +18,7 @@ use status::{
     ClusterError, ClusterStatus, GossipView, GroupView, MemberStatus, MemberView, Role, RpcView, ShardView,
     State,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -73,7 +73,8 @@ impl Member {
 
     /// The cluster status merged from all members.
     pub async fn status(&self) -> ClusterStatus {
-        let Responses { received, missing } = self.membership().call_all(&GetStatus).await;
+        let (Responses { received, missing }, ()) =
+            tokio::join!(self.membership().call_all(&GetStatus), self.refresh_reports());
         let uuid = |name: &String| Some((self.catalog().member_named(name)?.uuid.clone(), None));
         let missing: Vec<_> = missing.iter().filter_map(uuid).collect();
         let responses = received.into_iter().map(|(id, status)| (self.uuid_of(id), status));
@@ -98,6 +99,15 @@ impl Member {
         }
         add(&self.options.name, version::SUPPORTED, true);
         members.into_values().collect()
+    }
+
+    /// The names of the members whose places new servers are waiting to take.
+    pub(super) fn returned_empty(&self) -> BTreeSet<String> {
+        let (catalog, seen) = (self.catalog(), self.network.seen());
+        let is_new = |id| catalog.member(id).is_none() && catalog.removed(id).is_none();
+        let names =
+            seen.iter().filter(|seen| seen.alive && is_new(seen.about.id)).map(|seen| &seen.about.name);
+        names.filter(|name| catalog.member_named(name).is_some()).cloned().collect()
     }
 
     fn member_views(&self) -> Vec<MemberView> {
@@ -127,7 +137,11 @@ impl Member {
             itself.unusable_services = unusable_services;
             itself.alone.clone_from(&self.host.isolation.lock());
         }
-        let newcomers = seen.iter().filter(|seen| seen.alive && catalog.member(seen.about.id).is_none());
+        let newcomers = seen.iter().filter(|seen| {
+            seen.alive
+                && catalog.member(seen.about.id).is_none()
+                && catalog.member_named(&seen.about.name).is_none()
+        });
         views.extend(newcomers.map(|seen| MemberView {
             id: seen.about.uuid.clone(),
             name: seen.about.name.clone(),

@@ -9,7 +9,7 @@ use catalog::{MemberStatus, ShardPlace};
 use cluster::MemberId;
 use cluster::raft::Status;
 use status::problems::format::{list, shard_list};
-use status::{ClusterError, Details, GroupView, Health, StopCheck};
+use status::{ClusterError, ClusterStatus, Details, GroupView, Health, StopCheck};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 /// A shard counts as available for this long after a report lists it, which covers a leader transfer and a lost probe.
 const AVAILABLE_FOR: Duration = PROBE_INTERVAL.saturating_mul(4);
 
+const FAILOVER_MAX: Duration = Duration::from_secs(5);
 /// A leader that has applied none of its waiting entries for this long does not accept points.
 const STUCK_AFTER: Duration = Duration::from_secs(1);
 
@@ -55,10 +56,13 @@ impl Member {
         };
         // A leader accepts no points until its catalog is up to date.
         let is_current = *self.current.borrow();
+        let is_damaged = self.host.recovery.state.damage().is_some();
         let relayed = |id| Some((id, self.carrier.via(id)?));
         let mut report = Report {
             accepting: shards(&|replica, status| self.accepts_points(replica, status)),
-            catching_up: shards(&|_, status| !status.has_caught_up || !is_current),
+            catching_up: shards(&|_, status| {
+                !status.has_caught_up || status.fatal.is_some() || is_damaged || !is_current
+            }),
             empty: shards(&|_, status| status.last_index.is_none()),
             disk_failure: self.disk_failure(),
             isolated: *self.isolated.borrow(),
@@ -110,8 +114,12 @@ impl Member {
 
     /// Whether the member has reported that it could serve the shard at once.
     pub(super) fn is_ready_to_lead(&self, id: MemberId, shard: u32) -> bool {
-        let is_ready = |report: &Report| report.is_fit_to_lead() && !report.catching_up.contains(&shard);
-        self.observations.lock().reports.get(&id).is_some_and(is_ready)
+        self.observations.lock().reports.get(&id).is_some_and(|report| report.works(Some(shard)))
+    }
+
+    /// Whether no leader has accepted points for the shard for longer than a failover takes.
+    pub(super) fn was_down(&self, shard: u32) -> bool {
+        self.observations.lock().accepted.get(&shard).is_none_or(|at| at.elapsed() > FAILOVER_MAX)
     }
 
     /// The members that have reported that they cannot write.
@@ -159,9 +167,17 @@ impl Member {
             let observations = self.observations.lock();
             (observations.reports.clone(), observations.lost.clone())
         };
-        let mut details =
-            Details { lost_shards, awaited_upgrade: self.awaited_upgrade(), ..Details::default() };
+        let mut details = Details {
+            lost_shards,
+            returned_empty: self.returned_empty(),
+            awaited_upgrade: self.awaited_upgrade(),
+            ..Details::default()
+        };
         for (id, report) in reports {
+            let groups = (0..self.host.options.shards).map(Some).chain([None]);
+            details
+                .failing_replicas
+                .insert(self.uuid_of(id), groups.filter(|shard| !report.works(*shard)).collect());
             details.disk_failures.extend(report.disk_failure.map(|error| (self.uuid_of(id), error)));
             for (to, via) in report.relays {
                 let mut ends = [self.uuid_of(id), self.uuid_of(to)];
@@ -234,14 +250,14 @@ impl Member {
         };
         let places: BTreeMap<u32, ShardPlace> =
             self.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
+        let report = self.report();
         let has = |shard: &u32| {
             let Some(place) = places.get(shard).filter(|place| place.voters.contains(&me)) else {
                 return false;
             };
             // Nobody can catch up with a shard that has no quorum, and the other shards need this member.
             let has_quorum = has_majority(&place.voters, |id| self.catalog().is_available(id));
-            self.replica(*shard)
-                .is_some_and(|replica| is_isolated || !has_quorum || replica.group.status().has_caught_up)
+            self.replica(*shard).is_some() && (is_isolated || !has_quorum || report.is_up_to_date(*shard))
         };
         let mine =
             (0..).zip(wanted).filter(|(_, (replicas, _))| replicas.contains(&me)).map(|(shard, _)| shard);
@@ -266,23 +282,16 @@ impl Member {
         Ok(StopCheck { member: self.name_of(id), can_stop: reasons.is_empty(), reasons })
     }
 
-    async fn reasons_to_keep(&self, id: MemberId) -> Vec<String> {
-        let (status, ()) = tokio::join!(self.status(), self.refresh_reports());
-        let (reports, probed) = (self.observations.lock().reports.clone(), self.probed_peers());
-        let (uuid, name) = (self.uuid_of(id), self.name_of(id));
-        let catalog = self.catalog();
-        let works = |voter: &str, shard: Option<u32>| {
-            let view = status.members.iter().find(|view| view.id == voter);
-            let is_up = view.is_some_and(|view| view.status == status::MemberStatus::Alive && !view.silent);
-            let Some(member) = catalog.members().find(|member| member.uuid == voter) else { return false };
-            let is_current =
-                |report: &Report| !shard.is_some_and(|shard| report.catching_up.contains(&shard));
-            let is_fit = |report: &Report| report.is_fit_to_lead() && is_current(report);
-            is_up && reports.get(&member.id).map_or(!probed.contains(&member.id), is_fit)
-        };
+    /// Names the groups that have too few working replicas on the other members.
+    pub(super) fn quorums_lost_without(&self, id: MemberId, status: &ClusterStatus) -> Vec<String> {
+        let uuid = self.uuid_of(id);
+        let has_reported = |voter: &&String| status.details.failing_replicas.contains_key(*voter);
         let survives = |group: &GroupView, shard: Option<u32>| {
-            let others = group.voters.iter().filter(|voter| **voter != uuid && works(voter, shard));
-            group.leader.is_some() && group.fatal.is_none() && others.count() >= group.quorum()
+            let others =
+                status.working_voters(group, shard).filter(|voter| **voter != uuid).filter(has_reported);
+            group.leader.is_some()
+                && (shard.is_some() || group.fatal.is_none())
+                && others.count() >= group.quorum()
         };
         let mut reasons = Vec::new();
         if !survives(&status.control, None) {
@@ -293,6 +302,12 @@ impl Member {
         if !failing.is_empty() {
             reasons.push(format!("{} would have no quorum", shard_list(&failing)));
         }
+        reasons
+    }
+
+    async fn reasons_to_keep(&self, id: MemberId) -> Vec<String> {
+        let (status, uuid, name) = (self.status().await, self.uuid_of(id), self.name_of(id));
+        let (mut reasons, catalog) = (self.quorums_lost_without(id, &status), self.catalog());
         // During a change of voters a group needs a majority of both the old and the new ones.
         let control = self.control.status();
         let is_placed = |((_, place), (replicas, _)): ((u32, &ShardPlace), (Vec<MemberId>, MemberId))| {

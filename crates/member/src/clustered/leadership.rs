@@ -120,7 +120,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
             return;
         }
         member.collect_crashes(replica).await;
-        match supervisor::lead(&member.host, &replica.replica).await {
+        match supervisor::lead(&member.host, &replica.replica, member.was_down(replica.shard)).await {
             Ok(term) => state.led = Some((term, Instant::now())),
             Err(why) => return cannot_lead(member, replica, state, &why).await,
         }

@@ -63,6 +63,7 @@ impl Membership for Member {
             lanes.into_iter().partition(|(shard, _)| is_routed && self.is_lost(*shard));
         let sent = lanes.into_iter().map(|(shard, runs)| {
             let directory = directories[shard as usize].clone();
+            directory.lock().note_written(&runs, clock);
             let ack = self.senders[shard as usize].send(clock, directory, runs, identity);
             let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
             (shard, async move { ack.await.map_err(stopping)?.map(|()| None) }.boxed().shared())

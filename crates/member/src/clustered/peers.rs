@@ -30,7 +30,8 @@ pub struct GetReport;
 pub struct Report {
     /// The shards that it leads and commits points for.
     pub accepting: Vec<u32>,
-    /// Its replicas of these shards have not caught up since it started, or its catalog is not up to date.
+    /// Its replicas of these shards are closed, stopped or damaged, or have not caught up since it started. Or its
+    /// catalog is not up to date.
     pub catching_up: Vec<u32>,
     /// Its replicas of these shards have no log, and do not vote until a leader has filled them.
     pub empty: Vec<u32>,
@@ -49,6 +50,15 @@ impl Call for GetReport {
 impl Report {
     pub fn is_fit_to_lead(&self) -> bool {
         !self.isolated && self.disk_failure.is_none()
+    }
+
+    /// The definition of a working replica, of a shard or else of the control group.
+    pub fn works(&self, shard: Option<u32>) -> bool {
+        self.is_fit_to_lead() && shard.is_none_or(|shard| self.is_up_to_date(shard))
+    }
+
+    pub fn is_up_to_date(&self, shard: u32) -> bool {
+        !self.catching_up.contains(&shard)
     }
 }
 
@@ -124,7 +134,8 @@ impl Member {
 
     /// Fetches all reports now, for decisions that must not rest on old ones.
     pub(super) async fn refresh_reports(&self) {
-        join_all(self.probed_peers().into_iter().map(|id| self.fetch_report(id))).await;
+        let seen = self.probed_peers().into_iter().filter(|id| self.is_seen(*id));
+        join_all(seen.map(|id| self.fetch_report(id))).await;
         self.assess();
     }
 

@@ -52,14 +52,14 @@ pub async fn place(member: Arc<Member>) {
 }
 
 impl Member {
-    async fn reconcile(&self, status: &Status, since: Instant) -> Result<(), Failure> {
+    async fn reconcile(self: &Arc<Self>, status: &Status, since: Instant) -> Result<(), Failure> {
         self.update_statuses(since).await?;
         self.update_stalled().await?;
         self.choose_voters(status).await?;
         self.place_shards().await
     }
 
-    async fn update_statuses(&self, since: Instant) -> Result<(), Failure> {
+    async fn update_statuses(self: &Arc<Self>, since: Instant) -> Result<(), Failure> {
         let seen = self.network.seen();
         let mut changes = Vec::new();
         for member in self.catalog().members() {
@@ -74,6 +74,9 @@ impl Member {
             }
         }
         for (id, status) in changes {
+            if status == MemberStatus::Down {
+                self.watch_late_deliveries(id);
+            }
             let now = self.host.recovery.clock.wall();
             self.propose_as_leader(&Command::SetMemberStatus { id, status, now }).await?;
             tracing::info!(

@@ -38,7 +38,11 @@ const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(250);
 /// replica stays until its group confirms the removal.
 pub async fn reconcile_replicas(member: Arc<Member>) {
     let mut defined = member.replicated().defined.subscribe();
+    member.verify_checkpoints();
     loop {
+        if let Err(why) = member.repair().await {
+            tracing::error!(%why, "the state is damaged, and this member's replicas cannot be replaced yet");
+        }
         let places: Vec<(u32, ShardPlace)> =
             member.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
         join_all(places.iter().map(|(shard, place)| reconcile_shard(&member, *shard, place))).await;
@@ -119,7 +123,7 @@ async fn leave(member: &Member, replica: &Arc<GroupReplica>, place: &ShardPlace)
     }
 }
 
-async fn stop(member: &Member, replica: &Arc<GroupReplica>) {
+pub(super) async fn stop(member: &Member, replica: &Arc<GroupReplica>) {
     let shard = replica.shard;
     member.replicas.write().remove(&shard);
     member.host.replicas.write().remove(&shard);

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use shard::queue::Job;
 use shard::worker::Worker;
 use status::Problem;
+use status::problems::{format::warning, services};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +61,7 @@ pub struct GetRecent(pub String, pub usize);
 #[derive(Serialize, Deserialize)]
 pub struct GetArrivals;
 
-/// The member's warnings about series, groups and subscriptions, and its [`Host::numbered_since`].
+/// The member's warnings about series, groups, subscriptions, receivers and files, and its [`Host::numbered_since`].
 #[derive(Serialize, Deserialize)]
 pub struct GetCardinality;
 
@@ -121,6 +122,12 @@ impl Host {
         for problem in self.effects.influx.load().subscription_problems() {
             problems.push(Problem { what: format!("{name}: {}", problem.what), ..problem });
         }
+        let unreachable = self.replicated.deliverer.unreachable();
+        problems.extend(
+            unreachable.iter().map(|(address, handlers)| services::unreachable(name, address, handlers)),
+        );
+        problems.extend(self.recovery.state.damage().map(|damage| warning(format!("{name} has a damaged state file: {damage}"),
+"check its disk; a member fetches its replicas again once the others have quorum without it, and a single server needs a backup")));
         (problems, self.numbered_since())
     }
 }

@@ -1,7 +1,9 @@
 //! The identity and the configuration of the server, as far as nodes depend on them.
 
 use super::handlers::GlobalHandlers;
+use model::{Identity, TagSet};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The server, as `{{ .ServerInfo }}` and alert topics know it.
 #[derive(Clone, Debug, Default)]
@@ -16,8 +18,23 @@ pub struct Server {
     /// The namespaces of the `[kubernetes]` sections that have one, by the id of the section.
     pub namespaces: BTreeMap<String, String>,
     pub global_handlers: GlobalHandlers,
-    /// On an isolated member, the index of the first entry that it has logged in isolation, by shard. Otherwise empty.
-    pub isolated_from: Vec<u64>,
+    pub isolation: Option<Arc<Isolation>>,
+}
+
+/// What the nodes of an isolated member know of the time before.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Isolation {
+    /// The index of the first entry that the member has logged in isolation, by shard.
+    pub first: Vec<u64>,
+    /// The series that were written to this member, and how many nanoseconds before the loss of quorum each was last.
+    pub series: Vec<(TagSet, i64)>,
+}
+
+impl Isolation {
+    /// The index at which the isolation began in the shard of an entry, unless that entry is older.
+    pub(crate) fn began_by(&self, entry: &Identity) -> Option<u64> {
+        self.first.get(entry.shard as usize).copied().filter(|first| *first <= entry.index)
+    }
 }
 
 /// An endpoint from the configuration (`[[httppost]]`).

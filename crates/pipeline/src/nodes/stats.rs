@@ -5,12 +5,14 @@
 //! gets the same input as the node's children, counts it, and emits only on clock ticks. Neither the graph
 //! nor the statistics show an edge between the two.
 
+mod isolated;
+
 use crate::args::Duration;
 use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{EdgeKind, Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::node::{AnyNode, Build, Cx, Definition, Isolation, Kind, Node};
 use crate::properties;
 use crate::state::{AnyStates, States};
 use model::{Column, Field, Origin, OriginColumn, Rows, TagColumn, TagSet, Time};
@@ -26,9 +28,7 @@ pub static KIND: Kind = Kind {
     provides: Some(EdgeKind::Stream),
     joins: false,
     grouped: false,
-    create: |a| {
-        Ok(Box::new(Stats { interval: a.one::<Duration>()?.0, align: false, isolated_from: Vec::new() }))
-    },
+    create: |a| Ok(Box::new(Stats { interval: a.one::<Duration>()?.0, align: false, isolation: None })),
     properties: properties!(Stats {
         "align" => |d, a| d.align = a.flag()?,
         "interval" => |d, a| d.interval = a.set::<Duration>()?.0,
@@ -42,8 +42,7 @@ pub struct Stats {
     interval: i64,
     /// Emissions are at multiples of the interval.
     align: bool,
-    /// See [`crate::node::Server::isolated_from`].
-    isolated_from: Vec<u64>,
+    isolation: Option<Arc<Isolation>>,
 }
 
 impl Definition for Stats {
@@ -65,15 +64,16 @@ impl Definition for Stats {
         if self.interval <= 0 {
             return Err("stats node must have positive interval".into());
         }
-        Ok(Box::new(Stats { isolated_from: cx.server.isolated_from.clone(), ..self.clone() }))
+        Ok(Box::new(Stats { isolation: cx.server.isolation.clone(), ..self.clone() }))
     }
 }
 
 /// Number of points sent to a group. Points in batches are counted one by one.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Sent {
+    /// Includes [`isolated::SEEN`].
     emitted: i64,
-    /// The index of the last entry with a point of the group. Only an isolated member looks at it.
+    /// The index of the last entry with a point of the group. Only an isolated member looks at it, and resets it at each count.
     #[serde(skip)]
     entry: u64,
 }
@@ -114,6 +114,11 @@ impl Node for Stats {
                 }
             }
         }
+        if let Some(first) = self.isolation.as_ref().and_then(|isolation| isolation.began_by(cx.identity))
+            && let Message::Stream(run) = &inputs[0]
+        {
+            run.groups.iter().for_each(|group| states.get(*group).note_seen(first));
+        }
         // Points that it taps do not count as collected.
         cx.stats.collected.subtract(inputs[0].count());
         Message::None
@@ -147,19 +152,21 @@ impl Node for Stats {
 }
 
 impl Stats {
-    /// One point for each group, or a single zero if there are no groups. An isolated member cannot tell a silent group from
-    /// one that writes to other members, so it reports only those that have written to it since.
-    fn points(&self, cx: &mut Cx<'_>, states: &States<Sent>, time: Time) -> Option<Run> {
-        let isolated_from = self.isolated_from.get(cx.identity.shard as usize);
-        let observed =
-            states.iter().filter(|(_, sent)| isolated_from.is_none_or(|first| sent.entry >= *first));
+    /// Whether a time without observation is long enough to distort a count. Shorter ones must not keep postponing a deadman
+    /// with a long interval.
+    pub(crate) fn is_distorted_by(&self, gap: i64) -> bool {
+        gap >= self.interval / 10
+    }
+
+    /// One point for each group that this member can judge, or a single zero if there are no groups.
+    fn points(&self, cx: &mut Cx<'_>, states: &mut States<Sent>, time: Time) -> Option<Run> {
+        let judged = isolated::judged(self, cx, states)?;
         let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: "stats".into() });
         // Sorted, so that the order does not depend on how the points came in.
-        let mut sent: Vec<(Group, i64)> =
-            observed.map(|(group, sent)| (cx.group(group), sent.emitted)).collect();
-        if sent.is_empty() && isolated_from.is_some() {
-            return None;
-        }
+        let mut sent: Vec<(Group, i64)> = judged
+            .into_iter()
+            .map(|group| (cx.group(group), states.peek(group).map_or(0, Sent::count)))
+            .collect();
         sent.sort_by(|(a, _), (b, _)| (&a.name, a.tags.as_bytes()).cmp(&(&b.name, b.tags.as_bytes())));
         let (mut tags, mut groups, mut emitted) = (Vec::new(), Vec::new(), Vec::new());
         for (Group { tags: of_group, name }, count) in sent {

@@ -1,6 +1,6 @@
 //! Rules about members that are unavailable, still joining, or inconsistent with the others.
 
-use super::format::{count, critical, is_available, list, span, warning};
+use super::format::{count, critical, is_available, list, shard_list, span, warning};
 use super::groups::lacks_quorum;
 use crate::{ClusterStatus, MemberStatus, MemberView, Problem, State, Subject};
 use std::collections::BTreeMap;
@@ -44,6 +44,9 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
             advice += &format!("; if it will never come back: kapacitorctl member remove {}", member.id);
         }
         let name = status.name(&member.id);
+        if status.details.returned_empty.contains(name) {
+            advice = "it has returned with an empty data directory, and joins once there is quorum; if most members have lost their data, see kapacitorctl help recover".to_owned();
+        }
         let problem = match member.status {
             MemberStatus::Down => critical(format!("{name} has been down{since}{holds}"), advice),
             MemberStatus::Left => warning(format!("{name} has been stopped{since}{holds}"), advice),
@@ -92,6 +95,33 @@ pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
         let what = format!("{name} cannot write to its disk: {error}");
         let problem = warning(what, "free space in its data directory; it resumes by itself");
         found.push(problem.about(Subject::DiskFailure(name.to_owned())));
+    }
+}
+
+/// Replicas that do not work although their member does.
+pub(super) fn replicas(status: &ClusterStatus, found: &mut Vec<Problem>) {
+    for member in
+        status.members.iter().filter(|member| is_available(member) && status.control.leader.is_some())
+    {
+        let Some(failing) =
+            status.details.failing_replicas.get(&member.id).filter(|failing| !failing.contains(&None))
+        else {
+            continue;
+        };
+        let needed = status
+            .shards
+            .iter()
+            .filter(|view| view.group.leader.is_some() && view.group.voters.contains(&member.id));
+        let shards: Vec<u32> =
+            needed.map(|view| view.shard).filter(|shard| failing.contains(&Some(*shard))).collect();
+        if !shards.is_empty() {
+            let name = status.name(&member.id);
+            let problem = warning(
+                format!("{name} has no working replica of {}", shard_list(&shards)),
+                "leave all members running while it catches up; if this persists, see its log",
+            );
+            found.push(problem.about(Subject::ReplicasFailing(name.to_owned())));
+        }
     }
 }
 

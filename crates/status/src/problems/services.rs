@@ -3,6 +3,7 @@
 use super::format::{critical, list, warning};
 use crate::{ClusterStatus, Problem, ServiceView};
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 /// The problem that `servers` cannot use a service.
 pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
@@ -22,6 +23,15 @@ pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
             "fix its settings or the file that they refer to; the alerts stay queued for a day",
         ),
     }
+}
+
+/// The problem that `member` cannot connect to a receiver that others reach. `handlers` are named by topic and ID.
+pub fn unreachable(member: &str, address: &str, handlers: &[(impl Display, impl Display)]) -> Problem {
+    let handlers: Vec<String> = handlers.iter().map(|(topic, id)| format!("{topic}/{id}")).collect();
+    warning(
+        format!("{member} cannot connect to {address}: other members deliver for {}", list(&handlers, "and")),
+        format!("check the DNS, routes, proxy and firewall of {member}"),
+    )
 }
 
 pub(super) fn services(status: &ClusterStatus, found: &mut Vec<Problem>) {

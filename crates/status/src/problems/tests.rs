@@ -222,7 +222,18 @@ const ROWS: &[Row] = &[
     ),
     (
         THREE,
-        |status| status.details.disk_failures = [("b".to_owned(), "no space left".to_owned())].into(),
+        |status| status.details.failing_replicas = [("b".to_owned(), [Some(1)].into())].into(),
+        &[
+            (true, "shard 1 would not survive the loss of a member", ""),
+            (false, "k-b has no working replica of shard 1", ""),
+        ],
+    ),
+    (
+        THREE,
+        |status| {
+            status.details.disk_failures = [("b".to_owned(), "no space left".to_owned())].into();
+            status.details.failing_replicas = [("b".to_owned(), [None].into())].into();
+        },
         &[
             (true, "cannot tolerate another failure: 2 of 3 voters can write", ""),
             (false, "k-b cannot write to its disk: no space left", "free space"),

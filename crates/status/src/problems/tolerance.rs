@@ -6,24 +6,16 @@ use crate::{ClusterStatus, GroupView, MemberStatus, Problem, ShardView, State};
 
 const WAIT: &str = "leave all members running until kapacitorctl status reports no problems";
 
-/// The number of voters that are up and can write to their disks.
-fn working(status: &ClusterStatus, group: &GroupView) -> usize {
-    let missing = missing(status, group);
-    let works =
-        |id: &&String| !missing.contains(&status.name(id)) && !status.details.disk_failures.contains_key(*id);
-    group.voters.iter().filter(works).count()
-}
-
 /// The failures that a group with a leader tolerates, if they are fewer than with `size` voters.
-fn reduced(status: &ClusterStatus, group: &GroupView, size: usize) -> Option<usize> {
+fn reduced(status: &ClusterStatus, group: &GroupView, shard: Option<u32>, size: usize) -> Option<usize> {
     let members = status.members.iter().filter(|member| member.status != MemberStatus::Joining).count();
-    let tolerated = working(status, group).saturating_sub(group.quorum());
+    let tolerated = status.working_voters(group, shard).count().saturating_sub(group.quorum());
     (group.leader.is_some() && tolerated < size.min(members).saturating_sub(1) / 2).then_some(tolerated)
 }
 
 pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let control = &status.control;
-    let Some(tolerated) = reduced(status, control, catalog::CONTROL_VOTERS_MAX) else { return };
+    let Some(tolerated) = reduced(status, control, None, catalog::CONTROL_VOTERS_MAX) else { return };
     let tolerance = match tolerated {
         0 => "cannot tolerate another failure".to_owned(),
         _ => format!("tolerates only {}", count(tolerated, "more failure")),
@@ -38,7 +30,7 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
             list(&stopped, "and")
         ),
     };
-    let (working, voters) = (working(status, control), control.voters.len());
+    let (working, voters) = (status.working_voters(control, None).count(), control.voters.len());
     let state = if status.details.disk_failures.is_empty() { "are up" } else { "can write" };
     found.push(critical(
         format!("the control group {tolerance}: {working} of {voters} voters {state}"),
@@ -55,10 +47,11 @@ pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     }
     // A missing member usually affects all groups, and is reported once.
     let is_reported = status.control.leader.is_none()
-        || reduced(status, &status.control, catalog::CONTROL_VOTERS_MAX).is_some();
+        || reduced(status, &status.control, None, catalog::CONTROL_VOTERS_MAX).is_some();
     let tolerated = |shard: &ShardView| match is_unreplicated(status, shard) {
         true => Some(0),
-        false => reduced(status, &shard.group, status.replication_factor as usize).filter(|_| !is_reported),
+        false => reduced(status, &shard.group, Some(shard.shard), status.replication_factor as usize)
+            .filter(|_| !is_reported),
     };
     let affected: Vec<&ShardView> = status.shards.iter().filter(|shard| tolerated(shard).is_some()).collect();
     let Some(least) = affected.iter().filter_map(|shard| tolerated(shard)).min() else { return };

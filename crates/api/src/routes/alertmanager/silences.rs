@@ -88,7 +88,7 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     };
     let matchers = stored_matchers(&engine.catalog(), &spec);
     let spec = SilenceSpec { id: id.clone(), matchers, ..spec };
-    engine.put_silence(spec).await.map_err(|error| refused(failed(&error)))?;
+    engine.put_silence(spec, call.user()).await.map_err(|error| refused(failed(&error)))?;
     let reply = Reply::json(&json!({"silenceID": &*id}));
     if member(&body, "annotations").and_then(Value::as_object).is_some_and(|given| !given.is_empty()) {
         tracing::warn!(silence = &*id, "{ANNOTATIONS_IGNORED}");
@@ -154,7 +154,7 @@ pub async fn expire(call: Call) -> Reply {
     let ended = match state {
         None => return unknown(id),
         Some(SilenceState::Expired) => Ok(()),
-        Some(_) => call.server.engine.end_silence(id).await,
+        Some(_) => call.server.engine.end_silence(id, call.user()).await,
     };
     match ended {
         Ok(()) => Reply::new(StatusCode::OK, Content::Json, ""),

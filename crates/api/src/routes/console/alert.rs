@@ -167,6 +167,6 @@ fn describe_hold(hold: &Hold) -> String {
         Hold::Inhibited(_) | Hold::InhibitedByRule { .. } => "another alert inhibits it".to_owned(),
         Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
         Hold::Stopped(_) => "its task is stopped".to_owned(),
-        Hold::Unconfirmed => "a member is rejoining".to_owned(),
+        Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
     }
 }

@@ -191,12 +191,17 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
                 if action == "resolve" { RESOLVE } else { ACKNOWLEDGE },
             )?;
             let done = match action {
-                "acknowledge" => server.engine.acknowledge(alerts, author, comment).await,
+                "acknowledge" => {
+                    server.engine.acknowledge(alerts, author, comment, asked.user.as_deref()).await
+                }
                 "resolve" => server.engine.resolve(alerts, author, comment).await,
                 "unacknowledge" => {
                     server
                         .engine
-                        .unacknowledge(alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect())
+                        .unacknowledge(
+                            alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(),
+                            asked.user.as_deref(),
+                        )
                         .await
                 }
                 "silence" => {

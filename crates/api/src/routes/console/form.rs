@@ -33,6 +33,9 @@ impl Sent {
         may_call(&self.server, self.asked.user.as_deref(), &method, path)?;
         let (mut parts, ()) = Request::new(()).into_parts();
         parts.method = method;
+        let client = crate::auth::Client::new((self.client, 0).into());
+        self.asked.user.iter().for_each(|user| client.set_user(user.clone()));
+        parts.extensions.insert(client);
         let answer = handler(Call {
             server: self.server.clone(),
             parts,

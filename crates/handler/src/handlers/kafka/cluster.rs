@@ -105,6 +105,9 @@ impl Cluster {
         if error.retryable {
             // The connection may be dead, or the partition may have moved.
             *self.connection.lock().await = None;
+            if let Some(broker) = self.brokers.first() {
+                http_client::reachability::report_unreachable(broker);
+            }
         }
         Err(error.with("cluster", &self.id))
     }

@@ -78,7 +78,12 @@ impl Broker {
                 DeliveryError::lasting(FAILED, "the message is too long for MQTT").caused_by(Cause::Content)
             );
         }
-        let failed = |why| DeliveryError::retryable(FAILED, why).with("address", &self.url);
+        let failed = |why| {
+            if let Some((host, port)) = self.options.broker().tcp_address() {
+                http_client::reachability::report_unreachable(&format!("{host}:{port}"));
+            }
+            DeliveryError::retryable(FAILED, why).with("address", &self.url)
+        };
         let shared = self.publishing.read().await;
         match self.publish_once(topic.clone(), message, options).await {
             Err(end) if end.was_open => drop(shared),

@@ -36,6 +36,9 @@ pub(super) struct Memory {
     pub departed: Option<Box<Departed>>,
     #[serde(skip)]
     pub suppressed: Option<Box<Suppressed>>,
+    /// This isolated member has reported that it gets the points of the firing alert.
+    #[serde(skip)]
+    pub is_confirmed: bool,
 }
 
 /// What only some alerts need. The first two variants have the bytes of an `Option<History>`.

@@ -17,13 +17,14 @@ use super::watched::Watched;
 use super::{Alert, Inhibits};
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
-use crate::node::{Build, Cx, LatestRequest, Node};
+use crate::node::{Build, Cx, Isolation, LatestRequest, Node};
 use crate::reshard::Targets;
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
 use crate::state::States;
 use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Indices of the counters. Those of the levels follow each other.
 pub(super) const TRIGGERED: usize = 0;
@@ -40,6 +41,7 @@ pub(super) struct Operator {
     all: bool,
     no_recoveries: bool,
     resolve_on_expiry: bool,
+    isolation: Option<Arc<Isolation>>,
     /// If set, only changes of the level trigger events, or this many nanoseconds of silence; 0 is forever.
     state_changes_only: Option<i64>,
     topics: Vec<Name>,
@@ -103,7 +105,7 @@ impl FeedContext<'_> {
     #[inline]
     fn may_reset(&self, memory: Option<&Memory>) -> Option<Time> {
         let resets = self.resets?;
-        memory?.last().filter(|last| resets.any_after(*last))
+        Some(memory.and_then(Memory::last).unwrap_or(Time::MIN)).filter(|last| resets.any_after(*last))
     }
 }
 
@@ -123,7 +125,8 @@ impl Operator {
             all: alert.all,
             no_recoveries: alert.no_recoveries,
             // An isolated member cannot tell a silent group from one that writes to other members.
-            resolve_on_expiry: alert.resolve_on_expiry && cx.server.isolated_from.is_empty(),
+            resolve_on_expiry: alert.resolve_on_expiry && cx.server.isolation.is_none(),
+            isolation: cx.server.isolation.clone(),
             state_changes_only: alert.state_changes_only.or(cx
                 .server
                 .global_handlers
@@ -458,7 +461,7 @@ impl Operator {
     /// Takes a [turn](Self::turn), and keeps what reminders and the group's expiry need of its point.
     fn observe(
         &self,
-        cx: &Cx<'_>,
+        cx: &mut Cx<'_>,
         states: &mut States<Memory>,
         group: u32,
         level: Level,
@@ -478,6 +481,9 @@ impl Operator {
             && !self.topics.is_empty()
         {
             memory.suppressed = Suppressed::keep(cx, before, point);
+        }
+        if level != Level::Ok && turn.is_none() {
+            self.confirm_in_isolation(cx, memory, group, point);
         }
         if self.resolve_on_expiry && (turn.is_some() || memory.subject().is_none()) {
             memory.set_subject((point.name.clone(), point.tags.clone()));

@@ -1,13 +1,34 @@
-//! Renders the event of a suppressed point on demand.
+//! What reminders need of the points that make no event.
 
 use super::Operator;
 use super::events::annotate;
-use crate::node::LatestRequest;
+use crate::node::{Cx, LatestRequest};
 use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::suppressed::Observed;
 use crate::nodes::alert::templates::{Happening, Subject};
-use model::{Event, EventState};
+use model::{Event, EventState, Name, Purpose};
 
 impl Operator {
+    /// Reports the first such point in an isolated member, which reminds only of the alerts that it observes.
+    pub(super) fn confirm_in_isolation(
+        &self,
+        cx: &mut Cx<'_>,
+        memory: &mut Memory,
+        group: u32,
+        point: Observed<'_>,
+    ) {
+        let is_isolated =
+            self.isolation.as_ref().is_some_and(|isolation| isolation.began_by(cx.identity).is_some());
+        if !is_isolated || std::mem::replace(&mut memory.is_confirmed, true) {
+            return;
+        }
+        let group: Name = cx.group(group).id().into();
+        let subject = Subject { name: point.name, task: cx.task, group: &group, tags: point.tags };
+        if let Ok(id) = self.templates.id(subject, &mut String::new()) {
+            self.tell(cx, Purpose::Restore, &group, id, None);
+        }
+    }
+
     /// `None` if the group has no such point, its alert is not requested, or a template fails.
     pub(super) fn suppressed_event(
         &self,

@@ -1,0 +1,131 @@
+//! Silences and acknowledgements without quorum. The isolated engine applies them immediately, and keeps them in a journal until
+//! the rejoin has repeated them in the cluster.
+
+use crate::engine::Engine;
+use crate::error::TaskError;
+use alerting::record::Selected;
+use catalog::{Catalog, Command, User};
+use limits::Failure;
+use member::membership::Membership;
+use member::wire;
+use model::Name;
+use std::sync::Arc;
+use std::time::Duration;
+use store::{Batch, Family};
+use tokio::task::block_in_place;
+
+/// Followed by the index of the command. A single server does not otherwise use the Raft family.
+const JOURNAL: &[u8] = b"on-call/";
+/// Longest time that a request waits for a member without quorum to become isolated.
+const ISOLATION_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The user, if the catalog has the account, and the encoded command.
+pub(crate) type Entry = (Option<Name>, Vec<u8>);
+
+/// Orders the changes. Has the cluster once the journal is merged, because later changes must go there too.
+pub(crate) type OnCall = tokio::sync::Mutex<Option<Arc<dyn Membership>>>;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// The cluster may still lack acknowledged alerts.
+    Backfilling,
+    Complete,
+}
+
+impl Engine {
+    /// Waits until this member can accept silences and acknowledgements: it is up to date, or isolated.
+    pub async fn ready_for_on_call(&self) -> Result<(), status::ClusterError> {
+        let will_isolate = self
+            .options()
+            .alone
+            .as_ref()
+            .and_then(|alone| alone.after)
+            .is_some_and(|after| after < ISOLATION_TIMEOUT);
+        let with_quorum = async {
+            match self.linearizable().await {
+                Err(_) if will_isolate => self.linearizable().await,
+                result => result,
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = self.wait_isolated() => Ok(()),
+            result = with_quorum => result,
+        }
+    }
+
+    pub(crate) async fn propose_on_call(
+        &self,
+        command: Command,
+        user: Option<&User>,
+    ) -> Result<(), TaskError> {
+        let command = frozen::proposal(&self.catalog(), command);
+        if self.options().provisional.is_none() {
+            return self.propose(command).await.map(drop);
+        }
+        // Only the provider of an external account knows its permissions.
+        let user =
+            user.filter(|user| self.catalog().user(&user.name).is_some_and(|own| own.hash == user.hash));
+        let entry: Entry = (user.map(|user| user.name.clone()), command.encode());
+        let cluster = self.on_call.lock().await;
+        if let Some(cluster) = &*cluster {
+            cluster.change(command.clone()).await?;
+            return self.propose(command).await.map(drop);
+        }
+        let index = self.propose(command).await?.index;
+        let mut batch = Batch::new();
+        batch.put(Family::Raft, [JOURNAL, &index.to_be_bytes()].concat(), wire::encode(&entry));
+        Ok(block_in_place(|| self.host.recovery.state.write(&batch, true)).map_err(Failure::transient)?)
+    }
+
+    /// Repeats the changes of the isolated engine in the cluster, in order.
+    pub(super) async fn merge_on_call(&self, isolated: &Engine, phase: Phase) -> Result<(), Failure> {
+        let (mut cluster, state) = (isolated.on_call.lock().await, &isolated.host.recovery.state);
+        let mut journal = Vec::new();
+        state
+            .scan(Family::Raft, JOURNAL, |key, value| journal.push((key.to_vec(), value.to_vec())))
+            .map_err(Failure::transient)?;
+        for (key, value) in journal {
+            let (user, command): Entry = wire::decode(&value)?;
+            let command = Command::decode(&command).map_err(Failure::permanent)?;
+            let is_silence = matches!(
+                command,
+                Command::PutSilence { .. } | Command::PutZonedSilence { .. } | Command::EndSilence { .. }
+            );
+            let result = self.repeat(isolated, command, user.as_deref()).await;
+            if is_silence || phase == Phase::Complete {
+                if let Err(why) = result {
+                    tracing::warn!(service = "audit", user = user.as_deref(), %why, "discarded a silence or an acknowledgement from the isolation");
+                }
+                block_in_place(|| state.delete_prefix(Family::Raft, &key, true))
+                    .map_err(Failure::transient)?;
+            }
+        }
+        *cluster = (phase == Phase::Complete).then(|| self.membership.clone());
+        Ok(())
+    }
+
+    async fn repeat(
+        &self,
+        isolated: &Engine,
+        mut command: Command,
+        user: Option<&str>,
+    ) -> Result<(), Failure> {
+        if user.is_some_and(|name| !self.catalog().user(name).is_some_and(|user| user.is_on_call())) {
+            return Err(Failure::permanent("the user no longer has the permission"));
+        }
+        if let Command::AcknowledgeSelected { alerts, .. } = &mut command {
+            alerts.retain(|alert| still_applies(alert, &isolated.catalog(), &self.catalog()));
+        }
+        self.membership.propose_until_applied(command).await.map(drop)
+    }
+}
+
+/// False if the acknowledged level has ended on either side, even if the alert has reached it again.
+fn still_applies(seen: &Selected, isolated: &Catalog, cluster: &Catalog) -> bool {
+    let [mut here, mut there] = [isolated, cluster].map(|side| {
+        side.alerting().topics.with_id(&seen.topic, &seen.id).iter().filter(|alert| seen.is(alert))
+    });
+    let acknowledged = here.find_map(|alert| Some(alert.ack.as_ref()?.time.max(alert.phase.event_time)));
+    there.any(|alert| Some(alert.phase.event_time) <= acknowledged)
+}

@@ -1,0 +1,95 @@
+//! A member reaches its peers, but not the receivers.
+
+use super::stage::{HOSTS, Scene};
+use crate::support::receivers::{CRITICAL, OK, TOPIC, WARNING, handler};
+use serde_json::json;
+use std::time::{Duration, Instant};
+use test_support::http::{Response, Server};
+use test_support::{until, until_async};
+use tokio::time::sleep;
+
+#[test]
+fn the_only_member_with_egress_delivers_everything_once_and_in_order() {
+    super::scene(async || {
+        let scene = Scene::open(3).await;
+        for online in 1..=3 {
+            (1..=3).for_each(|member| simulator::set_offline(member, member != online));
+            let (host, started) = (HOSTS[online as usize], Instant::now());
+            for level in [CRITICAL, OK, WARNING] {
+                scene.write(1, &[host], level).await;
+            }
+            scene.wait_for(&[host], WARNING).await;
+            until_async("all receivers", async || scene.story.check_receivers().await).await;
+            assert!(started.elapsed() < Duration::from_secs(15), "virtual time");
+            for receiver in ["script", "topic", "published"] {
+                assert_eq!(scene.story.receivers.levels(receiver, host), [CRITICAL, OK, WARNING]);
+            }
+        }
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn the_status_names_the_member_and_the_receiver_until_it_can_connect_again() {
+    super::scene(async || {
+        let scene = Scene::open(3).await;
+        let owner = scene.owner(1, TOPIC).await;
+        simulator::set_offline(owner, true);
+        scene.write(1, &["a"], CRITICAL).await;
+        until_async("the warning", async || {
+            let problems = scene.problems(owner % 3 + 1).await;
+            problems.contains(&format!("m{owner} cannot connect to 127.0.0.1:"))
+                && problems.contains("cpu/topic")
+        })
+        .await;
+        simulator::set_offline(owner, false);
+        until_async("its end", async || !scene.problems(1).await.contains("cannot connect")).await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_receiver_that_fails_for_everyone_gets_no_more_attempts_than_from_one_server() {
+    super::scene(async || {
+        let mut attempts = Vec::new();
+        for members in [1, 3] {
+            let scene = Scene::open_with(members, None).await;
+            let server = Server::start(|_| Response::raw("").then_close());
+            scene
+                .story
+                .define_handler(TOPIC, handler("dead", "post", json!({"url": server.url()})))
+                .await
+                .unwrap();
+            scene.write(1, &["a"], CRITICAL).await;
+            until("the first attempt", || !server.requests().is_empty()).await;
+            sleep(Duration::from_secs(10)).await;
+            attempts.push(server.requests().len());
+            assert!(!scene.problems(1).await.contains("cannot connect"));
+            scene.story.close().await;
+        }
+        assert!(attempts[0] > 10 && attempts[1] <= attempts[0], "{attempts:?}");
+    });
+}
+
+#[test]
+fn retry_after_holds_for_the_next_owner_and_its_other_alerts() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let server = Server::start(|_| Response::new(429, &[("Retry-After", "20")], ""));
+        scene
+            .story
+            .define_handler(TOPIC, handler("busy", "post", json!({"url": server.url()})))
+            .await
+            .unwrap();
+        let (owner, started) = (scene.owner(1, TOPIC).await, Instant::now());
+        simulator::set_offline(owner, true);
+        scene.write(1, &["a"], CRITICAL).await;
+        until("the first attempt", || server.requests().len() == 1).await;
+        sleep(Duration::from_secs(1)).await;
+        scene.kill(owner).await;
+        scene.write(owner % 3 + 1, &["b"], CRITICAL).await;
+        until("the second attempt", || server.requests().len() > 1).await;
+        assert!(started.elapsed() >= Duration::from_secs(20), "virtual time");
+        scene.story.close().await;
+    });
+}

@@ -1,0 +1,165 @@
+//! Timers and routed groups act only on what a member can know.
+
+use super::stage::Scene;
+use super::writers::write_lines;
+use crate::support::receivers::{CRITICAL, OK, TOPIC, group_id, handler, prometheus_alert};
+use catalog::received::RECEIVED;
+use engine::clock::wall;
+use serde_json::json;
+use std::time::{Duration, Instant};
+use test_support::{until, until_async};
+use tokio::time::sleep;
+
+pub const DELAY: Duration = Duration::from_secs(12);
+
+/// Three members. After [`DELAY`], the receivers `reminded` and `routed` get reminders, and `later` gets escalations.
+pub async fn with_timers() -> Scene {
+    let mut scene = Scene::open(3).await;
+    let (story, delay) = (&mut scene.story, format!("{DELAY:?}"));
+    for topic in [TOPIC, RECEIVED] {
+        let options = json!({"url": story.receivers.url("reminded"), "repeat-interval": delay});
+        story.define_handler(topic, handler("reminded", "post", options)).await.unwrap();
+        story
+            .define_handler(topic, handler("later", "escalate", json!({"after": delay, "topic": "later"})))
+            .await
+            .unwrap();
+    }
+    story.define_handler("later", story.receivers.post("later")).await.unwrap();
+    let mut tree = story.receivers.tree();
+    tree["route"]["routes"][0]["repeat_interval"] = delay.into();
+    scene.on(1, async |engine| engine.set_routes(tree, false).await).await.unwrap();
+    scene.story.prepare().await.unwrap();
+    scene
+}
+
+/// How often `reminded`, `later` and `routed` got a host as firing.
+pub fn pages(scene: &Scene, host: &str) -> [usize; 3] {
+    ["reminded", "later", "routed"].map(|receiver| {
+        scene
+            .story
+            .receivers
+            .accepted(receiver)
+            .iter()
+            .filter(|one| one.id == host && one.level != OK || one.hosts.contains_key(host))
+            .count()
+    })
+}
+
+/// Waits until the first notifications are sent and recorded.
+pub async fn fire(scene: &Scene, member: u64, hosts: &[&str]) {
+    scene.write(member, hosts, CRITICAL).await;
+    until("the first pages", || hosts.iter().all(|host| pages(scene, host) == [1, 0, 1])).await;
+    sleep(Duration::from_millis(500)).await;
+}
+
+#[test]
+fn an_isolated_member_reminds_and_escalates_only_what_it_can_confirm() {
+    super::scene(async || {
+        let (scene, now) = (with_timers().await, wall());
+        let renew = async || {
+            scene
+                .on(3, async move |engine| engine.receive_alerts(prometheus_alert(now, -5, 900)).await)
+                .await
+                .unwrap()
+        };
+        renew().await;
+        fire(&scene, 1, &["resolved", "confirmed", "late"]).await;
+        scene.story.isolate(3).await;
+        scene.write(1, &["resolved", "confirmed", "late"], OK).await;
+        scene
+            .on(1, async move |engine| engine.receive_alerts(prometheus_alert(now, -5, 0)).await)
+            .await
+            .unwrap();
+        scene.write(3, &["confirmed"], CRITICAL).await;
+        until("the timers", || pages(&scene, "confirmed") == [2, 1, 2]).await;
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!((pages(&scene, "late"), pages(&scene, "Down")), ([1, 0, 1], [1, 0, 0]));
+        assert!(scene.story.receivers.accepted("routed").last().unwrap().provisional);
+        scene.write(3, &["late"], CRITICAL).await;
+        renew().await;
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!((pages(&scene, "late"), pages(&scene, "Down")), ([2, 1, 2], [2, 1, 0]));
+        assert_eq!(pages(&scene, "resolved"), [1, 0, 1]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_group_with_hosts_on_both_sides_stays_open() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let write = async |member, line: &str| {
+            let before = scene.story.receivers.accepted("routed").len();
+            until_async("a write", async || {
+                write_lines(&scene.client(member), line.into(), line.into()).await
+            })
+            .await;
+            until("its notification", || scene.story.receivers.accepted("routed").len() > before).await;
+            sleep(Duration::from_secs(1)).await;
+        };
+        write(3, "m,dc=x,host=minority v=25 1700000001").await;
+        scene.story.isolate(3).await;
+        write(1, "m,dc=x,host=majority v=25 1700000002").await;
+        write(3, "m,dc=x,host=minority v=5 1700000003").await;
+        assert!(scene.story.receivers.accepted("routed").last().unwrap().hosts.is_empty());
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.changes("routed", &group_id("x")), [CRITICAL]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn the_rejoin_closes_the_groups_that_recovered_in_isolation_and_pages_nobody() {
+    super::scene(async || {
+        let mut scene = with_timers().await;
+        fire(&scene, 1, &["old"]).await;
+        scene.kill_majority().await;
+        fire(&scene, 3, &["brief"]).await;
+        scene.write(3, &["old", "brief"], OK).await;
+        sleep(DELAY).await;
+        scene.settle().await;
+        for host in ["old", "brief"] {
+            assert_eq!(pages(&scene, host), [1, 0, 1], "{host}");
+            assert_eq!(scene.story.receivers.levels("routed", &group_id(host)), [CRITICAL, CRITICAL, OK]);
+        }
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn the_timer_of_an_escalation_runs_through_a_rejoin() {
+    super::scene(async || {
+        let mut scene = with_timers().await;
+        scene.kill_majority().await;
+        let fired = Instant::now();
+        fire(&scene, 3, &["a"]).await;
+        sleep(DELAY / 4).await;
+        scene.rejoin().await;
+        scene.story.receivers.wait_for("later", "a", CRITICAL).await;
+        assert_eq!(fired.elapsed().as_secs(), DELAY.as_secs(), "virtual time");
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_member_that_dies_while_it_rejoins_delays_no_other_alert() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.story.isolate(3).await;
+        scene.write(3, &["disputed"], CRITICAL).await;
+        scene.wait_for(&["disputed"], CRITICAL).await;
+        for level in [CRITICAL, OK] {
+            scene.write(1, &["disputed"], level).await;
+        }
+        scene.story.renew_hardware();
+        until_async("the merge", async || scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await)
+            .await;
+        scene.kill(3).await;
+        for level in [CRITICAL, OK] {
+            scene.write(1, &["other"], level).await;
+            scene.story.receivers.wait_for("routed", &group_id("other"), level).await;
+        }
+        assert!(scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await);
+        scene.story.close().await;
+    });
+}

@@ -1,0 +1,82 @@
+//! Silences and acknowledgements on an isolated member.
+
+use super::freshness::{DELAY, fire, pages, with_timers};
+use super::stage::Scene;
+use crate::support::receivers::{CRITICAL, OK, TOPIC, silence};
+use alerting::record::Selected;
+use catalog::{Permission, User};
+use model::Level;
+use tokio::time::sleep;
+
+async fn acknowledge(scene: &Scene, host: &str) {
+    let alerts = vec![Selected { topic: TOPIC.into(), id: host.into(), task: None, level: Level::Critical }];
+    scene
+        .on(3, async |engine| {
+            engine.alone().unwrap().acknowledge(alerts, "ann".into(), String::new(), None).await
+        })
+        .await
+        .unwrap();
+}
+
+#[test]
+fn they_hold_alerts_through_a_restart_and_the_rejoin() {
+    super::scene(async || {
+        let mut scene = with_timers().await;
+        fire(&scene, 1, &["old", "silenced"]).await;
+        scene.kill_majority().await;
+        fire(&scene, 3, &["new", "unattended"]).await;
+        acknowledge(&scene, "old").await;
+        acknowledge(&scene, "new").await;
+        scene
+            .on(3, async |engine| engine.alone().unwrap().put_silence(silence("silenced"), None).await)
+            .await
+            .unwrap();
+        scene.kill(3).await;
+        scene.start(3).await;
+        scene.write(3, &["old", "silenced", "new"], CRITICAL).await;
+        scene.story.receivers.wait_for("later", "unattended", CRITICAL).await;
+        scene.rejoin().await;
+        sleep(DELAY).await;
+        for host in ["old", "silenced", "new"] {
+            assert_eq!(pages(&scene, host), [1, 0, 1], "{host}");
+        }
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn the_merge_discards_those_of_a_deleted_user_and_of_a_level_that_has_ended() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let user = |name: &str| User {
+            name: name.into(),
+            hash: "x".into(),
+            admin: false,
+            permissions: [Permission::OnCall].into(),
+        };
+        for name in ["kept", "deleted"] {
+            scene.on(3, async move |engine| engine.create_user(user(name)).await).await.unwrap();
+        }
+        scene.story.isolate(3).await;
+        scene.on(1, async |engine| engine.delete_user("deleted").await).await.unwrap();
+        for name in ["kept", "deleted"] {
+            scene
+                .on(3, async move |engine| {
+                    engine.alone().unwrap().put_silence(silence(name), Some(&user(name))).await
+                })
+                .await
+                .unwrap();
+        }
+        scene.write(3, &["a"], CRITICAL).await;
+        scene.wait_for(&["a"], CRITICAL).await;
+        acknowledge(&scene, "a").await;
+        for level in [OK, CRITICAL] {
+            scene.write(3, &["a"], level).await;
+        }
+        scene.settle().await;
+        let catalog = scene.on(1, async |engine| engine.catalog().clone()).await;
+        assert_eq!(Vec::from_iter(catalog.silences().iter().map(|one| &*one.spec.id)), ["kept"]);
+        assert_eq!(catalog.alerting().topics.latest(TOPIC, "a").unwrap().ack, None);
+        scene.story.close().await;
+    });
+}

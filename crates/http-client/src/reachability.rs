@@ -1,0 +1,98 @@
+//! Finds out whether an operation failed because it could not reach a server, whatever protocol it uses.
+
+use hyper_util::client::proxy::matcher::Matcher;
+use reqwest::Url;
+use std::cell::Cell;
+use std::error::Error;
+use std::io;
+use std::pin::Pin;
+use std::sync::LazyLock;
+use std::time::Duration;
+use tokio::net::TcpStream;
+
+/// A server that accepts no connection and acknowledges no data for this long counts as unreachable.
+pub const TIMEOUT: Duration = Duration::from_secs(10);
+
+type BoxError = Box<dyn Error + Send + Sync>;
+
+struct Observer {
+    connect_timeout: Option<Duration>,
+    unreachable: Cell<Option<String>>,
+}
+
+tokio::task_local! {
+    static OBSERVER: Observer;
+}
+
+/// Runs an operation, and also returns the last `host:port` that it could not reach.
+pub async fn observe<T>(
+    connect_timeout: Option<Duration>,
+    operation: impl Future<Output = T>,
+) -> (T, Option<String>) {
+    let observed = async { (operation.await, OBSERVER.with(|observer| observer.unreachable.take())) };
+    OBSERVER.scope(Observer { connect_timeout, unreachable: Cell::default() }, observed).await
+}
+
+/// Has no effect outside of [`observe`].
+pub fn report_unreachable(address: &str) {
+    let _ = OBSERVER.try_with(|observer| observer.unreachable.set(Some(address.to_owned())));
+}
+
+pub(crate) fn report_reached() {
+    let _ = OBSERVER.try_with(|observer| observer.unreachable.take());
+}
+
+/// Awaits a connection to `address` within the observer's timeout, and reports a failure.
+pub async fn connect<T, E>(
+    address: &str,
+    connecting: impl Future<Output = Result<T, E>>,
+) -> io::Result<Result<T, E>> {
+    // Reported in advance, because the caller's own timeout may cancel this.
+    report_unreachable(address);
+    let result = within_timeout(connecting).await;
+    if matches!(result, Ok(Ok(_))) {
+        report_reached();
+    }
+    result
+}
+
+pub async fn connect_tcp(address: &str) -> io::Result<TcpStream> {
+    connect(address, TcpStream::connect(address)).await?
+}
+
+/// Opens a connection and closes it without sending anything.
+pub async fn is_reachable(address: &str) -> bool {
+    let connecting = async {
+        let mut addresses: Vec<_> = tokio::net::lookup_host(address).await?.collect();
+        addresses.retain(|address| !crate::blocked::is_blocked(address.ip()));
+        TcpStream::connect(&*addresses).await
+    };
+    matches!(tokio::time::timeout(TIMEOUT, connecting).await, Ok(Ok(_)))
+}
+
+async fn within_timeout<T>(connecting: impl Future<Output = T>) -> io::Result<T> {
+    match OBSERVER.try_with(|observer| observer.connect_timeout) {
+        Ok(Some(timeout)) => Ok(tokio::time::timeout(timeout, connecting).await?),
+        _ => Ok(connecting.await),
+    }
+}
+
+/// Applies the observer's timeout to a connection of an HTTP client.
+pub(crate) fn limit_http<T, F>(connecting: F) -> Pin<Box<dyn Future<Output = Result<T, BoxError>> + Send>>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T, BoxError>> + Send + 'static,
+{
+    Box::pin(async { within_timeout(connecting).await? })
+}
+
+/// Reports the server or the proxy of a request that has no response yet.
+pub(crate) fn report_http(url: &Url) {
+    static PROXIES: LazyLock<Matcher> = LazyLock::new(Matcher::from_system);
+    let proxy = url.as_str().parse().ok().and_then(|uri| PROXIES.intercept(&uri));
+    let proxy = proxy.and_then(|proxy| Url::parse(&proxy.uri().to_string()).ok());
+    let url = proxy.as_ref().unwrap_or(url);
+    if let (Some(host), Some(port)) = (url.host_str(), url.port_or_known_default()) {
+        report_unreachable(&format!("{host}:{port}"));
+    }
+}

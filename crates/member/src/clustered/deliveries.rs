@@ -1,0 +1,124 @@
+//! Lets other members make the attempts of deliveries for this one.
+//!
+//! The other member fetches the attempt in a call of its own. A request that a frozen process reads much later is therefore
+//! harmless, and cannot overtake the alert's next notification.
+
+use super::Member;
+use crate::calls::{Call, Envelope};
+use crate::membership::CALL_TIMEOUT;
+use cluster::{MemberId, carrier::kind};
+use futures::future::BoxFuture;
+use handler::{Cause, Pause, Peers, RemoteAttempt, RemoteResult};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+#[derive(Serialize, Deserialize)]
+pub struct Deliver {
+    owner: MemberId,
+    attempt: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct TakeAttempt(u64);
+
+impl Call for Deliver {
+    type Response = RemoteResult;
+    const ENVELOPE: Envelope = Envelope::Own(kind::DELIVER);
+}
+
+impl Call for TakeAttempt {
+    type Response = Option<RemoteAttempt>;
+    const ENVELOPE: Envelope = Envelope::Own(kind::TAKE_ATTEMPT);
+}
+
+impl Call for Pause {
+    type Response = ();
+    const ENVELOPE: Envelope = Envelope::Own(kind::PAUSE);
+}
+
+struct Delegator {
+    member: Weak<Member>,
+    /// The attempts that were not fetched yet, by a random number.
+    offered: Mutex<BTreeMap<u64, RemoteAttempt>>,
+}
+
+pub(super) fn serve(member: &Arc<Member>) {
+    let delegator = Arc::new(Delegator { member: Arc::downgrade(member), offered: Mutex::default() });
+    let calls = &member.host.calls;
+    calls.serve(member, deliver);
+    calls.serve(member, |member, pause: Pause| async move { member.replicated().deliverer.pause(pause) });
+    calls.serve(&delegator, |delegator, TakeAttempt(number)| async move {
+        delegator.offered.lock().remove(&number)
+    });
+    member.replicated().deliverer.set_peers(delegator);
+}
+
+async fn deliver(member: Arc<Member>, Deliver { owner, attempt }: Deliver) -> RemoteResult {
+    if member.is_stopping() {
+        return RemoteResult::not_attempted("it is stopping");
+    }
+    match member.membership().call(owner, &TakeAttempt(attempt), CALL_TIMEOUT).await {
+        Ok(Some(attempt)) => member.replicated().deliverer.attempt_for_peer(attempt).await,
+        Ok(None) => RemoteResult::not_attempted("the attempt was withdrawn"),
+        Err(why) => RemoteResult::not_attempted(why),
+    }
+}
+
+impl Delegator {
+    async fn delegate(&self, peer: MemberId, attempt: RemoteAttempt, timeout: Duration) -> RemoteResult {
+        let Some(member) = self.member.upgrade() else {
+            return RemoteResult::not_attempted("the server is stopping");
+        };
+        let call = Deliver { owner: member.me(), attempt: uuid::Uuid::new_v4().as_u64_pair().0 };
+        self.offered.lock().insert(call.attempt, attempt);
+        let response = tokio::select! {
+            response = member.membership().call(peer, &call, timeout.saturating_add(CALL_TIMEOUT)) => response.ok(),
+            () = self.abandoned(&member, peer, call.attempt) => None,
+        };
+        let was_taken = self.offered.lock().remove(&call.attempt).is_none();
+        response.unwrap_or_else(|| RemoteResult::Unreachable {
+            error: format!("{} does not respond", member.name_of(peer)),
+            cause: if was_taken { Cause::NoResponse } else { Cause::Other },
+        })
+    }
+
+    /// Resolves when the peer has not fetched an attempt in time, or is down.
+    async fn abandoned(&self, member: &Member, peer: MemberId, attempt: u64) {
+        loop {
+            tokio::time::sleep(CALL_TIMEOUT).await;
+            if self.offered.lock().contains_key(&attempt) || !member.is_seen(peer) {
+                return;
+            }
+        }
+    }
+}
+
+impl Peers for Delegator {
+    fn available(&self) -> Vec<MemberId> {
+        let Some(member) = self.member.upgrade() else { return Vec::new() };
+        let catalog = member.catalog();
+        if frozen::is_active(&catalog) {
+            return Vec::new();
+        }
+        let workers = catalog.members().filter(|peer| !peer.is_witness()).map(|peer| peer.id);
+        workers.filter(|id| *id != member.me() && catalog.is_available(*id)).collect()
+    }
+
+    fn attempt(
+        self: Arc<Self>,
+        peer: MemberId,
+        attempt: RemoteAttempt,
+        timeout: Duration,
+    ) -> BoxFuture<'static, RemoteResult> {
+        Box::pin(async move { self.delegate(peer, attempt, timeout).await })
+    }
+
+    fn announce(&self, pause: Pause) {
+        if let Some(member) = self.member.upgrade().filter(|member| !frozen::is_active(&member.catalog())) {
+            member.host.clone().spawn(async move { drop(member.membership().call_all(&pause).await) });
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! A member that is cut off can complete a delivery after its successor has sent a later one. It reports that when it
+//! reconnects. If it does not, the receivers that it may have misled get the current state again.
+
+use super::Member;
+use crate::batches::sized_parts;
+use alerting::results::PlanResult;
+use catalog::{Command, Duty};
+use cluster::MemberId;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// By then, an attempt with the default timeout has ended.
+const CORRECTION_DELAY: Duration = Duration::from_secs(35);
+
+impl Member {
+    /// Call this before a member is marked as down, while it still owns its receivers.
+    pub(super) fn watch_late_deliveries(self: &Arc<Self>, id: MemberId) {
+        let gossiped =
+            move |member: &Member| member.network.seen().into_iter().find(|seen| seen.about.id == id);
+        let catalog = self.catalog();
+        let Some(before) = gossiped(self).filter(|seen| !seen.left && !frozen::is_active(&catalog)) else {
+            return;
+        };
+        let owned = |topic: &str| catalog.is_owner(id, Duty::Topic(topic));
+        let in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
+        let member = self.clone();
+        self.host.spawn(async move {
+            tokio::time::sleep(CORRECTION_DELAY).await;
+            if gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
+            {
+                return;
+            }
+            let (now, limits) = (member.host.recovery.clock.wall(), member.replicated().outbox_limits());
+            let doubts = member.catalog().alerting().doubt_superseded(in_flight, now);
+            for results in sized_parts(doubts, PlanResult::bytes) {
+                let command = Command::RecordPlans { member: id, results, now, limits };
+                crate::publisher::retry_until_applied(
+                    member.membership(),
+                    command,
+                    "doubts about deliveries",
+                )
+                .await;
+            }
+        });
+    }
+}

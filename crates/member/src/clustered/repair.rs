@@ -1,0 +1,55 @@
+//! Sets damaged checkpoints aside, and fetches the replicas again. The checkpoints of all shards share their files, so all
+//! replicas of this member are reset together, and only if the other members keep every shard without them.
+
+use super::Member;
+use super::shards::stop;
+use crate::shard_count;
+use cluster::raft;
+use limits::{Failure, permanent, transient};
+use shard::entry::group;
+use store::Family;
+use tokio::task::spawn_blocking;
+
+/// In the data directory.
+const SET_ASIDE: &str = "set-aside/damaged-state";
+
+impl Member {
+    /// A follower would otherwise read its checkpoints only when it is needed as the leader.
+    pub(super) fn verify_checkpoints(&self) {
+        let state = self.host.recovery.state.clone();
+        // The state remembers the result.
+        spawn_blocking(move || drop(state.verify(Family::Checkpoints)));
+    }
+
+    /// Only [`super::shards::reconcile_replicas`] may call this, because it stops replicas.
+    pub(super) async fn repair(&self) -> Result<(), Failure> {
+        let Some(damage) = self.host.recovery.state.damage() else { return Ok(()) };
+        let reasons = match self.no_quorum() {
+            Some(why) => vec![why],
+            None => self.quorums_lost_without(self.me(), &self.status().await),
+        };
+        if !reasons.is_empty() {
+            return Err(transient!("without them, {}", reasons.join("; ")));
+        }
+        let (recovery, shards) = (self.host.recovery.clone(), self.host.options.shards);
+        let state = recovery.state.clone();
+        let verified =
+            spawn_blocking(move || state.verify(Family::Control).and_then(|()| state.verify(Family::Raft)));
+        verified
+            .await
+            .map_err(Failure::permanent)?
+            .map_err(|error| permanent!("more than checkpoints is affected: {error}"))?;
+
+        let aside = self.host.options.data_dir.join(SET_ASIDE);
+        tracing::warn!(damage, copy = %aside.display(), "a checkpoint file is damaged: fetching this member's replicas again");
+        for replica in (0..shards).filter_map(|shard| self.replica(shard)) {
+            stop(self, &replica).await;
+        }
+        let reset = spawn_blocking(move || -> Result<(), raft::Error> {
+            (0..shards).try_for_each(|shard| raft::forget(&recovery.log, &recovery.state, group(shard)))?;
+            recovery.state.discard(Family::Checkpoints, &aside)?;
+            Ok(shard_count::save(&recovery.state, shards)?)
+        });
+        reset.await.map_err(Failure::permanent)?.map_err(Failure::transient)
+    }
+}

@@ -1,0 +1,67 @@
+//! An isolated member cannot tell a silent group from one that writes to other members. It judges the groups that it has seen
+//! during the isolation. It also judges those that wrote to it just before, as long as most of them still do.
+
+use super::{Sent, Stats};
+use crate::node::{Cx, Isolation};
+use crate::state::States;
+use model::TagSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Marks the count of a group that was seen during the isolation, so that checkpoints keep that in their released format. It
+/// is far above any count, and leaves it exact as a float.
+pub(super) const SEEN: i64 = 1 << 52;
+
+impl Sent {
+    pub(super) fn count(&self) -> i64 {
+        self.emitted & !SEEN
+    }
+
+    fn is_seen(&self) -> bool {
+        self.emitted & SEEN != 0
+    }
+
+    pub(super) fn note_seen(&mut self, first_isolated: u64) {
+        if self.entry >= first_isolated {
+            self.emitted |= SEEN;
+        }
+    }
+}
+
+/// The groups to report in this count. `None` if the member is isolated and can judge none.
+pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<Sent>) -> Option<Vec<u32>> {
+    let mut groups = states.used();
+    let isolation = stats.isolation.as_deref();
+    let Some((isolation, first)) = isolation.zip(isolation.and_then(|one| one.began_by(cx.identity))) else {
+        // A cluster that was recovered from an isolated member has its marks.
+        for &group in &groups {
+            if states.peek(group).is_some_and(Sent::is_seen) {
+                states.get(group).emitted &= !SEEN;
+            }
+        }
+        return Some(groups);
+    };
+    let local = wrote_before(isolation, stats.interval, cx, &groups);
+    let active = local.iter().filter(|group| states.peek(**group).is_some_and(|sent| sent.entry >= first));
+    let most_are_active = active.count() * 2 > local.len();
+    groups.retain(|group| {
+        let sent = states.get(*group);
+        sent.note_seen(first);
+        sent.entry = 0;
+        sent.is_seen() || most_are_active && local.contains(group)
+    });
+    (!groups.is_empty()).then_some(groups)
+}
+
+/// The groups that wrote to this member in the last two intervals with quorum. The cluster has reported those that were silent
+/// for longer.
+fn wrote_before(isolation: &Isolation, interval: i64, cx: &Cx<'_>, groups: &[u32]) -> BTreeSet<u32> {
+    let recent = || isolation.series.iter().filter(|(_, age)| *age <= interval.saturating_mul(2));
+    let mut by_keys: BTreeMap<Vec<String>, BTreeSet<TagSet>> = BTreeMap::new();
+    let is_local = |group: &u32| {
+        let tags = cx.group(*group).tags;
+        let keys = tags.iter().map(|(key, _)| key.to_owned()).collect();
+        let project = |keys: &Vec<String>| recent().map(|(series, _)| series.project(keys)).collect();
+        by_keys.entry(keys).or_insert_with_key(project).contains(&tags)
+    };
+    groups.iter().copied().filter(is_local).collect()
+}
