@@ -29,7 +29,8 @@ fn formats_are_unchanged() {
             value_type(&key)(samples, &key);
         }
         samples.require_types("catalog", &[]);
-        samples.require_types("alert", &[]);
+        // Only sent between members; the crate `member` has their samples.
+        samples.require_types("alert", &["alert::delivery::Delivery", "alert::notification::Notification"]);
         samples.require_types("alerting", &[]);
         samples.require_types("routing", &[]);
     });

@@ -68,6 +68,11 @@ pub struct Engine {
 }
 
 impl Engine {
+    /// This member's wall clock.
+    pub(crate) fn now(&self) -> model::Time {
+        self.options().clock.wall()
+    }
+
     /// Asks for a checkpoint of every shard, and waits until it is saved.
     pub async fn checkpoint(&self) {
         self.host.checkpoint().await;

@@ -5,7 +5,6 @@ use crate::error::TaskError;
 use catalog::Command;
 use routing::{Routes, secrets};
 use serde_json::Value;
-use shard::clock::wall;
 
 /// Bytes of a tree with its templates, as JSON.
 const BYTES_MAX: usize = 4 << 20;
@@ -32,13 +31,13 @@ impl Engine {
             ));
         }
         if differs && !is_dry_run {
-            self.propose(Command::SetRoutes { json: Some(json), now: wall() }).await?;
+            self.propose(Command::SetRoutes { json: Some(json), now: self.now() }).await?;
         }
         Ok(differs)
     }
 
     /// Deletes the tree; a missing one is no error.
     pub async fn delete_routes(&self) -> Result<(), TaskError> {
-        self.propose(Command::SetRoutes { json: None, now: wall() }).await.map(drop)
+        self.propose(Command::SetRoutes { json: None, now: self.now() }).await.map(drop)
     }
 }

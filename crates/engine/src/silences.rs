@@ -7,22 +7,21 @@ use alerting::record::Selected;
 use catalog::{Command, User};
 use member::batches::command_parts;
 use model::{Event, Name, Time};
-use shard::clock::wall;
 use std::sync::Arc;
 
 impl Engine {
     /// Defines a silence, in place of an earlier one with its id.
     pub async fn put_silence(&self, silence: SilenceSpec, user: Option<&User>) -> Result<(), TaskError> {
         let command = match silence.zone.clone() {
-            None => Command::PutSilence { silence, now: wall() },
-            Some(zone) => Command::PutZonedSilence { silence, zone, now: wall() },
+            None => Command::PutSilence { silence, now: self.now() },
+            Some(zone) => Command::PutZonedSilence { silence, zone, now: self.now() },
         };
         self.propose_on_call(command, user).await
     }
 
     /// Ends a silence, or removes one that has expired. A missing one is no error.
     pub async fn end_silence(&self, id: &str, user: Option<&User>) -> Result<(), TaskError> {
-        self.propose_on_call(Command::EndSilence { id: id.into(), now: wall() }, user).await
+        self.propose_on_call(Command::EndSilence { id: id.into(), now: self.now() }, user).await
     }
 
     /// Acknowledges alerts.
@@ -33,7 +32,7 @@ impl Engine {
         comment: String,
         user: Option<&User>,
     ) -> Result<(), TaskError> {
-        self.propose_on_call(Command::AcknowledgeSelected { alerts, author, comment, now: wall() }, user)
+        self.propose_on_call(Command::AcknowledgeSelected { alerts, author, comment, now: self.now() }, user)
             .await
     }
 
@@ -47,7 +46,7 @@ impl Engine {
         let limits = self.host.replicated.outbox_limits();
         let command = frozen::proposal(
             &self.catalog(),
-            Command::ResolveSelected { alerts, author, comment, now: wall(), limits },
+            Command::ResolveSelected { alerts, author, comment, now: self.now(), limits },
         );
         self.enforce(command).await.map(drop)
     }
@@ -59,7 +58,7 @@ impl Engine {
         let engine = isolated.as_deref().unwrap_or(self);
         let receive = async |alerts| {
             let limits = engine.host.replicated.outbox_limits();
-            engine.propose(Command::ReceiveAlerts { alerts, now: wall(), limits }).await.map(drop)
+            engine.propose(Command::ReceiveAlerts { alerts, now: engine.now(), limits }).await.map(drop)
         };
         let mut result = Ok(());
         for mut alerts in command_parts(alerts, |(event, _)| event) {

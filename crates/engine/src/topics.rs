@@ -6,7 +6,6 @@ use alert::{HandlerSpec, Role};
 use catalog::Command;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::EventState;
-use shard::clock::wall;
 
 /// Maximum concurrent proposals.
 const CONCURRENT_RESTORES_MAX: usize = 128;
@@ -22,7 +21,7 @@ impl Engine {
             states.retain(|state| topic.event(&state.id).is_none());
         }
         let count = states.len();
-        let now = wall();
+        let now = self.now();
         let commands =
             states.into_iter().map(|state| Command::RestoreEvent { topic: topic.into(), state, now });
         let proposed = stream::iter(commands.map(|command| self.propose(command)));
@@ -57,14 +56,14 @@ impl Engine {
         let before = self.catalog().topic(topic).and_then(bytes);
         self.check_handler_memory(before.unwrap_or_default(), &handler)?;
         let (topic, id) = (topic.into(), id.into());
-        let (now, limits) = (wall(), self.host.replicated.outbox_limits());
+        let (now, limits) = (self.now(), self.host.replicated.outbox_limits());
         self.propose(Command::ReplaceHandler { topic, id, handler, now, limits }).await.map(|_| ())
     }
 
     /// Removes a handler from a topic; a missing one is no error. Its queued deliveries are still sent.
     pub async fn delete_handler(&self, topic: &str, id: &str) -> Result<(), TaskError> {
         let (topic, id) = (topic.into(), id.into());
-        let (now, limits) = (wall(), self.host.replicated.outbox_limits());
+        let (now, limits) = (self.now(), self.host.replicated.outbox_limits());
         self.propose(Command::DeleteHandler { topic, id, now, limits }).await.map(|_| ())
     }
 

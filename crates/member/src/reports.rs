@@ -15,7 +15,6 @@ use futures::future::{Fuse, join};
 use futures::stream::{self, StreamExt};
 use handler::Report;
 use model::Time;
-use shard::clock::wall;
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
@@ -93,7 +92,7 @@ pub async fn report(
                 let Some(report) = report else { return };
                 for report in std::iter::once(report).chain(std::iter::from_fn(|| reports.try_recv().ok())) {
                     if matches!(report, Report::Delivered { .. }) {
-                        read_at = wall();
+                        read_at = replicated.notifier.clock.wall();
                     }
                     match attempt_of(&report) {
                         (id, attempt) if id.is_planned() => replicated.notifier.attempted(id, attempt),

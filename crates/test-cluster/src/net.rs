@@ -14,7 +14,11 @@ use tokio::sync::watch;
 
 use test_support::chance::Chance;
 
+/// Timeout for opening a stream, in addition to one round trip.
 const DIAL_LIMIT: Duration = Duration::from_millis(300);
+
+/// Frames of a stream that travel at once on a link with latency.
+const WINDOW: usize = 64;
 
 #[derive(Clone)]
 pub struct Net {
@@ -157,15 +161,29 @@ impl Net {
         state.lives.contains_key(&member) && !state.members.contains_key(&member)
     }
 
+    fn latency(&self) -> Duration {
+        self.inner.state.lock().latency
+    }
+
     /// Delays a message. Fails if the connection breaks.
     async fn pass(&self, from: MemberId, to: MemberId, token: Token) -> Result<(), CarryError> {
+        self.pass_after(self.latency(), from, to, token).await
+    }
+
+    async fn pass_after(
+        &self,
+        latency: Duration,
+        from: MemberId,
+        to: MemberId,
+        token: Token,
+    ) -> Result<(), CarryError> {
         if self.has_left(from) {
             return Err(unreachable(to));
         }
         let mut changed = self.inner.changed.subscribe();
         let slow = self.inner.state.lock().slow.get(&(from, to)).copied().unwrap_or_default();
         let micros = self.inner.chance.below((self.inner.delay_max + slow).as_micros() as u64 + 1);
-        let delay = self.inner.state.lock().latency + Duration::from_micros(micros);
+        let delay = latency + Duration::from_micros(micros);
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
@@ -195,14 +213,21 @@ impl Net {
         token: Token,
         frames: BoxStream<'static, Bytes>,
     ) -> Frames {
-        let net = self.clone();
+        let (net, latency) = (self.clone(), self.latency());
+        let travel = move |frame| async move {
+            tokio::time::sleep(latency).await;
+            frame
+        };
+        let frames = if latency.is_zero() { frames } else { frames.map(travel).buffered(WINDOW).boxed() };
         futures::stream::unfold(Some(frames), move |frames| {
             let net = net.clone();
             async move {
                 let mut frames = frames?;
                 let passed = async {
                     match frames.next().await.inspect(|frame| net.count(frame)) {
-                        Some(frame) => net.pass(from, to, token).await.map(|()| Some(frame)),
+                        Some(frame) => {
+                            net.pass_after(Duration::ZERO, from, to, token).await.map(|()| Some(frame))
+                        }
                         None => Ok(None),
                     }
                 };
@@ -259,6 +284,7 @@ impl Carrier for SimCarrier {
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Frames, CarryError>> {
         let (net, me) = (self.net.clone(), self.me);
+        let limit = DIAL_LIMIT + 2 * net.latency();
         let opened = async move {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;
@@ -272,8 +298,8 @@ impl Carrier for SimCarrier {
             Ok(net.carry((to, me), back, answers.map_err(CarryError::Refused)?))
         };
         Box::pin(async move {
-            let late = CarryError::Timeout { member: to.to_string(), limit: DIAL_LIMIT };
-            tokio::time::timeout(DIAL_LIMIT, opened).await.unwrap_or(Err(late))
+            let late = CarryError::Timeout { member: to.to_string(), limit };
+            tokio::time::timeout(limit, opened).await.unwrap_or(Err(late))
         })
     }
 

@@ -9,6 +9,7 @@ pub mod influxd;
 pub mod kapacitor_db;
 mod port;
 mod skip;
+pub mod specification;
 mod wait;
 
 pub use data_dir::data_dir;

@@ -2,14 +2,13 @@
 //!
 //! `FARAD_SEQUENCES=100000` runs more than usual, and `FARAD_SEED` draws others.
 
-mod model;
 mod world;
 
-use self::model::Property;
 use catalog::version::SUPPORTED;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
+use test_support::specification::Property;
 use world::{ENDPOINTS, RECEIVED_RULE, Response, Step, World};
 
 fn step() -> impl Strategy<Value = Step> {

@@ -1,6 +1,5 @@
 //! Takes each step both in a catalog with its planner and in the model.
 
-use super::model::{AlertId, Endpoint, Model, Notification, RETRY};
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
 use alert::{Delivery, DropReason, HandlerSpec, SilenceSpec};
@@ -12,6 +11,7 @@ use catalog::{Command, OutboxLimits, Status, received};
 use model::{Event, Inhibitor, Level, Name, Purpose, TagSet};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use test_support::specification::{AlertId, Endpoint, Model, Notification, RETRY};
 
 const SECOND: i64 = 1_000_000_000;
 

@@ -27,6 +27,15 @@ macro_rules! counted {
         impl $kind {
             const NAMES: &[&str] = &[$(concat!(stringify!($kind), "::", stringify!($variant)),)*];
 
+            #[allow(dead_code, reason = "not every kind needs it")]
+            pub const ALL: &[$kind] = &[$($kind::$variant,)*];
+
+            /// The count in this simulation so far.
+            #[allow(dead_code, reason = "not every kind needs it")]
+            pub fn times(self) -> usize {
+                COUNTS.lock().get(Self::NAMES[self as usize]).copied().unwrap_or(0)
+            }
+
             pub fn count(self) {
                 *COUNTS.lock().entry(Self::NAMES[self as usize].to_owned()).or_default() += 1;
             }
@@ -51,6 +60,7 @@ counted! {
         BadSector,
         FullDisk,
         ReplacedDisk,
+        DamagedFile,
         ReceiverError, BrokenEgress,
         LeadershipTransfer,
         Join,
@@ -59,6 +69,11 @@ counted! {
         TaskEdit,
         HandlerToggle,
         SilenceToggle,
+        RuleEdit,
+        HandlerEdit,
+        TreeEdit,
+        MuteInterval,
+        Acknowledgement,
     }
 }
 
@@ -79,6 +94,9 @@ counted! {
         WaitedForDiskSpace,
         Isolated,
         Backfilled,
+        ProcessEnded,
+        StatusChanged,
+        Repaired,
     }
 }
 
@@ -94,8 +112,6 @@ counted! {
         RepeatWithoutData,
         /// An event is wrong or missing in an alert that had a wrong provisional event or a correction.
         OnlyLastLevel,
-        /// A run in which `OnlyLastLevel` is allowed.
-        OnlyLastLevelAllowed,
         /// An event is missing, and an isolated member has sent a later one.
         MissingBeforeProvisional,
         Duplicate,
@@ -105,17 +121,19 @@ counted! {
         UnorderedRun,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
-        /// A run whose clocks were set forward while a group or an escalation waited for its timer.
-        TimersSkipped,
-        /// A final check that failed and was repeated.
-        CheckRepeated,
+        /// A run whose clocks were set forward at the end, so that skewed timers end.
+        ClocksSetForward,
+        /// An isolated member lists an alert of a routed group that has recovered on the other side.
+        StaleAlertInGroup,
         /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
         UnflushedPointLost,
     }
 }
 
 /// Parts of the log messages that show a path.
-const MESSAGES: [(&str, Path); 9] = [
+const MESSAGES: [(&str, Path); 11] = [
+    ("a member's status has changed", Path::StatusChanged),
+    ("a checkpoint file is damaged: fetching", Path::Repaired),
     ("submitted a small write alone", Path::SmallWriteAlone),
     ("merged the writes of a window", Path::MergedInWindow),
     ("merged writes under overload", Path::MergedUnderOverload),

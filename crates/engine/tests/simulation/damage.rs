@@ -9,7 +9,7 @@ use store::{Batch, Family, State};
 use test_support::until_async;
 
 /// Damages a block that no start reads.
-fn damage(dir: &Path) {
+pub fn damage(dir: &Path) {
     let (dir, mut batch) = (dir.join("state"), Batch::new());
     let values =
         [0u8, 1, 2].map(|_| Vec::from_iter((0..2000).flat_map(|_| uuid::Uuid::new_v4().into_bytes())));

@@ -1,7 +1,7 @@
 //! The end of a story: all faults are over, and everything must come out right.
 
 use super::coverage::Excuse;
-use super::member::{Client, Member, name};
+use super::member::{Client, name};
 use super::oracle::{Reference, Rows, Verdict, levels, sorted};
 use super::points::{ENDPOINTS, probe};
 use super::story::Story;
@@ -15,6 +15,9 @@ const END_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// Time after the last fault within which the cluster must work again.
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
+
+/// By then the cluster has corrected the late deliveries of members that crashed.
+const CORRECTION_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Wait before the members are asked again.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -42,10 +45,15 @@ impl Story {
                 self.log.note("ends".to_owned());
                 if !wrong.is_empty() {
                     wrong.push(format!("the members have come to no other end for {LIMIT:?}"));
+                } else if let Some(pager) = &self.pager {
+                    wrong = pager.finish().await;
                 }
+                wrong.extend(super::excuses::unfounded());
                 return wrong;
             }
-            Excuse::CheckRepeated.count();
+            if begun.elapsed() >= CORRECTION_TIMEOUT {
+                self.erase_late_duplicates();
+            }
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
         }
     }
@@ -53,9 +61,6 @@ impl Story {
     async fn repair(&mut self) -> Result<(), String> {
         self.log.note("no more faults".to_owned());
         self.renew_hardware();
-        if self.members.iter().any(Member::has_timers) {
-            Excuse::TimersSkipped.count();
-        }
         self.synchronise_clocks();
         self.answer(200);
         self.restart_all().await?;
@@ -64,7 +69,11 @@ impl Story {
         self.finish_writing().await?;
         self.log.note("all points are written".to_owned());
         self.remove();
-        self.complete_removal().await
+        self.complete_removal().await?;
+        match &mut self.pager {
+            Some(pager) => pager.stop().await,
+            None => Ok(()),
+        }
     }
 
     /// Every member must accept writes again and end its isolation within [`RECOVERY_MAX`].
@@ -156,7 +165,7 @@ impl Story {
         let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
         let mut verdict = match self.is_scattered || self.is_reordered {
             true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed)),
-            false => reference.compare(&rows, &self.sink.accepted(), self.is_late),
+            false => reference.compare(&rows, &self.sink.accepted()),
         };
         self.unkeyed.check(client, &mut verdict).await;
         let Verdict { mut wrong, excuses } = verdict.shortened();
@@ -186,14 +195,17 @@ impl Story {
         }
         let entries = catalog(clients.first().ok_or("no member is left")?).await?;
         let catalog = catalog::Catalog::load(entries).map_err(|error| error.to_string())?;
-        // A former owner of a topic that sends an old notification and then crashes cannot have it corrected.
+        let violations = self.receivers.violations(&catalog);
+        if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
+    }
+
+    /// Forgets the old notifications that a former owner of a topic sent just before it crashed.
+    fn erase_late_duplicates(&self) {
         let unreported = self.cluster.unreported.lock().clone();
         let erased = self
             .receivers
             .ignore_overtaken(|one| !one.provisional && unreported.contains(&(one.id.clone(), one.time)));
         (0..erased).for_each(|_| Excuse::LateDuplicateErased.count());
-        let violations = self.receivers.violations(&catalog);
-        if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
     }
 
     /// Ends members that were removed from the cluster, as the server does.
@@ -215,6 +227,7 @@ impl Story {
 
     /// Closes all members.
     pub async fn close(mut self) {
+        self.pager = None;
         self.unkeyed.stop().await;
         self.writers.shutdown().await;
         for member in &mut self.members {

@@ -22,7 +22,7 @@ impl Story {
             return;
         };
         let (id, delay) = (client.id, Duration::from_millis(chance.below(DELAY_MAX)));
-        self.is_late = true;
+
         match chance.below(12) {
             0 | 6 => {
                 Fault::SlowDisk.count();
@@ -82,6 +82,22 @@ impl Story {
             Ok(true) => self.wipe(at).await,
             _ => Ok(()),
         }
+    }
+
+    /// Restarts a member with a damaged checkpoint file. With two of them, neither could be repaired.
+    pub async fn damage_file(&mut self) -> Result<(), String> {
+        if Fault::DamagedFile.times() > 0 {
+            return Ok(());
+        }
+        let at = self.chance.below(self.members.len() as u64) as usize;
+        let member = &mut self.members[at];
+        Fault::DamagedFile.count();
+        self.log.note(format!("{} restarts with a damaged file", name(member.id)));
+        member.kill(false).await;
+        super::damage::damage(member.dir());
+        member.start().await?;
+        self.list_clients();
+        Ok(())
     }
 
     /// Replaces all that is slow or broken.

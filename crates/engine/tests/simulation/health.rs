@@ -248,7 +248,6 @@ fn full_disks_are_reported_and_writes_fail_with_the_reason() {
         let why = until_async("a failed write", async || probe(&clients[1]).await.err()).await;
         assert!(why.contains("cannot write to its disk"), "{why}");
         until_async("the failure", async || !health(&clients[1]).await.unwrap().failures.is_empty()).await;
-        story.is_late = true;
         end(story).await;
     });
 }

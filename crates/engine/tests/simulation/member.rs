@@ -199,6 +199,7 @@ impl Member {
         let Life { engine, runtime } = self.life.take()?;
         // First of all it falls silent: nobody may hear of anything that it loses.
         self.cluster.net.leave(self.id);
+        super::coverage::Path::ProcessEnded.count();
         let mut deliveries = engine.host.replicated.deliverer.unreported();
         deliveries.extend(engine.catalog().deliveries());
         let states = deliveries.iter().map(|delivery| &delivery.event.state);
@@ -240,11 +241,6 @@ impl Member {
         let status = life.engine.local_status();
         let mut groups = status.shards.iter().map(|shard| &shard.group).chain([&status.control]);
         groups.any(|group| group.fatal.is_some())
-    }
-
-    /// A group or an escalation waits for its timer.
-    pub fn has_timers(&self) -> bool {
-        self.life.as_ref().is_some_and(|life| !life.engine.catalog().alerting().outbox.windows.is_empty())
     }
 
     pub fn client(&self) -> Option<Client> {

@@ -10,10 +10,10 @@
 //!
 //! * Members are killed, stall, join, are removed, restart with an empty disk, and transfer leadership. Their clocks jump.
 //! * Links are slow, or fail in one direction or both. Receivers respond with errors, or one member cannot reach them.
-//! * Disks are slow or full, and some reads fail.
+//! * Disks are slow or full, some reads fail, and a checkpoint file is damaged.
 //! * One member or all lose power, and with it what was not flushed from the log and from RocksDB. With `sync = always` no
 //!   acknowledged point may be missing. With `sync = interval` the writers repeat everything, and nothing may count twice.
-//! * Operators change tasks, handlers and silences.
+//! * Operators edit tasks, handlers and a routing tree with inhibition and time intervals. They silence and acknowledge alerts.
 //! * Every fourth seed is a single server. In every fourth, members without quorum continue in isolation. In every eighth,
 //!   writers also send to isolated members at random; points then lose their order, so windows and the times of events are
 //!   not compared.
@@ -21,7 +21,8 @@
 //! # Checks
 //!
 //! * **Safety:** counts, windows and events equal those of a single server without faults, all catalogs are equal, and every
-//!   kind of receiver has each alert's level. Excepted is a late duplicate from a member that crashed before it could report it.
+//!   kind of receiver has each alert's level. [`excuses`] has the accepted differences, each with its limit in the manual.
+//! * **The five properties of notifications**, at each notification and each tick ([`pager`]).
 //! * **Writes without keys**, which pass through group commit: acknowledged ≤ counted ≤ attempted ([`unkeyed`]).
 //! * **Coverage:** a run prints how often it reached each fault and path, and used each excuse of the checks ([`coverage`]). With
 //!   16 seeds or more it fails if a fault or path was never reached.
@@ -52,6 +53,7 @@ mod damage;
 mod deadman;
 mod egress;
 mod ending;
+mod excuses;
 mod freshness;
 mod hardware;
 mod health;
@@ -62,6 +64,7 @@ mod network;
 mod on_call;
 mod operations;
 mod oracle;
+mod pager;
 mod points;
 mod power;
 mod scenes;

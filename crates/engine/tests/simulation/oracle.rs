@@ -121,10 +121,10 @@ impl Reference {
     }
 
     /// Returns the differences. None means that all points were counted once and all events have come. A member that went on
-    /// alone without some points (`is_late`) may have told otherwise of an alert; then receivers must know its last level.
-    pub fn compare(&self, rows: &Rows, deliveries: &[(String, String)], is_late: bool) -> Verdict {
+    /// alone without some points may have told otherwise of an alert; then receivers must know its last level.
+    pub fn compare(&self, rows: &Rows, deliveries: &[(String, String)]) -> Verdict {
         let mut verdict = Verdict::default();
-        verdict.excuses.extend(is_late.then_some(Excuse::OnlyLastLevelAllowed));
+
         for (endpoint, expected) in &self.rows {
             let found = rows.get(endpoint).map_or(&[][..], Vec::as_slice);
             if found != expected {
@@ -138,7 +138,7 @@ impl Reference {
                 ));
             }
         }
-        self.compare_events(deliveries, is_late, &mut verdict);
+        self.compare_events(deliveries, &mut verdict);
         verdict
     }
 
@@ -182,7 +182,7 @@ impl Reference {
         last.map_or(OK, |(.., level)| level)
     }
 
-    fn compare_events(&self, deliveries: &[(String, String)], is_late: bool, verdict: &mut Verdict) {
+    fn compare_events(&self, deliveries: &[(String, String)], verdict: &mut Verdict) {
         let mut found: BTreeMap<EventKey, &str> = BTreeMap::new();
         // The last levels that receivers heard of alerts that a member alone did not see whole.
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
@@ -227,7 +227,9 @@ impl Reference {
                 verdict.excuses.push(Excuse::OutOfOrder);
             }
             let is_wrong = expected.as_ref() != Some(&event);
-            if is_wrong && is_late && (is_provisional || is_correction(idempotency_key))
+            if is_wrong
+                && (is_provisional
+                    || is_correction(idempotency_key) && provisional.iter().any(|(of, ..)| of == id))
                 || misjudged.contains_key(id)
             {
                 verdict.excuses.extend(is_wrong.then_some(Excuse::OnlyLastLevel));

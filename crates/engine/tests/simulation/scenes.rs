@@ -310,7 +310,6 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
         }
         story.restart_all().await.unwrap();
         // The others may go on alone as well, without the points.
-        story.is_late = true;
         let others = story.clients.lock()[1..].to_vec();
         for shard in 0..SHARDS as usize {
             until_async("a leader without that member", async || leader(&others, Some(shard)).await).await;

@@ -72,8 +72,12 @@ impl Story {
         for (topic, spec) in self.receivers.routes() {
             self.define_handler(topic, spec).await?;
         }
+        self.define_tree(self.receivers.tree()).await
+    }
+
+    pub async fn define_tree(&self, tree: serde_json::Value) -> Result<(), String> {
         let define = |engine: Arc<Engine>| {
-            let tree = self.receivers.tree();
+            let tree = tree.clone();
             async move { engine.set_routes(tree, false).await.map(drop) }
         };
         self.change(define).await.map_err(|why| format!("cannot define the routing tree: {why}"))

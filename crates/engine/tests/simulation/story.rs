@@ -1,9 +1,10 @@
 //! A cluster, its writers, and what happens to them.
 
-use super::coverage::Fault;
+use super::coverage::{Excuse, Fault};
 use super::log::Log;
 use super::member::{Client, Cluster, Member, name};
 use super::network::Cards;
+use super::pager::Pager;
 use super::points::WRITERS;
 use super::unkeyed::{self, Unkeyed};
 use super::writers::{Clients, write_all};
@@ -32,6 +33,8 @@ pub struct Story {
     pub clients: Clients,
     pub writers: JoinSet<()>,
     pub unkeyed: Unkeyed,
+    /// Only in runs that are drawn from a seed.
+    pub pager: Option<Pager>,
     pub cluster: Cluster,
     pub chance: Chance,
     /// Decides on the hardware.
@@ -40,8 +43,8 @@ pub struct Story {
     pub orders: JoinSet<()>,
     /// The member that is to leave the cluster.
     pub removed: Option<MemberId>,
-    /// A member may lack points when it goes on alone.
-    pub is_late: bool,
+    /// The most nanoseconds by which a clock was ahead.
+    skew: i64,
     /// Writers choose a member at random even if members can be isolated. Otherwise each then has a member of its own.
     pub is_scattered: bool,
     /// Points that a power failure took from the cluster may be resent after later ones that an isolated member kept.
@@ -95,7 +98,8 @@ impl Story {
             hardware,
             orders: JoinSet::new(),
             removed: None,
-            is_late: false,
+            skew: 0,
+            pager: None,
             is_scattered: false,
             is_reordered: false,
         };
@@ -120,6 +124,7 @@ impl Story {
     pub async fn unfold(&mut self) -> Result<(), String> {
         self.define_tasks().await?;
         self.define_task(unkeyed::TASK, unkeyed::SCRIPT).await?;
+        let mut pager = Pager::define(self).await?;
         let checks_health = !self.cluster.is_alone() && self.hardware.one_in(4);
         if checks_health {
             self.define_probes().await?;
@@ -132,6 +137,8 @@ impl Story {
         }
         self.write_all();
         self.unkeyed.start(&self.clients, &self.chance);
+        pager.start();
+        self.pager = Some(pager);
         let begun = Instant::now();
         while !self.writers.is_empty() && begun.elapsed() < FAULTS_MAX {
             if self.cluster.is_alone() {
@@ -161,7 +168,7 @@ impl Story {
     }
 
     async fn happen(&mut self) -> Result<(), String> {
-        match self.chance.below(28) {
+        match self.chance.below(29) {
             0 | 1 => self.kill(false).await,
             2 | 3 if self.cluster.sync == store::Sync::Always => self.kill(true).await,
             2 => return self.fail_power().await,
@@ -173,6 +180,7 @@ impl Story {
             17 if self.cluster.alone_after.is_none() => return self.join().await,
             18 if self.cluster.alone_after.is_none() => self.remove(),
             19 | 20 if self.cluster.alone_after.is_none() => return self.replace_disk().await,
+            21 if self.cluster.alone_after.is_none() => return self.damage_file().await,
             _ => self.happen_anywhere(),
         }
         Ok(())
@@ -197,6 +205,7 @@ impl Story {
     /// Sets the status with which all receivers respond.
     pub fn answer(&self, status: u16) {
         self.sink.answer(status);
+        self.pager.iter().for_each(|pager| pager.answer(status));
         self.receivers.set_down(status != 200);
     }
 
@@ -357,11 +366,15 @@ impl Story {
         Fault::ClockJump.count();
         self.log.note(format!("the clock of {} is {seconds} s ahead", name(self.members[at].id)));
         self.members[at].set_clock(seconds * 1_000_000_000);
+        self.skew = self.skew.max(self.members[at].clock_offset);
     }
 
-    /// Sets all clocks to the latest time that any may have shown, so that the timers of groups and escalations end.
+    /// Sets all clocks to the latest time that any has shown, so that the timers of groups and escalations end.
     pub fn synchronise_clocks(&mut self) {
-        self.members.iter_mut().for_each(|member| member.set_clock(SKEW_MAX * 1_000_000_000));
+        if self.members.iter().any(|member| member.clock_offset != self.skew) {
+            Excuse::ClocksSetForward.count();
+        }
+        self.members.iter_mut().for_each(|member| member.set_clock(self.skew));
     }
 
     /// Starts a new member, which joins by itself.

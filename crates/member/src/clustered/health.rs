@@ -155,11 +155,16 @@ impl Member {
         self.observations.lock().lost.contains(&shard)
     }
 
-    /// The shards for which no leader has accepted points lately.
+    /// The shards for which no leader has accepted points lately, or most of whose replicas cannot write.
     pub fn unavailable_shards(&self) -> Vec<u32> {
         let accepted = self.observations.lock().accepted.clone();
         let is_accepted = |shard: &u32| accepted.get(shard).is_some_and(|at| at.elapsed() < AVAILABLE_FOR);
-        (0..self.host.options.shards).filter(|shard| !is_accepted(shard)).collect()
+        // The leader of an idle shard does not notice that its followers cannot write.
+        let (failing, catalog) = (self.members_with_disk_failure(), self.catalog());
+        let is_full = |shard: u32| {
+            catalog.place(shard).is_some_and(|place| has_majority(&place.voters, |id| failing.contains(&id)))
+        };
+        (0..self.host.options.shards).filter(|shard| !is_accepted(shard) || is_full(*shard)).collect()
     }
 
     pub(super) fn details(&self) -> Details {

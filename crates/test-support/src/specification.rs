@@ -1,5 +1,5 @@
 //! The five properties of `docs/manual/guarantees.md`, over what users did and what receivers got. It shares no code with the
-//! product. Times are seconds, and level 0 is OK.
+//! product. Times are ticks, and level 0 is OK.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +27,8 @@ pub struct Alert {
     occurrence: u32,
     held_at: Option<i64>,
     pub is_acknowledged: bool,
+    /// In a cluster: a member that may send notifications does not have this level yet.
+    pub is_replicating: bool,
 }
 
 #[derive(Debug, Default)]
@@ -144,11 +146,12 @@ impl Model {
 
         // A handler that was failing gets its old events.
         let may_be_old = !endpoint.is_routed && !got.is_reminder && endpoint.disturbed + RETRY >= now;
-        if !may_be_old && got.firing.iter().any(|(id, _)| alerts[id].level == 0) {
+        if !may_be_old && got.firing.iter().any(|(id, _)| alerts[id].level == 0 && !alerts[id].is_replicating)
+        {
             violate(Property::FalsePage);
         }
         let still_fires = |(id, (_, occurrence)): (&AlertId, &(u8, u32))| {
-            alerts[id].level > 0 && alerts[id].occurrence == *occurrence
+            alerts[id].level > 0 && alerts[id].occurrence == *occurrence && !alerts[id].is_replicating
         };
         if !may_be_old
             && got.firing.is_empty()
@@ -176,6 +179,7 @@ impl Model {
         {
             self.alerts.entry(id).and_modify(|alert| (alert.since, alert.held_at) = (now, Some(now)));
         }
+        self.alerts.values_mut().filter(|alert| alert.is_replicating).for_each(|alert| alert.since = now);
         for (name, endpoint) in &mut self.endpoints {
             if endpoint.is_failing {
                 endpoint.disturbed = now;

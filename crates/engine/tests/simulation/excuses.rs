@@ -1,0 +1,79 @@
+//! The limit in the manual that each excuse stands for, and the situation that it needs.
+
+use super::coverage::{Excuse, Fault, Path};
+
+const GUARANTEES: &str = "guarantees.md";
+const AVAILABILITY: &str = "high-availability.md";
+
+impl Excuse {
+    /// A page of the manual, and words from it.
+    fn limit(self) -> (&'static str, &'static str) {
+        match self {
+            Excuse::PreviousLevelOfProvisional | Excuse::OnlyLastLevel => {
+                (AVAILABILITY, "A member lacks the latest points when it becomes isolated")
+            }
+            Excuse::PreviousLevelAfterRejoin | Excuse::PreviousLevelOfRepeat => {
+                (GUARANTEES, "`previousLevel` is a level that the receiver may have")
+            }
+            Excuse::RepeatWithoutData => (GUARANTEES, "A correction can lack the event's data"),
+            Excuse::MissingBeforeProvisional => {
+                (AVAILABILITY, "that the member has sent or superseded are discarded")
+            }
+            Excuse::Duplicate => {
+                (GUARANTEES, "The sender crashes, times out or is cut off during its delivery")
+            }
+            Excuse::OutOfOrder => (GUARANTEES, "unless two deliveries overlap"),
+            Excuse::UnorderedRun => (AVAILABILITY, "the backfilled ones are [late]"),
+            Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
+            Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
+            Excuse::StaleAlertInGroup => {
+                (AVAILABILITY, "lists the group's other alerts as it last knew them")
+            }
+            Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
+        }
+    }
+
+    /// Whether this simulation has had the fault that the limit is about. The checks add conditions on the notification itself.
+    pub fn applies(self) -> bool {
+        let was_isolated = Path::Isolated.times() > 0;
+        let has_changed_owners = was_isolated
+            || Path::StatusChanged.times() + Path::WaitedForDiskSpace.times() > 0
+            || [Fault::Join, Fault::Removal, Fault::FullDisk, Fault::BrokenEgress]
+                .iter()
+                .any(|fault| fault.times() > 0);
+        match self {
+            Excuse::PreviousLevelOfProvisional
+            | Excuse::PreviousLevelAfterRejoin
+            | Excuse::OnlyLastLevel
+            | Excuse::MissingBeforeProvisional
+            | Excuse::UnorderedRun
+            | Excuse::StaleAlertInGroup => was_isolated,
+            Excuse::PreviousLevelOfRepeat | Excuse::RepeatWithoutData | Excuse::OutOfOrder => {
+                has_changed_owners
+            }
+            Excuse::Duplicate => has_changed_owners || Path::ProcessEnded.times() > 0,
+            // The sender, and the member that would have corrected it.
+            Excuse::LateDuplicateErased => has_changed_owners && Path::ProcessEnded.times() >= 2,
+            Excuse::ClocksSetForward => Fault::ClockJump.times() > 0,
+            Excuse::UnflushedPointLost => Fault::Blackout.times() > 0,
+        }
+    }
+}
+
+/// The excuses that this simulation has used without their situation.
+pub fn unfounded() -> Vec<String> {
+    let unfounded = Excuse::ALL.iter().filter(|excuse| excuse.times() > 0 && !excuse.applies());
+    unfounded
+        .map(|excuse| format!("{excuse:?} was needed without its situation: {:?}", excuse.limit()))
+        .collect()
+}
+
+#[test]
+fn each_excuse_cites_the_manual() {
+    for (page, words) in Excuse::ALL.iter().map(|excuse| excuse.limit()) {
+        let text =
+            std::fs::read_to_string(format!("{}/../../docs/manual/{page}", env!("CARGO_MANIFEST_DIR")))
+                .unwrap();
+        assert!(text.replace('\n', " ").contains(words), "{page} lacks {words:?}");
+    }
+}

@@ -1,0 +1,155 @@
+//! Gives each notification to the model, and collects the violations.
+
+use super::TICK;
+use crate::simulation::coverage::Excuse;
+use crate::simulation::log::Log;
+use model::{Level, Time};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::time::Instant;
+use test_support::http::{Request, Response};
+use test_support::specification::{AlertId, Model, Notification, Property};
+
+/// Unix seconds of the first point.
+const START: i64 = 1_700_000_000;
+
+/// Ticks in which all members must show a level, so that no notification from before it is still on its way.
+const OBSERVATIONS: u32 = 3;
+
+/// The level and the time of each alert in a member's catalog.
+pub type View = BTreeMap<AlertId, (u8, Time)>;
+
+pub struct Judge {
+    model: Model,
+    log: Log,
+    begun: Instant,
+    /// The tick of each write. Its timestamp is [`START`] plus its index.
+    writes: Vec<i64>,
+    /// The first timestamp of each level that is replicating, and how often all members have shown it.
+    replicating: BTreeMap<AlertId, (Time, u32)>,
+    /// The faults are over, and the cluster has recovered.
+    pub is_calm: bool,
+    pub is_muted: bool,
+    pub status: u16,
+    pub wrong: Vec<String>,
+}
+
+impl Judge {
+    pub fn new(log: Log) -> Judge {
+        Judge {
+            model: Model::default(),
+            log,
+            begun: Instant::now(),
+            writes: Vec::new(),
+            replicating: BTreeMap::new(),
+            is_calm: false,
+            is_muted: false,
+            status: 200,
+            wrong: Vec::new(),
+        }
+    }
+
+    /// The model at the current time. During faults no deadline runs, and duplicates are allowed.
+    pub fn model(&mut self) -> &mut Model {
+        self.model.now = self.begun.elapsed().div_duration_f64(TICK) as i64;
+        for endpoint in self.model.endpoints.values_mut() {
+            endpoint.is_failing = !self.is_calm || self.is_muted && endpoint.is_routed;
+            endpoint.is_in_doubt |= !self.is_calm;
+        }
+        self.model.check();
+        for (property, why) in std::mem::take(&mut self.model.violations) {
+            self.wrong.push(format!("{property:?}: {why}"));
+        }
+        &mut self.model
+    }
+
+    /// The timestamp for the next write, in seconds.
+    pub fn timestamp(&mut self) -> i64 {
+        self.writes.push(self.model.now);
+        START + self.writes.len() as i64 - 1
+    }
+
+    /// The next write has this level.
+    pub fn set_level(&mut self, id: AlertId, level: u8) {
+        self.model().set_level(id, level);
+        self.model.alerts.entry(id).or_default().is_replicating = true;
+        self.replicating.insert(id, ((START + self.writes.len() as i64) * 1_000_000_000, 0));
+    }
+
+    pub fn replicating(&self) -> Vec<AlertId> {
+        self.replicating.keys().copied().collect()
+    }
+
+    /// Takes the views of all members that run and are not isolated.
+    pub fn observe(&mut self, views: &[View]) {
+        self.replicating.retain(|id, (first, observed)| {
+            let alert = self.model.alerts.entry(*id).or_default();
+            // A power failure can lose a whole level. Then the next one may be no change.
+            let has_level = |view: &View| view[id].0 == alert.level && (view[id].1 >= *first || self.is_calm);
+            *observed = if !views.is_empty() && views.iter().all(has_level) { *observed + 1 } else { 0 };
+            alert.is_replicating = *observed < OBSERVATIONS;
+            alert.is_replicating
+        });
+    }
+
+    pub fn receive(&mut self, request: &Request) -> Response {
+        if self.status == 200 {
+            self.accept(
+                &request.target()[1..],
+                request.header("idempotency-key").expect("a key"),
+                &request.json(),
+            );
+        }
+        Response::status(self.status)
+    }
+
+    fn accept(&mut self, endpoint: &str, key: &str, body: &Value) {
+        let (got, is_provisional) = (self.read(key, body), body["provisional"] == true);
+        let mark = if is_provisional { " (provisional)" } else { "" };
+        self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
+        let model = self.model();
+        if body["status"] == "firing" && got.firing.is_empty() && is_provisional {
+            // The incident stays as it is, but the receiver has seen the key.
+            model.endpoints.get_mut(endpoint).expect("an endpoint").keys.insert(got.key);
+            return;
+        }
+        model.receive(endpoint, got);
+        if is_provisional
+            && body["alerts"].as_array().is_some_and(|alerts| alerts.len() > 1)
+            && model.violations.remove(&Property::FalsePage).is_some()
+        {
+            Excuse::StaleAlertInGroup.count();
+        }
+        self.model();
+    }
+
+    fn read(&self, key: &str, body: &Value) -> Notification {
+        let text = |value: &Value| value.as_str().expect("a string").to_owned();
+        let number =
+            |name: &Value| text(name).trim_start_matches(char::is_alphabetic).parse().expect("a number");
+        let level = |name: &Value| Level::parse(&text(name)).expect("a level") as u8;
+        let routed = |alert: &Value| {
+            let labels = &alert["labels"];
+            let level = if alert["status"] == "firing" { level(&labels["severity"]) } else { 0 };
+            ((number(&labels["alertname"]), number(&labels["host"])), level)
+        };
+        let (incident, alerts, time): (_, Vec<(AlertId, u8)>, _) = match body["alerts"].as_array() {
+            Some(alerts) => (&body["groupKey"], alerts.iter().map(routed).collect(), 0),
+            None => {
+                let time: jiff::Timestamp = text(&body["time"]).parse().expect("a timestamp");
+                let written = self.writes.get((time.as_second() - START) as usize).copied();
+                (&body["id"], vec![((0, number(&body["id"])), level(&body["level"]))], written.unwrap_or(0))
+            }
+        };
+        Notification {
+            key: key.to_owned(),
+            incident: text(incident),
+            firing: alerts.iter().copied().filter(|(_, level)| *level > 0).collect(),
+            resolved: alerts.iter().filter(|(_, level)| *level == 0).map(|(id, _)| *id).collect(),
+            time,
+            is_unreported: false,
+            is_reminder: body["level"].is_string() && body["previousLevel"] == body["level"],
+            is_replaced: false,
+        }
+    }
+}
