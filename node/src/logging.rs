@@ -78,8 +78,8 @@ fn open(path: &Path) -> std::io::Result<File> {
 fn is_of_use(line: &Metadata<'_>) -> bool {
     let library = line.target().split(':').next().unwrap_or_default();
     let level_max = match library {
-        // A change of members that must wait for another one is retried.
-        "openraft" if line.target() == "openraft::raft::api::management" => return false,
+        // Its API also returns these errors. They are routine while replicas move, and the callers retry.
+        "openraft" if line.target().starts_with("openraft::raft::") => return false,
         "openraft" | "openraft_rt" => Level::ERROR,
         // Who uses them says what went wrong.
         "rskafka" => return false,

@@ -13,6 +13,7 @@ mod monitoring;
 mod moving;
 mod notification_links;
 mod notifications;
+mod on_call;
 mod overrides;
 mod prerequisites;
 mod references;

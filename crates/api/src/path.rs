@@ -26,6 +26,16 @@ pub fn cleaned(path: &str) -> Option<String> {
     (clean != path).then_some(clean)
 }
 
+/// Whether the path is about silences, or acknowledges or resolves alerts.
+pub fn is_on_call(path: &str) -> bool {
+    let of_alerts =
+        path.strip_prefix(BASE).and_then(|path| path.strip_prefix("/alerts/")).unwrap_or_default();
+    matches!(of_alerts, "acknowledge" | "resolve" | "silences")
+        || of_alerts.starts_with("silences/")
+        || path == "/api/v2/silences"
+        || path.starts_with("/api/v2/silence/")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

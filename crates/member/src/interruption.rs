@@ -52,10 +52,13 @@ pub(crate) async fn log(host: &Host, replica: &Replica) -> bool {
         return false;
     }
     let Some(since) = replica.interrupted.lock().take() else { return true };
-    let has_deadman = host.router.tasks().iter().any(|task| task.graph.deadmen().next().is_some());
-    if !has_deadman || frozen::is_active(&host.catalog()) {
+    if !has_deadman(host) || frozen::is_active(&host.catalog()) {
         return true;
     }
     let entry = TaskEntry::Resume { gap: host.recovery.clock.now().saturating_sub(since) };
     replica.log_task(&entry).await.inspect_err(|_| note(replica, since)).is_ok()
+}
+
+pub(crate) fn has_deadman(host: &Host) -> bool {
+    host.router.tasks().iter().any(|task| task.graph.deadmen().next().is_some())
 }

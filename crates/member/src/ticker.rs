@@ -14,6 +14,9 @@ const TICK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time after which a tick counts as lost.
 const TICK_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Downtime is measured from a shard's last entry, so a deadman needs ticks even while nothing is due.
+const DEADMAN_TICK_INTERVAL: Duration = Duration::from_secs(30);
+
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after an eviction, because the allocator takes a few seconds to release memory.
 const EVICTION_COOLDOWN: Duration = Duration::from_secs(15);
@@ -24,12 +27,21 @@ const EVICTION_FRACTION_MIN: f64 = 0.05;
 /// Runs until the server stops.
 pub async fn tick(host: Arc<Host>) {
     let (mut checked_at, mut cooldown_until) = (Instant::now(), Instant::now());
+    let mut ticked_at = Instant::now();
     loop {
         limits::pulse(TICK_POLL_INTERVAL).await;
         if host.is_stopping() {
             return;
         }
-        for shard in host.statuses.due(host.recovery.clock.wall()) {
+        let mut horizon = host.recovery.clock.wall();
+        if ticked_at.elapsed() >= DEADMAN_TICK_INTERVAL {
+            ticked_at = Instant::now();
+            if crate::interruption::has_deadman(&host) {
+                // Every shard that has a timer.
+                horizon = model::Time::MAX - 1;
+            }
+        }
+        for shard in host.statuses.due(horizon) {
             let host = host.clone();
             // Spawned separately: a shard without quorum must not stop the others' clocks.
             tokio::spawn(async move {

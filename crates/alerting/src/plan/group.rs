@@ -77,14 +77,23 @@ pub(super) fn plan(
 
 /// What holds an alert back from every route.
 pub(crate) fn hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Hold> {
-    if is_unconfirmed(state, key) {
+    let awaits_acknowledgement = state
+        .rejoins
+        .get(&key.topic, &key.id)
+        .is_some_and(|merged| merged.acknowledged == Some(alert.level()));
+    if is_unconfirmed(state, key) || awaits_acknowledgement && alert.ack.is_none() {
         return Some(Hold::Unconfirmed);
     }
+    lasting_hold(state, key, alert, now)
+}
+
+/// The same, apart from a rejoin.
+pub(crate) fn lasting_hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Hold> {
     state.hold(&key.topic, alert, now).or_else(|| Some(state.inhibiting_rule(&key.topic, alert)?.0))
 }
 
 /// Whether a rejoining member has a later state, which its points have not produced here yet.
-fn is_unconfirmed(state: &Alerting, MemberKey { topic, id, .. }: &MemberKey) -> bool {
+pub(crate) fn is_unconfirmed(state: &Alerting, MemberKey { topic, id, .. }: &MemberKey) -> bool {
     let known = || state.topics.latest(topic, id).map(|alert| alert.state.time);
     state.rejoins.get(topic, id).is_some_and(|unconfirmed| unconfirmed.reported > known())
 }
@@ -128,9 +137,12 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
 }
 
 impl Member<'_> {
-    fn is_news(&self) -> bool {
-        let is_known =
-            self.listed.is_some_and(|listed| listed.is_confirmed && listed.alert.level == self.alert.level());
+    /// An isolated member may have withheld the recovery between two occurrences, for longer than any `group_interval`.
+    fn is_news(&self, is_isolated: bool) -> bool {
+        let is_known = self.listed.is_some_and(|listed| {
+            let has_refired = is_isolated && listed.alert.starts < self.alert.starts();
+            listed.is_confirmed && listed.alert.level == self.alert.level() && !has_refired
+        });
         self.hold.is_none() && !is_known
     }
 }
@@ -214,7 +226,7 @@ impl<'a> Survey<'a> {
     /// The next thing to do. Of those that are due together, the first in this list counts.
     fn next(&self, send_resolved: bool) -> Option<(Time, Reason)> {
         let now = self.context.now;
-        let news = self.members.values().filter(|member| member.is_news());
+        let news = self.members.values().filter(|member| member.is_news(self.is_isolated));
         let recoveries = self.former.values().filter_map(|(_, fate)| match fate {
             Fate::Ended(next) => {
                 Some(next.map_or(Time::MIN, |alert| self.context.plausible(alert.phase.since)))

@@ -2,7 +2,7 @@
 //! recording them.
 
 use crate::log::{GroupKey, Has, Listing, ReceiverId, fingerprint};
-use crate::plan::group::{hold, listed};
+use crate::plan::group::{is_unconfirmed, lasting_hold, listed};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
 use crate::{Alert, Alerting};
@@ -28,17 +28,19 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
     groups.map(|group| GroupKey { receiver, group: group.clone() }).chain(window).collect()
 }
 
-/// Doubts the routed alerts that were due and have just ended without entering the log, so that they get their recoveries.
+/// Doubts the routed alerts that were due without entering the log, so that they get their recoveries: those that have just
+/// ended, and those that a backfill may end before they are planned.
 pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
     let Some(tree) = state.tree.as_ref().filter(|_| !receivers.is_empty()) else { return Vec::new() };
     let mut listings: BTreeMap<GroupKey, Listing> = BTreeMap::new();
     let topics = state.topics.iter().filter(|(name, _)| state.is_routed(name));
     for (topic, (id, next)) in topics.flat_map(|(name, topic)| topic.alerts().map(move |alert| (name, alert)))
     {
-        let (member, ended) = (member_key(topic, id, next), next.phase.since);
-        let Some(alert) =
-            just_ended(state, next).filter(|alert| hold(state, &member, alert, ended).is_none())
-        else {
+        let member = member_key(topic, id, next);
+        let is_waiting = next.is_firing() && next.phase.routed.is_some() && is_unconfirmed(state, &member);
+        let ended = if is_waiting { now } else { next.phase.since };
+        let alert = if is_waiting { Some(next.clone()) } else { just_ended(state, next) };
+        let Some(alert) = alert.filter(|alert| lasting_hold(state, &member, alert, ended).is_none()) else {
             continue;
         };
         let labels = alert.routed_labels(state.severities());
@@ -47,7 +49,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
             let was_due = alert.phase.first_since.saturating_add(group.timing.wait) <= ended
                 && tree.muted(&group.timing, ended).is_none();
             let is_unrecorded = |key: &GroupKey| {
-                state.log.receivers()[&key.receiver].pruned < next.revision
+                (is_waiting || state.log.receivers()[&key.receiver].pruned < next.revision)
                     && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
                     && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
             };

@@ -58,16 +58,10 @@ fn privilege(method: &Method) -> Option<&'static str> {
 
 /// The permission that allows a change without `api`, if there is one.
 fn narrow_permission(method: &Method, path: &str) -> Option<Permission> {
-    let of_alerts =
-        path.strip_prefix(BASE).and_then(|path| path.strip_prefix("/alerts/")).unwrap_or_default();
-    let is_on_call = matches!(of_alerts, "acknowledge" | "resolve" | "silences")
-        || of_alerts.starts_with("silences/")
-        || path == "/api/v2/silences"
-        || path.starts_with("/api/v2/silence/");
     if method == Method::POST && path == "/api/v2/alerts" {
         Some(Permission::WriteAlerts)
     } else {
-        is_on_call.then_some(Permission::OnCall)
+        crate::path::is_on_call(path).then_some(Permission::OnCall)
     }
 }
 

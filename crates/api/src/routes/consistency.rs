@@ -49,10 +49,7 @@ pub fn is_of_alerts(path: &str) -> bool {
 
 /// The path is about silences or acknowledgements, which an isolated member can change.
 pub fn is_on_call(path: &str) -> bool {
-    let of_alerts =
-        path.strip_prefix(BASE).and_then(|path| path.strip_prefix("/alerts/")).unwrap_or_default();
-    matches!(of_alerts.split('/').next(), Some("acknowledge" | "silences"))
-        || path.starts_with("/api/v2/silence")
+    crate::path::is_on_call(path) && !path.ends_with("/alerts/resolve")
 }
 
 impl Server {

@@ -59,6 +59,7 @@ impl Engine {
         command: Command,
         user: Option<&User>,
     ) -> Result<(), TaskError> {
+        let encoded = command.encode();
         let command = frozen::proposal(&self.catalog(), command);
         if self.options().provisional.is_none() {
             return self.propose(command).await.map(drop);
@@ -66,7 +67,7 @@ impl Engine {
         // Only the provider of an external account knows its permissions.
         let user =
             user.filter(|user| self.catalog().user(&user.name).is_some_and(|own| own.hash == user.hash));
-        let entry: Entry = (user.map(|user| user.name.clone()), command.encode());
+        let entry: Entry = (user.map(|user| user.name.clone()), encoded);
         let cluster = self.on_call.lock().await;
         if let Some(cluster) = &*cluster {
             cluster.change(command.clone()).await?;
@@ -117,6 +118,7 @@ impl Engine {
         if let Command::AcknowledgeSelected { alerts, .. } = &mut command {
             alerts.retain(|alert| still_applies(alert, &isolated.catalog(), &self.catalog()));
         }
+        let command = frozen::proposal(&self.catalog(), command);
         self.membership.propose_until_applied(command).await.map(drop)
     }
 }

@@ -53,9 +53,15 @@ impl Engine {
         let announce = || {
             Backfilling(shard::clock::wall() - since * 1_000_000_000).announce(&self.host, &*self.membership)
         };
+        let cluster = self.cluster().map_err(Failure::permanent)?;
         let announcing = async {
             loop {
-                tokio::join!(announce(), tokio::time::sleep(SHORT_ROUND));
+                let round = tokio::time::sleep(SHORT_ROUND);
+                // A backfill that is stuck on one shard must not pause the deadmen of the others.
+                if cluster.unavailable_shards().is_empty() {
+                    announce().await;
+                }
+                round.await;
             }
         };
         let points = tokio::select! {

@@ -160,8 +160,11 @@ impl<S: Subscriber> Layer<S> for MessageCounter {
 
 /// Counts the paths that show in the members' log.
 pub fn layer<S: Subscriber + for<'a> LookupSpan<'a>>() -> impl Layer<S> {
-    let targets = ["engine", "member", "shard", "cluster"].map(|target| (target, Level::TRACE));
-    MessageCounter.with_filter(Targets::new().with_targets(targets))
+    MessageCounter.with_filter(targets())
+}
+
+pub fn targets() -> Targets {
+    Targets::new().with_targets(["engine", "member", "shard", "cluster"].map(|target| (target, Level::TRACE)))
 }
 
 /// The counts of this simulation, as a line for [`Coverage::of`].

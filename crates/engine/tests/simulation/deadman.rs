@@ -105,3 +105,31 @@ fn an_isolated_member_remembers_its_hosts_after_a_restart() {
         scene.story.close().await;
     });
 }
+
+#[test]
+fn a_quick_restart_does_not_postpone_a_long_deadman_without_traffic() {
+    super::scene(async || {
+        let mut cluster = super::scenes::cluster(1, store::Sync::Always, None);
+        cluster.checkpoint_interval = Duration::from_secs(60);
+        let chance = test_support::chance::Chance::new;
+        let mut scene =
+            Scene::of(super::story::Story::open(cluster, chance(1), chance(2)).await.unwrap()).await;
+        let url = scene.story.receivers.url("deadman");
+        scene
+            .story
+            .define_task(
+                "job",
+                &format!("stream|from().measurement('job')|deadman(0.0, 400s).id('job').post('{url}')"),
+            )
+            .await
+            .unwrap();
+        // The counts are at 400 and 800 seconds.
+        sleep(Duration::from_secs(700)).await;
+        scene.kill(1).await;
+        scene.start(1).await;
+        assert_eq!(notified(&scene), [""; 0]);
+        sleep(Duration::from_secs(110)).await;
+        assert_eq!(notified(&scene), ["job CRITICAL"]);
+        scene.story.close().await;
+    });
+}

@@ -93,3 +93,28 @@ fn retry_after_holds_for_the_next_owner_and_its_other_alerts() {
         scene.story.close().await;
     });
 }
+
+#[test]
+fn an_event_is_not_dropped_because_the_receiver_refuses_the_substitutes() {
+    super::scene(async || {
+        let scene = Scene::open(3).await;
+        let responses = parking_lot::Mutex::new(vec![
+            Response::status(403),
+            Response::status(403),
+            Response::raw("").then_close(),
+        ]);
+        let server = Server::start(move |_| responses.lock().pop().unwrap_or(Response::status(200)));
+        scene
+            .story
+            .define_handler(TOPIC, handler("picky", "post", json!({"url": server.url()})))
+            .await
+            .unwrap();
+        for level in [CRITICAL, OK] {
+            scene.write(1, &["a"], level).await;
+        }
+        until("five requests", || server.requests().len() == 5).await;
+        let levels = Vec::from_iter(server.requests().iter().map(|request| request.json()["level"].clone()));
+        assert_eq!(levels, [CRITICAL, CRITICAL, CRITICAL, CRITICAL, OK]);
+        scene.story.close().await;
+    });
+}

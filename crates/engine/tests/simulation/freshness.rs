@@ -7,6 +7,7 @@ use catalog::received::RECEIVED;
 use engine::clock::wall;
 use serde_json::json;
 use std::time::{Duration, Instant};
+use test_support::http::{Response, Server};
 use test_support::{until, until_async};
 use tokio::time::sleep;
 
@@ -160,6 +161,26 @@ fn a_member_that_dies_while_it_rejoins_delays_no_other_alert() {
             scene.story.receivers.wait_for("routed", &group_id("other"), level).await;
         }
         assert!(scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn an_isolated_member_pages_again_for_an_alert_whose_recovery_it_has_withheld() {
+    super::scene(async || {
+        let (mut scene, service) = (Scene::open(3).await, Server::start(|_| Response::status(202)));
+        let mut tree = scene.story.receivers.tree();
+        tree["receivers"][0]["pagerduty_configs"] = json!([{"routing_key": "key", "url": service.url()}]);
+        scene.story.define_tree(tree).await.unwrap();
+        scene.story.prepare().await.unwrap();
+        scene.kill_majority().await;
+        for level in [CRITICAL, OK, CRITICAL] {
+            scene.write(3, &["a"], level).await;
+            sleep(Duration::from_secs(2)).await;
+        }
+        let actions =
+            Vec::from_iter(service.requests().iter().map(|request| request.json()["event_action"].clone()));
+        assert_eq!(actions, ["trigger", "trigger"]);
         scene.story.close().await;
     });
 }

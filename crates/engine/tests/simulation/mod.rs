@@ -119,7 +119,9 @@ fn simulate(body: impl Future<Output = ()>) {
         let format = fmt::layer().with_timer(fmt::time::uptime()).with_ansi(false).with_thread_names(true);
         format.with_writer(std::io::stderr).with_filter(filter)
     });
-    tracing_subscriber::registry().with(coverage::layer()).with(log).init();
+    // A global filter disables the libraries' spans at no cost.
+    let only_coverage = log.is_none().then(coverage::targets);
+    tracing_subscriber::registry().with(coverage::layer()).with(log).with(only_coverage).init();
     block_on(body);
 }
 

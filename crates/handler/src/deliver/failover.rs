@@ -5,6 +5,7 @@ use super::queue::Job;
 use super::remote::{RemoteAttempt, RemoteResult, integration_digest};
 use super::runner::{Outcome, observed_attempt};
 use super::{Deliverer, LaneName, Shared};
+use crate::Cause;
 use http_client::reachability;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -19,6 +20,8 @@ pub(super) struct Route {
     via: Option<u64>,
     /// The number of members in a row that have not reached the receiver.
     failures: usize,
+    /// The refusals that other members have got since this one last reached the receiver.
+    refusals: usize,
     /// The address that this member has last failed to reach.
     address: String,
     /// Set while `via` reaches the receiver.
@@ -83,6 +86,19 @@ impl Route {
         self.probe = None;
     }
 
+    /// A receiver may admit only some members, so a refusal is final only after each has had its turn.
+    fn reconsider(&mut self, member: u64, result: RemoteResult, peers: &[u64]) -> RemoteResult {
+        match result {
+            RemoteResult::Failed { error, retryable: false, cause: Cause::Other, reached, .. }
+                if reached.is_empty() && self.probe.is_none() && self.refusals < peers.len() =>
+            {
+                self.refusals += usize::from(self.via == Some(member));
+                RemoteResult::Unreachable { error, cause: Cause::Other }
+            }
+            result => result,
+        }
+    }
+
     fn reached(&mut self, took: Duration, probes: &Probes) {
         // Slow name resolution would fail again with the short timeout.
         if took < reachability::TIMEOUT {
@@ -90,6 +106,8 @@ impl Route {
         }
         if self.via.is_some() {
             self.probe.get_or_insert_with(|| probes.start(&self.address));
+        } else {
+            self.refusals = 0;
         }
     }
 }
@@ -105,6 +123,7 @@ pub(super) async fn attempt(shared: &Shared, job: Job) -> Outcome {
         let attempt = RemoteAttempt { delivery, retry: retry.clone(), connect_timeout, integration };
         // A refused notification is followed by the minimal one.
         let result = peers.clone().attempt(member, attempt, handler.limits().timeout.saturating_mul(2)).await;
+        let result = route.lock().reconsider(member, result, &available);
         (matches!(result, RemoteResult::Unreachable { .. }), result.into_outcome(retry))
     } else {
         let (result, unreachable) = observed_attempt(&delivery, &*handler, &mut retry, connect_timeout).await;
