@@ -39,6 +39,7 @@ fn an_isolated_member_checks_permissions_and_its_silence_reaches_the_cluster() {
     let silence = r#"{"matchers":["host=a"],"duration":"1h","author":"ann","comment":"rack repair"}"#;
     until("the silence", || request(&survivor, "ann", "POST", SILENCES, silence).0 == 200);
     assert_eq!(request(&survivor, "agent", "POST", SILENCES, silence).0, 403);
+    assert_eq!(survivor.request("POST", "/console/login", "name=ann&password=long-enough").status, 303);
     let [second, _third] = [1, 2].map(start);
     until("the merge", || request(&second, "admin", "GET", SILENCES, "").1.contains("rack repair"));
 }

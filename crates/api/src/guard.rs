@@ -238,8 +238,16 @@ fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Resu
     checked.map(|()| user).map_err(|error| refusal(StatusCode::FORBIDDEN, &error))
 }
 
+/// Creates what logins need. It cannot be created later, when quorum is lost.
+pub async fn prepare_logins(server: Arc<Server>) {
+    make_first_admin(server.clone()).await;
+    while server.engine.ready().await.is_err() || server.engine.make_subscription_key().await.is_err() {
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
 /// Makes the first administrator, when there is none and the configuration has a password.
-pub async fn make_first_admin(server: Arc<Server>) {
+async fn make_first_admin(server: Arc<Server>) {
     let settings = &server.settings.auth;
     if settings.enterprise.is_some() || settings.admin_password.is_empty() && settings.groups.has_admin() {
         return;

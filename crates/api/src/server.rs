@@ -52,8 +52,7 @@ pub async fn serve(
     let own_stats = server.settings.own_stats.clone();
     let writing =
         own_stats.map(|settings| tokio::spawn(own_stats::write_regularly(server.clone(), settings)));
-    let first_admin =
-        server.settings.auth.required.then(|| tokio::spawn(guard::make_first_admin(server.clone())));
+    let logins = server.settings.auth.required.then(|| tokio::spawn(guard::prepare_logins(server.clone())));
     let serving_grpc =
         opentelemetry.map(|listener| tokio::spawn(grpc::serve(listener, server.clone(), stopped.clone())));
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));
@@ -89,7 +88,7 @@ pub async fn serve(
         let _ = serving.await;
     }
     watching.abort();
-    if let Some(making) = first_admin {
+    if let Some(making) = logins {
         making.abort();
     }
     if let Some(writing) = writing {

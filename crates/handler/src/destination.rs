@@ -32,6 +32,14 @@ impl Destinations {
         limit.paused_until = limit.paused_until.max(Some(Instant::now() + duration));
     }
 
+    pub(crate) fn pauses(&self) -> Vec<Pause> {
+        let now = Instant::now();
+        let pause = |one: &Arc<Destination>| {
+            Some(Pause { destination: one.key, duration: one.paused_until(now)? - now })
+        };
+        self.0.lock().values().filter_map(pause).collect()
+    }
+
     fn entry(&self, key: u64) -> Arc<Destination> {
         let mut known = self.0.lock();
         if known.len() == known.capacity() {

@@ -60,7 +60,7 @@ fn calls(samples: &mut Samples) {
     call::<GetLatest>(samples, "GetLatest");
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
-    call::<handler::Pause>(samples, "Pause");
+    call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
     call::<crate::interruption::Backfilling>(samples, "Backfilling");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");

@@ -75,6 +75,7 @@ impl Alerting {
             let until = self.clock.saturating_add(INHIBITOR_GRACE);
             self.holds.set_inhibitors(Source::of(event), inhibitors.clone(), until);
         }
+        self.overtake_backfill(event);
         let reason = match event.purpose {
             Purpose::Alert if self.holds.inhibitors.holding(&event.category, &event.tags).is_some() => {
                 Reason::Inhibited

@@ -61,11 +61,13 @@ impl Alerting {
         // A planned notification may be bringing the receiver to `before`.
         let may_have_before = !step.was_held && !is_merging;
         let expected = self.expected_level(&key, level).unwrap_or(before);
-        let previous = if may_have_before && expected == level && self.queued(&key).next().is_none() {
-            before
-        } else {
-            expected
-        };
+        let is_unknown = before != level && matches!(self.log.get(&key).has, Has::Unknown(_));
+        let previous =
+            if may_have_before && (expected == level || is_unknown) && self.queued(&key).next().is_none() {
+                before
+            } else {
+                expected
+            };
 
         let is_recovery = level == Level::Ok && previous != Level::Ok;
         if let Some(hold) = step.hold.as_ref().filter(|_| !is_recovery) {

@@ -9,7 +9,7 @@ use crate::rejoin::{BUILT_IN, Report};
 use crate::resets::Reset;
 use crate::{Alert, Alerting, Hold};
 use alert::{AlertKey, Delivery, Handler, Role};
-use model::{Event, EventState, Level, Name, TagSet, Time};
+use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 
 /// Begins the ID of the alert that a member raises about its isolation.
@@ -23,7 +23,15 @@ impl Alerting {
     pub fn isolate(&mut self, member: &Name, terms: Terms) -> Published {
         self.rejoins.fork = Some(self.revision - 1);
         self.rejoins.members.clear();
+        // Another member was rejoining, and knows better of these.
+        let awaited =
+            self.rejoins.unconfirmed.iter().filter(|((topic, id), _)| self.awaits_backfill(topic, id));
+        let awaited: Vec<_> = awaited.map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
+        awaited.iter().for_each(|(key, _)| _ = self.rejoins.unconfirmed.remove(key));
         let mut published = self.confirm_all(terms);
+        awaited
+            .into_iter()
+            .for_each(|((topic, id), unconfirmed)| *self.rejoins.mark(&topic, &id) = unconfirmed);
         let state = EventState {
             id: format!("{ISOLATED}{member}"),
             message: format!("Farad member {member} is isolated from its cluster"),
@@ -38,6 +46,29 @@ impl Alerting {
             Event { topics: vec![BUILT_IN.into()], ..received::event(state, Level::Ok, tags, Vec::new()) };
         published.append(self.publish_own(event, terms, |_| ()));
         published
+    }
+
+    /// Whether a rejoining member has a later state, which its points have not produced here yet.
+    pub(crate) fn awaits_backfill(&self, topic: &Name, id: &Name) -> bool {
+        let known = || self.topics.latest(topic, id).map(|alert| alert.state.time);
+        self.rejoins.get(topic, id).is_some_and(|unconfirmed| unconfirmed.reported > known())
+    }
+
+    /// An isolated member gets no backfill, so it stops waiting for one when an event is as recent, or a point confirms the level.
+    pub(super) fn overtake_backfill(&mut self, event: &Event) {
+        if self.rejoins.fork.is_none() || self.rejoins.unconfirmed.is_empty() {
+            return;
+        }
+        let topics =
+            event.topics.iter().flat_map(|topic| self.downstream(topic).into_iter().chain([topic.clone()]));
+        for key in topics.map(|topic| (topic, Name::from(event.state.id.as_str()))).collect::<Vec<_>>() {
+            if self.rejoins.unconfirmed.get(&key).is_some_and(|awaited| {
+                event.purpose == Purpose::Restore || awaited.reported <= Some(event.state.time)
+            }) {
+                self.rejoins.unconfirmed.remove(&key);
+                self.holds.changed.insert(Hold::Unconfirmed);
+            }
+        }
     }
 
     /// Notes that an alert's source reports to this isolated member, although the state has not changed.
@@ -63,6 +94,8 @@ impl Alerting {
     /// Ends the isolation of a member that becomes a new cluster.
     pub fn end_isolation(&mut self) {
         (self.rejoins.fork, self.rejoins.has_changed) = (None, true);
+        self.rejoins.unconfirmed.retain(|_, _| false);
+        self.holds.changed.insert(Hold::Unconfirmed);
         let firing =
             self.topics.iter().flat_map(|(name, topic)| topic.firing().map(move |(_, alert)| (name, alert)));
         let own = firing.filter(|(_, alert)| is_built_in(alert) && alert.state.id.starts_with(ISOLATED));

@@ -81,7 +81,7 @@ pub(crate) fn hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) 
         .rejoins
         .get(&key.topic, &key.id)
         .is_some_and(|merged| merged.acknowledged == Some(alert.level()));
-    if is_unconfirmed(state, key) || awaits_acknowledgement && alert.ack.is_none() {
+    if state.awaits_backfill(&key.topic, &key.id) || awaits_acknowledgement && alert.ack.is_none() {
         return Some(Hold::Unconfirmed);
     }
     lasting_hold(state, key, alert, now)
@@ -90,12 +90,6 @@ pub(crate) fn hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) 
 /// The same, apart from a rejoin.
 pub(crate) fn lasting_hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Hold> {
     state.hold(&key.topic, alert, now).or_else(|| Some(state.inhibiting_rule(&key.topic, alert)?.0))
-}
-
-/// Whether a rejoining member has a later state, which its points have not produced here yet.
-pub(crate) fn is_unconfirmed(state: &Alerting, MemberKey { topic, id, .. }: &MemberKey) -> bool {
-    let known = || state.topics.latest(topic, id).map(|alert| alert.state.time);
-    state.rejoins.get(topic, id).is_some_and(|unconfirmed| unconfirmed.reported > known())
 }
 
 pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
@@ -107,7 +101,7 @@ pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
 
 fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Time) -> Fate<'a> {
     let key = &listed.key;
-    if is_unconfirmed(state, key) {
+    if state.awaits_backfill(&key.topic, &key.id) {
         return Fate::Firing(Some(Hold::Unconfirmed));
     }
     let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else {

@@ -2,7 +2,7 @@
 //! recording them.
 
 use crate::log::{GroupKey, Has, Listing, ReceiverId, fingerprint};
-use crate::plan::group::{is_unconfirmed, lasting_hold, listed};
+use crate::plan::group::{lasting_hold, listed};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
 use crate::{Alert, Alerting};
@@ -37,7 +37,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
     for (topic, (id, next)) in topics.flat_map(|(name, topic)| topic.alerts().map(move |alert| (name, alert)))
     {
         let member = member_key(topic, id, next);
-        let is_waiting = next.is_firing() && next.phase.routed.is_some() && is_unconfirmed(state, &member);
+        let is_waiting = next.is_firing() && next.phase.routed.is_some() && state.awaits_backfill(topic, id);
         let ended = if is_waiting { now } else { next.phase.since };
         let alert = if is_waiting { Some(next.clone()) } else { just_ended(state, next) };
         let Some(alert) = alert.filter(|alert| lasting_hold(state, &member, alert, ended).is_none()) else {

@@ -110,7 +110,7 @@ impl Session {
         }
     }
 
-    /// The cookie after a login. The first login in a cluster creates the key, which needs quorum.
+    /// The cookie after a login. Just after the first start, the key may not exist yet.
     pub async fn first_cookie(&self, server: &Server, is_secure: bool) -> Result<String, TaskError> {
         server.engine.make_subscription_key().await?;
         Ok(self.cookie(server, is_secure).unwrap_or_default())

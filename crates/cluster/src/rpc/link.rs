@@ -40,7 +40,7 @@ pub struct Address {
 pub struct LinkOptions {
     /// Source address of connections; any if `None`.
     pub local_ip: Option<IpAddr>,
-    /// Includes TLS and the handshake.
+    /// For TCP. TLS and the handshake take three more round trips, and get twice this time in addition.
     pub connect_timeout: Duration,
     /// Time for a member to accept a stream.
     pub accept_timeout: Duration,

@@ -71,6 +71,11 @@ impl Engine {
         self.membership.set_write_target(WriteTarget::Cluster);
         tokio::join!(announce(), self.wait_for_events());
         self.merge_on_call(isolated, Phase::Complete).await?;
+        if isolated.options().is_quiet() && !frozen::is_active(&self.catalog()) {
+            // The member has restarted, and does not know what became of its last attempts.
+            let in_flight = isolated.catalog().alerting().possibly_in_flight(self.now(), |_| true);
+            cluster.doubt_deliveries(self.host.replicated.me, in_flight).await;
+        }
         Ok(Rejoined { points, differing: self.correct().await? })
     }
 

@@ -125,6 +125,8 @@ counted! {
         ClocksSetForward,
         /// An isolated member lists an alert of a routed group that has recovered on the other side.
         StaleAlertInGroup,
+        /// An isolated member reminds of an alert that it has confirmed, and whose recovery went to the cluster.
+        ReminderAfterMove,
         /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
         UnflushedPointLost,
     }

@@ -72,7 +72,7 @@ fn a_receiver_that_fails_for_everyone_gets_no_more_attempts_than_from_one_server
 }
 
 #[test]
-fn retry_after_holds_for_the_next_owner_and_its_other_alerts() {
+fn retry_after_holds_for_the_next_owner_and_after_a_restart() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
         let server = Server::start(|_| Response::new(429, &[("Retry-After", "20")], ""));
@@ -88,6 +88,9 @@ fn retry_after_holds_for_the_next_owner_and_its_other_alerts() {
         sleep(Duration::from_secs(1)).await;
         scene.kill(owner).await;
         scene.write(owner % 3 + 1, &["b"], CRITICAL).await;
+        sleep(Duration::from_secs(2)).await;
+        scene.start(owner).await;
+        scene.write(owner, &["c"], CRITICAL).await;
         until("the second attempt", || server.requests().len() > 1).await;
         assert!(started.elapsed() >= Duration::from_secs(20), "virtual time");
         scene.story.close().await;

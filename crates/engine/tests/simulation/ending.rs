@@ -51,7 +51,7 @@ impl Story {
                 wrong.extend(super::excuses::unfounded());
                 return wrong;
             }
-            if begun.elapsed() >= CORRECTION_TIMEOUT {
+            if begun.elapsed() >= CORRECTION_TIMEOUT && Excuse::LateDuplicateErased.applies() {
                 self.erase_late_duplicates();
             }
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;

@@ -26,9 +26,8 @@ impl Excuse {
             Excuse::UnorderedRun => (AVAILABILITY, "the backfilled ones are [late]"),
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
-            Excuse::StaleAlertInGroup => {
-                (AVAILABILITY, "lists the group's other alerts as it last knew them")
-            }
+            Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
+            Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
             Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
         }
     }
@@ -47,7 +46,8 @@ impl Excuse {
             | Excuse::OnlyLastLevel
             | Excuse::MissingBeforeProvisional
             | Excuse::UnorderedRun
-            | Excuse::StaleAlertInGroup => was_isolated,
+            | Excuse::StaleAlertInGroup
+            | Excuse::ReminderAfterMove => was_isolated,
             Excuse::PreviousLevelOfRepeat | Excuse::RepeatWithoutData | Excuse::OutOfOrder => {
                 has_changed_owners
             }

@@ -184,3 +184,23 @@ fn an_isolated_member_pages_again_for_an_alert_whose_recovery_it_has_withheld() 
         scene.story.close().await;
     });
 }
+
+#[test]
+fn a_member_that_is_isolated_while_another_rejoins_does_not_retract_its_alerts() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.story.isolate(3).await;
+        scene.write(3, &["a"], CRITICAL).await;
+        scene.wait_for(&["a"], CRITICAL).await;
+        scene.story.cluster.net.set_latency(Duration::from_millis(100));
+        scene.story.renew_hardware();
+        until_async("the merge", async || scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await)
+            .await;
+        scene.kill(3).await;
+        scene.story.isolate(1).await;
+        sleep(Duration::from_secs(1)).await;
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.changes("script", "a"), [CRITICAL]);
+        scene.story.close().await;
+    });
+}

@@ -206,10 +206,10 @@ impl Member {
         self.cluster.unreported.lock().extend(states.map(|state| (state.id.clone(), state.time)));
         runtime.shutdown_background();
         if power_off {
-            // In this order: what waits for the log to be flushed fails before it can be saved.
+            // In this order: the log wakes the threads that wait for a flush, and nothing that they save may last.
             let (log, state) = engine.disk();
-            log.power_off();
             state.simulated().power_off();
+            log.power_off();
         }
         // Its threads wait for space, and must end.
         engine.disk().1.simulated().is_full.store(false, Relaxed);

@@ -136,6 +136,11 @@ impl Pager {
     }
 }
 
+/// The member that a host writes to, where members can be isolated.
+fn home(host: usize) -> u64 {
+    host as u64 + 1
+}
+
 /// Checks the deadlines at each tick, and finds the levels that have reached all members.
 async fn observe(team: Arc<Team>) {
     loop {
@@ -143,6 +148,8 @@ async fn observe(team: Arc<Team>) {
         team.judge.lock().model();
         let clients = team.clients.lock().clone();
         let views = join_all(clients.iter().map(|client| client.ask(async |engine| view(&engine)))).await;
+        let isolated = clients.iter().zip(&views).filter(|(_, view)| **view == Some(None));
+        team.judge.lock().isolated.extend(isolated.map(|(client, _)| client.id));
         team.judge.lock().observe(&Vec::from_iter(views.into_iter().flatten().flatten()));
     }
 }

@@ -102,6 +102,10 @@ impl Deliverer {
         self.shared.handlers.load().services().destinations.pause(pause);
     }
 
+    pub fn pauses(&self) -> Vec<Pause> {
+        self.shared.handlers.load().services().destinations.pauses()
+    }
+
     /// Makes one attempt with this member's configuration.
     pub async fn attempt_for_peer(&self, attempt: RemoteAttempt) -> RemoteResult {
         // The caller runs on the threads of Raft, which rendering and TLS must not delay.

@@ -34,8 +34,12 @@ impl Call for TakeAttempt {
     const ENVELOPE: Envelope = Envelope::Own(kind::TAKE_ATTEMPT);
 }
 
-impl Call for Pause {
-    type Response = ();
+/// Announces a pause, or else asks for the current ones.
+#[derive(Serialize, Deserialize)]
+pub struct SharePauses(Option<Pause>);
+
+impl Call for SharePauses {
+    type Response = Vec<Pause>;
     const ENVELOPE: Envelope = Envelope::Own(kind::PAUSE);
 }
 
@@ -49,11 +53,26 @@ pub(super) fn serve(member: &Arc<Member>) {
     let delegator = Arc::new(Delegator { member: Arc::downgrade(member), offered: Mutex::default() });
     let calls = &member.host.calls;
     calls.serve(member, deliver);
-    calls.serve(member, |member, pause: Pause| async move { member.replicated().deliverer.pause(pause) });
+    calls.serve(member, |member, SharePauses(pause)| async move {
+        let Some(pause) = pause else { return member.replicated().deliverer.pauses() };
+        member.replicated().deliverer.pause(pause);
+        Vec::new()
+    });
     calls.serve(&delegator, |delegator, TakeAttempt(number)| async move {
         delegator.offered.lock().remove(&number)
     });
     member.replicated().deliverer.set_peers(delegator);
+}
+
+/// Learns the pauses that this member has missed while it was down or cut off.
+pub(super) async fn fetch_pauses(member: &Member) {
+    if frozen::is_active(&member.catalog()) {
+        return;
+    }
+    let responses = member.membership().call_all(&SharePauses(None)).await;
+    for pause in responses.received.into_iter().flat_map(|(_, pauses)| pauses) {
+        member.replicated().deliverer.pause(pause);
+    }
 }
 
 async fn deliver(member: Arc<Member>, Deliver { owner, attempt }: Deliver) -> RemoteResult {
@@ -118,7 +137,10 @@ impl Peers for Delegator {
 
     fn announce(&self, pause: Pause) {
         if let Some(member) = self.member.upgrade().filter(|member| !frozen::is_active(&member.catalog())) {
-            member.host.clone().spawn(async move { drop(member.membership().call_all(&pause).await) });
+            member
+                .host
+                .clone()
+                .spawn(async move { drop(member.membership().call_all(&SharePauses(Some(pause))).await) });
         }
     }
 }

@@ -140,9 +140,12 @@ async fn wait_for_backfill(member: Arc<Member>) {
 /// pending ones.
 async fn resume_deliveries(member: Arc<Member>) {
     let begun = Instant::now();
-    while begun.elapsed() < BACKFILL_TIMEOUT && member.awaits_merge().await {
-        tokio::time::sleep(STATUS_POLL_INTERVAL).await;
-    }
+    let merged = async {
+        while begun.elapsed() < BACKFILL_TIMEOUT && member.awaits_merge().await {
+            tokio::time::sleep(STATUS_POLL_INTERVAL).await;
+        }
+    };
+    tokio::join!(merged, super::deliveries::fetch_pauses(&member));
     member.reclaim_topics().await;
     if *member.current.borrow() && !member.is_stopping() {
         member.replicated().set_delivering(true);

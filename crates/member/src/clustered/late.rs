@@ -3,9 +3,12 @@
 
 use super::Member;
 use crate::batches::sized_parts;
-use alerting::results::PlanResult;
+use crate::publisher::retry_until_applied;
+use alerting::log::GroupKey;
+use alerting::results::{Content, PlanResult};
 use catalog::{Command, Duty};
 use cluster::MemberId;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,17 +33,17 @@ impl Member {
             {
                 return;
             }
-            let (now, limits) = (member.host.recovery.clock.wall(), member.replicated().outbox_limits());
-            let doubts = member.catalog().alerting().doubt_superseded(in_flight, now);
-            for results in sized_parts(doubts, PlanResult::bytes) {
-                let command = Command::RecordPlans { member: id, results, now, limits };
-                crate::publisher::retry_until_applied(
-                    member.membership(),
-                    command,
-                    "doubts about deliveries",
-                )
-                .await;
-            }
+            member.doubt_deliveries(id, in_flight).await;
         });
+    }
+
+    /// Repeats the current state where one of the notifications that a member had `in_flight` would have replaced it.
+    pub async fn doubt_deliveries(&self, member: MemberId, in_flight: BTreeMap<GroupKey, Content>) {
+        let (now, limits) = (self.host.recovery.clock.wall(), self.replicated().outbox_limits());
+        let doubts = self.catalog().alerting().doubt_superseded(in_flight, now);
+        for results in sized_parts(doubts, PlanResult::bytes) {
+            let command = Command::RecordPlans { member, results, now, limits };
+            retry_until_applied(self.membership(), command, "doubts about deliveries").await;
+        }
     }
 }

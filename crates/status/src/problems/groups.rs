@@ -127,7 +127,11 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
             critical(what, advice)
         } else {
             let missed = list(&missing, "and");
-            let mut advice = restart_advice(needed, &missing);
+            // A removed member stays a voter until the shard has quorum, but cannot return.
+            let is_member =
+                |name: &&str| status.members.iter().any(|member| status.name(&member.id) == *name);
+            let members = Vec::from_iter(missing.iter().copied().filter(is_member));
+            let mut advice = restart_advice(needed, if members.len() < needed { &missing } else { &members });
             if status.control.leader.is_some() {
                 let command = recovery_command(shards.iter().map(|shard| shard.shard));
                 advice += &format!("; if their data is lost: {command}");

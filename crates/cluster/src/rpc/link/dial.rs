@@ -49,7 +49,9 @@ impl Dialer {
     /// Dials an address. If `to` is given, that member must answer.
     pub async fn dial(&self, address: &Address, to: Option<MemberId>) -> Result<Dialed, DialError> {
         let deadline = Instant::now() + self.options.connect_timeout;
-        let dialed = timeout_at(deadline, self.connect(address, to, deadline)).await;
+        let dialed =
+            timeout_at(deadline + 2 * self.options.connect_timeout, self.connect(address, to, deadline))
+                .await;
         let late = || Failure::Broken(io::ErrorKind::TimedOut.into());
         dialed.unwrap_or_else(|_| Err(late())).map_err(|failure| explain(address, failure))
     }

@@ -1,11 +1,11 @@
 //! Gives each notification to the model, and collects the violations.
 
-use super::TICK;
+use super::{TICK, home};
 use crate::simulation::coverage::Excuse;
 use crate::simulation::log::Log;
 use model::{Level, Time};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 use test_support::http::{Request, Response};
 use test_support::specification::{AlertId, Model, Notification, Property};
@@ -30,6 +30,8 @@ pub struct Judge {
     /// The faults are over, and the cluster has recovered.
     pub is_calm: bool,
     pub is_muted: bool,
+    /// The members that have been isolated.
+    pub isolated: BTreeSet<u64>,
     pub status: u16,
     pub wrong: Vec<String>,
 }
@@ -44,6 +46,7 @@ impl Judge {
             replicating: BTreeMap::new(),
             is_calm: false,
             is_muted: false,
+            isolated: BTreeSet::new(),
             status: 200,
             wrong: Vec::new(),
         }
@@ -107,6 +110,12 @@ impl Judge {
         let (got, is_provisional) = (self.read(key, body), body["provisional"] == true);
         let mark = if is_provisional { " (provisional)" } else { "" };
         self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
+        let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
+        let excuse = match body["alerts"].is_array() {
+            _ if !is_provisional => None,
+            true => Some(Excuse::StaleAlertInGroup),
+            false => has_moved.then_some(Excuse::ReminderAfterMove),
+        };
         let model = self.model();
         if body["status"] == "firing" && got.firing.is_empty() && is_provisional {
             // The incident stays as it is, but the receiver has seen the key.
@@ -114,11 +123,10 @@ impl Judge {
             return;
         }
         model.receive(endpoint, got);
-        if is_provisional
-            && body["alerts"].as_array().is_some_and(|alerts| alerts.len() > 1)
+        if let Some(excuse) = excuse
             && model.violations.remove(&Property::FalsePage).is_some()
         {
-            Excuse::StaleAlertInGroup.count();
+            excuse.count();
         }
         self.model();
     }

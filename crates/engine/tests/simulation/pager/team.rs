@@ -71,7 +71,7 @@ impl Team {
         };
         let lines: String = RULES.into_iter().enumerate().map(line).collect();
         loop {
-            if let Some(client) = self.member(self.has_homes.then_some(host as u64 + 1))
+            if let Some(client) = self.member(self.has_homes.then_some(super::home(host)))
                 && write_lines(&client, format!("pager {time}"), lines.clone()).await.is_ok()
             {
                 return;
