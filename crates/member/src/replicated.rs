@@ -235,14 +235,14 @@ impl ReplicatedState {
 
     /// Whether this member owns `duty` and is up to date, so that it may act on it.
     pub fn owns(&self, catalog: &Catalog, duty: Duty<'_>) -> bool {
-        self.delivering.load(Relaxed) && catalog.is_owner(self.me, duty)
+        self.is_delivering() && catalog.is_owner(self.me, duty)
     }
 
     /// Submits the deliveries of topics that this member owns, and cancels all others.
     fn sync_ownership(&self) {
         let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
-        self.notifier.reassign(&catalog, self.delivering.load(Relaxed));
+        self.notifier.reassign(&catalog, self.is_delivering());
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
@@ -263,6 +263,10 @@ impl ReplicatedState {
             self.owns(&catalog, timers::duty(command))
                 && (may_expire || !matches!(command, Command::EndReceived { .. }))
         })
+    }
+
+    pub fn is_delivering(&self) -> bool {
+        self.delivering.load(Relaxed)
     }
 
     pub fn forget_reported(&self, ids: Vec<DeliveryId>) {

@@ -51,7 +51,9 @@ pub struct Endpoint {
 #[derive(Debug, Default)]
 pub struct Incident {
     /// Level and occurrence of the alerts that it has as firing.
-    open: BTreeMap<AlertId, (u8, u32)>,
+    pub open: BTreeMap<AlertId, (u8, u32)>,
+    /// Open alerts that the sender cannot know of, until it lists them again. See "Known limits" in `guarantees.md`.
+    pub excused: BTreeSet<AlertId>,
     last: Vec<(AlertId, u8)>,
     at: i64,
     /// The sender does not know that the last notification has arrived.
@@ -106,7 +108,7 @@ impl Model {
     }
 
     /// In the routing tree, rule 2 inhibits rule 1 on the same host.
-    fn is_held(&self, id @ (rule, host): AlertId) -> bool {
+    pub fn is_held(&self, id @ (rule, host): AlertId) -> bool {
         self.alerts[&id].is_acknowledged
             || self.silences.get(&host).is_some_and(|until| *until > self.now)
             || self.stopped.contains(&rule)
@@ -151,7 +153,10 @@ impl Model {
             violate(Property::FalsePage);
         }
         let still_fires = |(id, (_, occurrence)): (&AlertId, &(u8, u32))| {
-            alerts[id].level > 0 && alerts[id].occurrence == *occurrence && !alerts[id].is_replicating
+            alerts[id].level > 0
+                && alerts[id].occurrence == *occurrence
+                && !alerts[id].is_replicating
+                && !incident.excused.contains(id)
         };
         if !may_be_old
             && got.firing.is_empty()
@@ -163,6 +168,7 @@ impl Model {
 
         incident.open.retain(|id, _| !got.firing.is_empty() && !got.resolved.contains(id));
         incident.open.extend(got.firing.iter().map(|(id, level)| (*id, (*level, alerts[id].occurrence))));
+        incident.excused.retain(|id| got.firing.iter().all(|(listed, _)| listed != id));
         incident.is_replaced &= !got.firing.is_empty();
         (incident.last, incident.at) = (got.firing, now);
     }
@@ -192,7 +198,11 @@ impl Model {
                     has_all = false;
                     continue;
                 }
-                let mut open = endpoint.incidents.values().filter_map(|incident| incident.open.get(id));
+                let mut open = endpoint
+                    .incidents
+                    .values()
+                    .filter(|incident| alert.level > 0 || !incident.excused.contains(id))
+                    .filter_map(|incident| incident.open.get(id));
                 let broken = match alert.level {
                     0 => open.next().map(|_| Property::Orphan),
                     level => (!open.any(|(has, _)| *has == level || endpoint.is_summary && *has > level))

@@ -1,11 +1,11 @@
 //! What a member must assume when it becomes the owner of receivers. The previous owner may have sent notifications without
 //! recording them.
 
-use crate::log::{GroupKey, Has, Listing, ReceiverId, fingerprint};
-use crate::plan::group::{lasting_hold, listed};
+use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
+use crate::plan::group::{hold, lasting_hold, listed};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
-use crate::{Alert, Alerting};
+use crate::{Alert, Alerting, Hold};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
 }
 
 /// Doubts the routed alerts that were due without entering the log, so that they get their recoveries: those that have just
-/// ended, and those that a backfill may end before they are planned.
+/// ended, and those that a hold now keeps from being sent again.
 pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
     let Some(tree) = state.tree.as_ref().filter(|_| !receivers.is_empty()) else { return Vec::new() };
     let mut listings: BTreeMap<GroupKey, Listing> = BTreeMap::new();
@@ -37,34 +37,42 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
     for (topic, (id, next)) in topics.flat_map(|(name, topic)| topic.alerts().map(move |alert| (name, alert)))
     {
         let member = member_key(topic, id, next);
-        let is_waiting = next.is_firing() && next.phase.routed.is_some() && state.awaits_backfill(topic, id);
-        let ended = if is_waiting { now } else { next.phase.since };
-        let alert = if is_waiting { Some(next.clone()) } else { just_ended(state, next) };
-        let Some(alert) = alert.filter(|alert| lasting_hold(state, &member, alert, ended).is_none()) else {
-            continue;
-        };
-        let labels = alert.routed_labels(state.severities());
-        let id = fingerprint(id, &labels);
-        for ((receiver, name), group) in tree.groups_of(&alert) {
-            let was_due = alert.phase.first_since.saturating_add(group.timing.wait) <= ended
-                && tree.muted(&group.timing, ended).is_none();
-            let is_unrecorded = |key: &GroupKey| {
-                (is_waiting || state.log.receivers()[&key.receiver].pruned < next.revision)
-                    && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
-                    && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
-            };
-            let keys = state.log.keys(&receiver, &name).into_iter();
-            for key in keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key)) {
-                let empty = || Listing {
-                    labels: group.labels.clone(),
-                    timing: group.timing.clone(),
-                    alerts: Vec::new(),
+        let candidates = just_ended(state, next)
+            .map(|alert| (alert, Some(next)))
+            .into_iter()
+            .chain(just_held(state, &member, next, now).map(|alert| (alert, None)));
+        for (alert, end) in candidates {
+            let labels = alert.routed_labels(state.severities());
+            let id = fingerprint(id, &labels);
+            for ((receiver, name), group) in tree.groups_of(&alert) {
+                let (due, until) = (
+                    alert.phase.first_since.saturating_add(group.timing.wait),
+                    end.map_or(now, |end| end.phase.since),
+                );
+                let was_free =
+                    |at| tree.muted(&group.timing, at).is_none() && !was_held(state, &member, &alert, at);
+                let was_due = due <= until
+                    && (was_free(until) || is_recent(state, due) && was_free(due.max(alert.phase.since)));
+                let is_unrecorded = |key: &GroupKey| {
+                    end.is_none_or(|end| state.log.receivers()[&key.receiver].pruned < end.revision)
+                        && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
+                        && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
                 };
-                listings
-                    .entry(key)
-                    .or_insert_with(empty)
-                    .alerts
-                    .push((id, listed(&member, &alert, labels.clone())));
+                let keys = state.log.keys(&receiver, &name).into_iter();
+                for key in
+                    keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key))
+                {
+                    let empty = || Listing {
+                        labels: group.labels.clone(),
+                        timing: group.timing.clone(),
+                        alerts: Vec::new(),
+                    };
+                    listings
+                        .entry(key)
+                        .or_insert_with(empty)
+                        .alerts
+                        .push((id, listed(&member, &alert, labels.clone())));
+                }
             }
         }
     }
@@ -78,6 +86,26 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
 
 /// The alert in its previous phase, if that was routed and has ended recently.
 fn just_ended(state: &Alerting, next: &Alert) -> Option<Alert> {
-    let is_recent = state.clock.saturating_sub(next.phase.since) <= HANDOVER_MAX;
-    is_recent.then(|| next.previously_routed())?
+    is_recent(state, next.phase.since).then(|| next.previously_routed())?
+}
+
+/// The alert, if it is routed, and held for a reason that may have come after its notification.
+fn just_held(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Alert> {
+    let is_held = || {
+        matches!(
+            hold(state, key, alert, now),
+            Some(Hold::Unconfirmed | Hold::Acknowledged | Hold::Silenced(_))
+        )
+    };
+    (alert.is_firing() && alert.phase.routed.is_some() && is_held()).then(|| alert.clone())
+}
+
+/// Only silences and acknowledgements have times. Other holds count as they are now.
+fn was_held(state: &Alerting, key: &MemberKey, alert: &Alert, at: Time) -> bool {
+    let then = Alert { ack: alert.ack.clone().filter(|ack| ack.time <= at), ..alert.clone() };
+    lasting_hold(state, key, &then, at).is_some()
+}
+
+fn is_recent(state: &Alerting, time: Time) -> bool {
+    state.clock.saturating_sub(time) <= HANDOVER_MAX
 }

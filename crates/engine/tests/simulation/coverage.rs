@@ -127,6 +127,8 @@ counted! {
         StaleAlertInGroup,
         /// An isolated member reminds of an alert that it has confirmed, and whose recovery went to the cluster.
         ReminderAfterMove,
+        /// A routed alert is held after its sender has failed without recording it, and need not get a recovery.
+        HeldBeforeRecorded,
         /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
         UnflushedPointLost,
     }

@@ -28,6 +28,7 @@ impl Excuse {
             Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
             Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
+            Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
             Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
         }
     }
@@ -51,7 +52,9 @@ impl Excuse {
             Excuse::PreviousLevelOfRepeat | Excuse::RepeatWithoutData | Excuse::OutOfOrder => {
                 has_changed_owners
             }
-            Excuse::Duplicate => has_changed_owners || Path::ProcessEnded.times() > 0,
+            Excuse::Duplicate | Excuse::HeldBeforeRecorded => {
+                has_changed_owners || Path::ProcessEnded.times() > 0
+            }
             // The sender, and the member that would have corrected it.
             Excuse::LateDuplicateErased => has_changed_owners && Path::ProcessEnded.times() >= 2,
             Excuse::ClocksSetForward => Fault::ClockJump.times() > 0,

@@ -2,10 +2,11 @@
 
 use super::freshness::{DELAY, fire, pages, with_timers};
 use super::stage::Scene;
-use crate::support::receivers::{CRITICAL, OK, TOPIC, silence};
+use crate::support::receivers::{CRITICAL, OK, TOPIC, group_id, silence};
 use alerting::record::Selected;
 use catalog::{Permission, User};
 use model::Level;
+use std::time::Duration;
 use tokio::time::sleep;
 
 async fn acknowledge(scene: &Scene, host: &str) {
@@ -77,6 +78,25 @@ fn the_merge_discards_those_of_a_deleted_user_and_of_a_level_that_has_ended() {
         let catalog = scene.on(1, async |engine| engine.catalog().clone()).await;
         assert_eq!(Vec::from_iter(catalog.silences().iter().map(|one| &*one.spec.id)), ["kept"]);
         assert_eq!(catalog.alerting().topics.latest(TOPIC, "a").unwrap().ack, None);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_silenced_alert_whose_sender_crashes_before_recording_it_gets_its_recovery() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let sender = scene.owner(1, "receiver routed").await;
+        let other = sender % 3 + 1;
+        scene.story.receivers.set_delay(Duration::from_secs(5));
+        scene.write(other, &["a"], CRITICAL).await;
+        scene.story.receivers.wait_for("routed", &group_id("a"), CRITICAL).await;
+        scene.on(other, async |engine| engine.put_silence(silence("a"), None).await).await.unwrap();
+        scene.kill(sender).await;
+        scene.story.receivers.set_delay(Duration::ZERO);
+        sleep(Duration::from_secs(6)).await;
+        scene.write(other, &["a"], OK).await;
+        scene.story.receivers.wait_for("routed", &group_id("a"), OK).await;
         scene.story.close().await;
     });
 }

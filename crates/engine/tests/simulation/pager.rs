@@ -148,13 +148,11 @@ async fn observe(team: Arc<Team>) {
         team.judge.lock().model();
         let clients = team.clients.lock().clone();
         let views = join_all(clients.iter().map(|client| client.ask(async |engine| view(&engine)))).await;
-        let isolated = clients.iter().zip(&views).filter(|(_, view)| **view == Some(None));
-        team.judge.lock().isolated.extend(isolated.map(|(client, _)| client.id));
-        team.judge.lock().observe(&Vec::from_iter(views.into_iter().flatten().flatten()));
+        team.judge.lock().observe(views.into_iter().flatten().collect());
     }
 }
 
-fn view(engine: &Engine) -> Option<View> {
+fn view(engine: &Engine) -> View {
     let state = |id @ (rule, host): (usize, usize)| {
         let ((task, topic), catalog) = (RULES[rule], engine.catalog());
         let topics = &catalog.alerting().topics;
@@ -168,5 +166,17 @@ fn view(engine: &Engine) -> Option<View> {
         )
     };
     let ids = (0..RULES.len()).flat_map(|rule| (0..HOSTS).map(move |host| (rule, host)));
-    (!engine.is_isolated()).then(|| ids.map(state).collect())
+    let endpoints = |(rule, host): (usize, usize)| {
+        let catalog = engine.catalog();
+        let listed = catalog.alerting().log.entries().values().flat_map(|entry| entry.listed());
+        listed.filter(|(_, one)| *one.key.task == *RULES[rule].0 && *one.key.id == *host_name(host)).count()
+    };
+    let replicated = &engine.host.replicated;
+    View {
+        member: replicated.me,
+        is_isolated: engine.is_isolated(),
+        is_delivering: replicated.is_delivering(),
+        logged: ids.clone().filter(|id| endpoints(*id) >= 2).collect(),
+        alerts: ids.map(state).collect(),
+    }
 }

@@ -1,7 +1,7 @@
 //! Gives each notification to the model, and collects the violations.
 
 use super::{TICK, home};
-use crate::simulation::coverage::Excuse;
+use crate::simulation::coverage::{Excuse, Fault, Path};
 use crate::simulation::log::Log;
 use model::{Level, Time};
 use serde_json::Value;
@@ -16,8 +16,21 @@ const START: i64 = 1_700_000_000;
 /// Ticks in which all members must show a level, so that no notification from before it is still on its way.
 const OBSERVATIONS: u32 = 3;
 
-/// The level and the time of each alert in a member's catalog.
-pub type View = BTreeMap<AlertId, (u8, Time)>;
+/// What a member has of the cluster's state.
+pub struct View {
+    pub member: u64,
+    pub is_isolated: bool,
+    pub is_delivering: bool,
+    /// Level and time.
+    pub alerts: BTreeMap<AlertId, (u8, Time)>,
+    /// The alerts that the log has for both routed endpoints.
+    pub logged: BTreeSet<AlertId>,
+}
+
+/// Changes whenever a sender may have failed.
+fn failures() -> usize {
+    Path::ProcessEnded.times() + Path::StatusChanged.times() + Fault::FullDisk.times()
+}
 
 pub struct Judge {
     model: Model,
@@ -31,7 +44,9 @@ pub struct Judge {
     pub is_calm: bool,
     pub is_muted: bool,
     /// The members that have been isolated.
-    pub isolated: BTreeSet<u64>,
+    isolated: BTreeSet<u64>,
+    /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
+    unlogged: BTreeMap<AlertId, usize>,
     pub status: u16,
     pub wrong: Vec<String>,
 }
@@ -47,6 +62,7 @@ impl Judge {
             is_calm: false,
             is_muted: false,
             isolated: BTreeSet::new(),
+            unlogged: BTreeMap::new(),
             status: 200,
             wrong: Vec::new(),
         }
@@ -59,11 +75,28 @@ impl Judge {
             endpoint.is_failing = !self.is_calm || self.is_muted && endpoint.is_routed;
             endpoint.is_in_doubt |= !self.is_calm;
         }
+        self.excuse_unlogged();
         self.model.check();
         for (property, why) in std::mem::take(&mut self.model.violations) {
             self.wrong.push(format!("{property:?}: {why}"));
         }
         &mut self.model
+    }
+
+    /// Excuses the alerts that are held after their sender has failed without recording them.
+    fn excuse_unlogged(&mut self) {
+        let is_lost = |id: &AlertId, before: &mut usize| {
+            failures() > *before && (self.is_muted || self.model.is_held(*id))
+        };
+        for (id, _) in Vec::from_iter(self.unlogged.extract_if(.., is_lost)) {
+            let routed = self.model.endpoints.values_mut().filter(|endpoint| endpoint.is_routed);
+            for incident in routed.flat_map(|endpoint| endpoint.incidents.values_mut()) {
+                if incident.open.contains_key(&id) {
+                    incident.excused.insert(id);
+                    Excuse::HeldBeforeRecorded.count();
+                }
+            }
+        }
     }
 
     /// The timestamp for the next write, in seconds.
@@ -83,12 +116,17 @@ impl Judge {
         self.replicating.keys().copied().collect()
     }
 
-    /// Takes the views of all members that run and are not isolated.
-    pub fn observe(&mut self, views: &[View]) {
+    /// Takes the views of all members that run.
+    pub fn observe(&mut self, mut views: Vec<View>) {
+        self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.member));
+        self.unlogged.retain(|id, _| !views.iter().any(|view| view.logged.contains(id)));
+        views.retain(|view| view.is_delivering || !view.is_isolated);
         self.replicating.retain(|id, (first, observed)| {
             let alert = self.model.alerts.entry(*id).or_default();
             // A power failure can lose a whole level. Then the next one may be no change.
-            let has_level = |view: &View| view[id].0 == alert.level && (view[id].1 >= *first || self.is_calm);
+            let has_level = |view: &View| {
+                view.alerts[id].0 == alert.level && (view.alerts[id].1 >= *first || self.is_calm)
+            };
             *observed = if !views.is_empty() && views.iter().all(has_level) { *observed + 1 } else { 0 };
             alert.is_replicating = *observed < OBSERVATIONS;
             alert.is_replicating
@@ -110,6 +148,9 @@ impl Judge {
         let (got, is_provisional) = (self.read(key, body), body["provisional"] == true);
         let mark = if is_provisional { " (provisional)" } else { "" };
         self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
+        if body["alerts"].is_array() {
+            self.unlogged.extend(got.firing.iter().map(|(id, _)| (*id, failures())));
+        }
         let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
         let excuse = match body["alerts"].is_array() {
             _ if !is_provisional => None,
