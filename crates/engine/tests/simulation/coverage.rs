@@ -129,6 +129,8 @@ counted! {
         ReminderAfterMove,
         /// A routed alert is held after its sender has failed without recording it, and need not get a recovery.
         HeldBeforeRecorded,
+        /// An edit has given a queue to another member while a notification was in flight.
+        RepeatAfterRename,
         /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
         UnflushedPointLost,
     }

@@ -29,6 +29,9 @@ impl Excuse {
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
             Excuse::ReminderAfterMove => (AVAILABILITY, "move away from one during its isolation"),
             Excuse::HeldBeforeRecorded => (GUARANTEES, "between sending a routed alert and recording that"),
+            Excuse::RepeatAfterRename => {
+                (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
+            }
             Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
         }
     }
@@ -57,6 +60,9 @@ impl Excuse {
             }
             // The sender, and the member that would have corrected it.
             Excuse::LateDuplicateErased => has_changed_owners && Path::ProcessEnded.times() >= 2,
+            Excuse::RepeatAfterRename => {
+                Fault::TreeEdit.times() + Fault::MuteInterval.times() + Fault::RuleEdit.times() > 0
+            }
             Excuse::ClocksSetForward => Fault::ClockJump.times() > 0,
             Excuse::UnflushedPointLost => Fault::Blackout.times() > 0,
         }

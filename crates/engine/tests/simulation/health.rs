@@ -380,3 +380,25 @@ fn a_member_with_a_full_disk_forwards_writes_for_the_shards_that_it_led() {
         story.close().await;
     });
 }
+
+#[test]
+fn members_that_return_empty_without_quorum_are_listed_once() {
+    super::scene(async || {
+        let mut scene = super::stage::Scene::open_with(3, None).await;
+        scene.kill(2).await;
+        for at in 0..2 {
+            scene.story.wipe(at).await.unwrap();
+        }
+        let survivor = scene.client(3);
+        until_async("the advice", async || {
+            status(&survivor)
+                .await
+                .problems
+                .iter()
+                .any(|problem| problem.advice.contains("empty data directory"))
+        })
+        .await;
+        assert_eq!(status(&survivor).await.members.len(), 3);
+        scene.story.close().await;
+    });
+}

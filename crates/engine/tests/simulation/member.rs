@@ -90,6 +90,8 @@ impl Client {
         let asked = self.runtime.spawn(work(self.engine.upgrade()?));
         match asked.await {
             Ok(answer) => Some(answer),
+            // A task that leaves `block_in_place` after the kill finds the timers gone.
+            Err(error) if error.to_string().contains("it is being shutdown") => None,
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => None,
         }

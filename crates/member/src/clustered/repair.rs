@@ -7,6 +7,7 @@ use crate::shard_count;
 use cluster::raft;
 use limits::{Failure, permanent, transient};
 use shard::entry::group;
+use status::ShardView;
 use store::Family;
 use tokio::task::spawn_blocking;
 
@@ -21,16 +22,33 @@ impl Member {
         spawn_blocking(move || drop(state.verify(Family::Checkpoints)));
     }
 
-    /// Only [`super::shards::reconcile_replicas`] may call this, because it stops replicas.
-    pub(super) async fn repair(&self) -> Result<(), Failure> {
-        let Some(damage) = self.host.recovery.state.damage() else { return Ok(()) };
-        let reasons = match self.no_quorum() {
-            Some(why) => vec![why],
-            None => self.quorums_lost_without(self.me(), &self.status().await),
-        };
+    /// Fails unless every group keeps its quorum without this member.
+    async fn check_spare(&self) -> Result<(), Failure> {
+        if let Some(why) = self.no_quorum() {
+            return Err(Failure::transient(why));
+        }
+        let status = self.status().await;
+        let reasons = self.quorums_lost_without(self.me(), &status);
         if !reasons.is_empty() {
             return Err(transient!("without them, {}", reasons.join("; ")));
         }
+        // Until the catalog has the new voters, a group may also need a majority of the old ones.
+        let is_changing = |view: &ShardView| {
+            let voters =
+                self.catalog().place(view.shard).map(|place| place.voters.clone()).unwrap_or_default();
+            voters.len() != view.group.voters.len()
+                || voters.iter().any(|id| !view.group.voters.contains(&self.uuid_of(*id)))
+        };
+        if status.shards.iter().any(is_changing) {
+            return Err(transient!("the voters of a shard are changing"));
+        }
+        Ok(())
+    }
+
+    /// Only [`super::shards::reconcile_replicas`] may call this, because it stops replicas.
+    pub(super) async fn repair(&self) -> Result<(), Failure> {
+        let Some(damage) = self.host.recovery.state.damage() else { return Ok(()) };
+        self.check_spare().await?;
         let (recovery, shards) = (self.host.recovery.clone(), self.host.options.shards);
         let state = recovery.state.clone();
         let verified =
@@ -40,6 +58,8 @@ impl Member {
             .map_err(Failure::permanent)?
             .map_err(|error| permanent!("more than checkpoints is affected: {error}"))?;
 
+        // The verification can take long.
+        self.check_spare().await?;
         let aside = self.host.options.data_dir.join(SET_ASIDE);
         tracing::warn!(damage, copy = %aside.display(), "a checkpoint file is damaged: fetching this member's replicas again");
         for replica in (0..shards).filter_map(|shard| self.replica(shard)) {

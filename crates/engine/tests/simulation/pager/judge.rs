@@ -47,6 +47,8 @@ pub struct Judge {
     isolated: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
+    /// The queue and the time of each notification.
+    queues: BTreeMap<String, (String, Instant)>,
     pub status: u16,
     pub wrong: Vec<String>,
 }
@@ -63,6 +65,7 @@ impl Judge {
             is_muted: false,
             isolated: BTreeSet::new(),
             unlogged: BTreeMap::new(),
+            queues: BTreeMap::new(),
             status: 200,
             wrong: Vec::new(),
         }
@@ -151,6 +154,7 @@ impl Judge {
         if body["alerts"].is_array() {
             self.unlogged.extend(got.firing.iter().map(|(id, _)| (*id, failures())));
         }
+        let is_renamed = self.repeats_under_another_name(endpoint, key);
         let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
         let excuse = match body["alerts"].is_array() {
             _ if !is_provisional => None,
@@ -169,7 +173,17 @@ impl Judge {
         {
             excuse.count();
         }
+        if is_renamed && model.violations.remove(&Property::Duplicate).is_some() {
+            Excuse::RepeatAfterRename.count();
+        }
         self.model();
+    }
+
+    /// Whether an endpoint has just got this notification from a queue with another name.
+    fn repeats_under_another_name(&mut self, endpoint: &str, key: &str) -> bool {
+        let (queue, content) = key.rsplit_once('/').expect("a queue");
+        let before = self.queues.insert(format!("{endpoint}/{content}"), (queue.to_owned(), Instant::now()));
+        before.is_some_and(|(other, at)| other != queue && at.elapsed() < 2 * TICK)
     }
 
     fn read(&self, key: &str, body: &Value) -> Notification {
