@@ -50,6 +50,7 @@ counted! {
         PowerFailure,
         PowerFailureWithUnflushedWrites,
         Blackout,
+        ClusterBlackoutWithUnflushedWrites,
         OneWayCut,
         LinkCut,
         Partition,
@@ -131,6 +132,8 @@ counted! {
         HeldBeforeRecorded,
         /// An edit has given a queue to another member while a notification was in flight.
         RepeatAfterRename,
+        /// The majority resolves a routed group in which an isolated member has sent another alert.
+        ResolvedBeforeMerge,
         /// An acknowledged point without a key was lost in a blackout with `sync = interval`.
         UnflushedPointLost,
     }
@@ -194,10 +197,10 @@ impl Coverage {
     }
 
     pub fn table(&self) -> String {
-        let mut table = format!("{:<40}{:>8}{:>8}", "", "times", "seeds");
+        let mut table = format!("{:<44}{:>8}{:>8}", "", "times", "seeds");
         for name in [Fault::NAMES, Path::NAMES, Excuse::NAMES].concat() {
             let counts = || self.0.iter().filter_map(|counts| counts.get(name));
-            write!(table, "\n{name:<40}{:>8}{:>8}", counts().sum::<usize>(), counts().count()).unwrap();
+            write!(table, "\n{name:<44}{:>8}{:>8}", counts().sum::<usize>(), counts().count()).unwrap();
         }
         table
     }

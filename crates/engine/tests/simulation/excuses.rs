@@ -32,6 +32,9 @@ impl Excuse {
             Excuse::RepeatAfterRename => {
                 (GUARANTEES, "renumbers its alert node, or an edit renames its receiver")
             }
+            Excuse::ResolvedBeforeMerge => {
+                (AVAILABILITY, "The majority can resolve a routed group without knowing")
+            }
             Excuse::UnflushedPointLost => (AVAILABILITY, "Up to the last second of writes is lost"),
         }
     }
@@ -51,10 +54,12 @@ impl Excuse {
             | Excuse::MissingBeforeProvisional
             | Excuse::UnorderedRun
             | Excuse::StaleAlertInGroup
+            | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,
-            Excuse::PreviousLevelOfRepeat | Excuse::RepeatWithoutData | Excuse::OutOfOrder => {
-                has_changed_owners
+            Excuse::PreviousLevelOfRepeat => {
+                has_changed_owners || Fault::ClusterBlackoutWithUnflushedWrites.times() > 0
             }
+            Excuse::RepeatWithoutData | Excuse::OutOfOrder => has_changed_owners,
             Excuse::Duplicate | Excuse::HeldBeforeRecorded => {
                 has_changed_owners || Path::ProcessEnded.times() > 0
             }

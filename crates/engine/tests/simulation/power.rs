@@ -53,6 +53,9 @@ impl Story {
             self.log.note("all members lose their power, and start again".to_owned());
             let engines: Vec<_> = self.members.iter_mut().map(|member| member.switch_off(true)).collect();
             if let store::Sync::Interval(interval) = self.cluster.sync {
+                if !self.cluster.is_alone() {
+                    Fault::ClusterBlackoutWithUnflushedWrites.count();
+                }
                 // A member does not flush while it stalls.
                 self.unkeyed.note_blackout(interval + Duration::from_millis(STALL_MAX));
             }

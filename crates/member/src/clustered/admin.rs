@@ -111,7 +111,7 @@ impl Member {
     }
 
     fn member_views(&self) -> Vec<MemberView> {
-        let unusable_services = self.host.unusable_services();
+        let (unusable_services, returned_empty) = (self.host.unusable_services(), self.returned_empty());
         let catalog = self.catalog();
         let seen = self.network.seen();
         let exposed_handlers = &self.host.options.exposed_handlers;
@@ -126,6 +126,13 @@ impl Member {
                         (MemberStatus::Alive, own_start.max(member.status_since / NANOS))
                     }
                     catalog::MemberStatus::Down if member.id == self.me() => (MemberStatus::Alive, own_start),
+                    // Gossip forgets a member when another one takes its address.
+                    catalog::MemberStatus::Alive
+                        if gossiped.is_none() && returned_empty.contains(&*member.name) =>
+                    {
+                        let successor = seen.iter().find(|seen| *seen.about.name == *member.name);
+                        (MemberStatus::Down, successor.map_or(0, |seen| seen.about.started / 1000))
+                    }
                     _ => effective_status(member, gossiped, quorum),
                 };
                 MemberView { status, since, ..self.member_view(member) }

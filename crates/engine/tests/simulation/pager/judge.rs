@@ -47,6 +47,8 @@ pub struct Judge {
     isolated: BTreeSet<u64>,
     /// The routed alerts that have arrived and are in no log yet, each with the count of [`failures`] at its arrival.
     unlogged: BTreeMap<AlertId, usize>,
+    /// Those that an isolated member has sent.
+    unmerged: BTreeSet<AlertId>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
     pub status: u16,
@@ -65,6 +67,7 @@ impl Judge {
             is_muted: false,
             isolated: BTreeSet::new(),
             unlogged: BTreeMap::new(),
+            unmerged: BTreeSet::new(),
             queues: BTreeMap::new(),
             status: 200,
             wrong: Vec::new(),
@@ -122,7 +125,9 @@ impl Judge {
     /// Takes the views of all members that run.
     pub fn observe(&mut self, mut views: Vec<View>) {
         self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.member));
-        self.unlogged.retain(|id, _| !views.iter().any(|view| view.logged.contains(id)));
+        let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
+        self.unlogged.retain(|id, _| is_open(id));
+        self.unmerged.retain(is_open);
         views.retain(|view| view.is_delivering || !view.is_isolated);
         self.replicating.retain(|id, (first, observed)| {
             let alert = self.model.alerts.entry(*id).or_default();
@@ -151,16 +156,12 @@ impl Judge {
         let (got, is_provisional) = (self.read(key, body), body["provisional"] == true);
         let mark = if is_provisional { " (provisional)" } else { "" };
         self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
-        if body["alerts"].is_array() {
-            self.unlogged.extend(got.firing.iter().map(|(id, _)| (*id, failures())));
+        let is_routed = body["alerts"].is_array();
+        let excuses = self.excuses(endpoint, &got, is_routed, is_provisional);
+        for (id, _) in got.firing.iter().filter(|_| is_routed) {
+            self.unlogged.insert(*id, failures());
+            self.unmerged.extend(is_provisional.then_some(id));
         }
-        let is_renamed = self.repeats_under_another_name(endpoint, key);
-        let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
-        let excuse = match body["alerts"].is_array() {
-            _ if !is_provisional => None,
-            true => Some(Excuse::StaleAlertInGroup),
-            false => has_moved.then_some(Excuse::ReminderAfterMove),
-        };
         let model = self.model();
         if body["status"] == "firing" && got.firing.is_empty() && is_provisional {
             // The incident stays as it is, but the receiver has seen the key.
@@ -168,15 +169,38 @@ impl Judge {
             return;
         }
         model.receive(endpoint, got);
-        if let Some(excuse) = excuse
-            && model.violations.remove(&Property::FalsePage).is_some()
-        {
-            excuse.count();
-        }
-        if is_renamed && model.violations.remove(&Property::Duplicate).is_some() {
-            Excuse::RepeatAfterRename.count();
+        for (property, excuse) in excuses {
+            model.violations.remove(&property).inspect(|_| excuse.count());
         }
         self.model();
+    }
+
+    /// The properties that a notification may violate.
+    fn excuses(
+        &mut self,
+        endpoint: &str,
+        got: &Notification,
+        is_routed: bool,
+        is_provisional: bool,
+    ) -> Vec<(Property, Excuse)> {
+        let has_moved = got.firing.iter().any(|((_, host), _)| self.isolated.contains(&home(*host)));
+        let incident = self.model.endpoints[endpoint].incidents.get(&got.incident);
+        let is_split =
+            incident.is_some_and(|incident| incident.open.keys().any(|id| self.unmerged.contains(id)));
+        let excuses = [
+            (is_provisional && is_routed, Property::FalsePage, Excuse::StaleAlertInGroup),
+            (is_provisional && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
+            (!is_provisional && is_routed && is_split, Property::FalseRecovery, Excuse::ResolvedBeforeMerge),
+            (
+                self.repeats_under_another_name(endpoint, &got.key),
+                Property::Duplicate,
+                Excuse::RepeatAfterRename,
+            ),
+        ];
+        excuses
+            .into_iter()
+            .filter_map(|(applies, property, excuse)| applies.then_some((property, excuse)))
+            .collect()
     }
 
     /// Whether an endpoint has just got this notification from a queue with another name.
