@@ -1,7 +1,7 @@
-//! A member reaches its peers, but not the receivers.
+//! Receivers that one member, or every member, cannot reach.
 
 use super::stage::{HOSTS, Scene};
-use crate::support::receivers::{CRITICAL, OK, TOPIC, WARNING, handler};
+use crate::support::receivers::{CRITICAL, OK, TOPIC, WARNING, group_id, handler};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use test_support::http::{Response, Server};
@@ -118,6 +118,28 @@ fn an_event_is_not_dropped_because_the_receiver_refuses_the_substitutes() {
         until("five requests", || server.requests().len() == 5).await;
         let levels = Vec::from_iter(server.requests().iter().map(|request| request.json()["level"].clone()));
         assert_eq!(levels, [CRITICAL, CRITICAL, CRITICAL, CRITICAL, OK]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn a_routed_receiver_that_returns_gets_the_urgent_page_and_no_backlog() {
+    super::scene(async || {
+        let scene = Scene::open(1).await;
+        let receivers = &scene.story.receivers;
+        receivers.set_down(true);
+        for level in [CRITICAL, OK, CRITICAL, OK] {
+            scene.write(1, &HOSTS, level).await;
+            sleep(Duration::from_secs(1)).await;
+        }
+        scene.write(1, &["urgent"], CRITICAL).await;
+        receivers.set_delay(Duration::from_secs(1));
+        receivers.set_down(false);
+        let returned = Instant::now();
+        receivers.wait_for("routed", &group_id("urgent"), CRITICAL).await;
+        assert!(returned.elapsed() < Duration::from_secs(2), "virtual time");
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(receivers.accepted("routed").iter().filter(|one| one.level != OK).count(), 1);
         scene.story.close().await;
     });
 }

@@ -204,3 +204,35 @@ fn a_member_that_is_isolated_while_another_rejoins_does_not_retract_its_alerts()
         scene.story.close().await;
     });
 }
+
+#[test]
+fn a_former_leader_that_is_cut_off_does_not_doubt_the_deliveries_of_a_member_that_has_returned() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let owner = scene.owner(1, TOPIC).await;
+        let leader = owner % 3 + 1;
+        until_async("the transfer", async || {
+            scene
+                .on(leader, async move |engine| engine.hand_over(None, Some(format!("m{leader}"))).await)
+                .await
+                .ok()
+        })
+        .await;
+        scene.story.receivers.set_down(true);
+        scene.write(leader, &["a"], CRITICAL).await;
+        sleep(Duration::from_secs(1)).await;
+        scene.story.isolate(owner).await;
+        scene.rejoin().await;
+        scene.story.receivers.set_down(false);
+        scene.write(leader, &["a"], OK).await;
+        scene.wait_for(&["a"], OK).await;
+        scene.settle().await;
+        scene.story.isolate(leader).await;
+        let before = scene.story.receivers.levels("topic", "a");
+        sleep(Duration::from_secs(40)).await;
+        scene.settle().await;
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!(scene.story.receivers.levels("topic", "a"), before);
+        scene.story.close().await;
+    });
+}

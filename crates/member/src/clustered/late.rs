@@ -28,12 +28,16 @@ impl Member {
         let in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
         let member = self.clone();
         self.host.spawn(async move {
-            tokio::time::sleep(CORRECTION_DELAY).await;
-            if gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
+            let mut changes = member.network.changes();
+            let has_returned = || {
+                gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
+            };
+            let returned = async { while !has_returned() && changes.changed().await.is_ok() {} };
+            // Without quorum, this member cannot tell who is gone, nor what receivers have.
+            if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()
             {
-                return;
+                member.doubt_deliveries(id, in_flight).await;
             }
-            member.doubt_deliveries(id, in_flight).await;
         });
     }
 
