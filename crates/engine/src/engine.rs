@@ -55,8 +55,9 @@ pub struct Engine {
     pub(crate) started: Instant,
     /// The nested engine that runs while this member is isolated.
     pub(crate) isolated: watch::Sender<Option<Arc<Engine>>>,
-    /// Only the nested engine uses it.
-    pub(crate) on_call: crate::isolation::on_call::OnCall,
+    /// Orders the nested engine's silences and acknowledgements. Has the cluster once they are merged, because later ones
+    /// must go there too.
+    pub(crate) on_call: tokio::sync::Mutex<Option<Arc<dyn Membership>>>,
     /// Set when an operator forces this member to continue without the others.
     pub(crate) force_standalone: watch::Sender<bool>,
     /// Requests an acknowledgement once all delivery reports are committed.

@@ -34,12 +34,17 @@ impl Alerting {
         found
     }
 
-    /// Doubts those of [`Self::possibly_in_flight`] whose receivers have got another level since.
-    pub fn doubt_superseded(&self, in_flight: BTreeMap<GroupKey, Content>, now: Time) -> Vec<PlanResult> {
-        let last_level = |key: &GroupKey| self.log.get(key).sent.map(|sent| sent.level).unwrap_or_default();
-        let superseded = in_flight
-            .into_iter()
-            .filter(|(key, content)| last_level(key) != content.level && self.queued(key).next().is_none());
+    /// Doubts those of [`Self::possibly_in_flight`] whose receivers got another level before the attempts had `ended`.
+    pub fn doubt_superseded(
+        &self,
+        in_flight: BTreeMap<GroupKey, Content>,
+        ended: Time,
+        now: Time,
+    ) -> Vec<PlanResult> {
+        let superseded = in_flight.into_iter().filter(|(key, content)| {
+            let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
+            level != content.level && at <= ended && self.queued(key).next().is_none()
+        });
         let doubt = |(key, content)| PlanResult {
             key,
             at: now,

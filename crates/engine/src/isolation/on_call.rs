@@ -6,10 +6,8 @@ use crate::error::TaskError;
 use alerting::record::Selected;
 use catalog::{Catalog, Command, User};
 use limits::Failure;
-use member::membership::Membership;
 use member::wire;
 use model::Name;
-use std::sync::Arc;
 use std::time::Duration;
 use store::{Batch, Family};
 use tokio::task::block_in_place;
@@ -21,9 +19,6 @@ const ISOLATION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The user, if the catalog has the account, and the encoded command.
 pub(crate) type Entry = (Option<Name>, Vec<u8>);
-
-/// Orders the changes. Has the cluster once the journal is merged, because later changes must go there too.
-pub(crate) type OnCall = tokio::sync::Mutex<Option<Arc<dyn Membership>>>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {

@@ -74,7 +74,8 @@ impl Engine {
         if isolated.options().is_quiet() && !frozen::is_active(&self.catalog()) {
             // The member has restarted, and does not know what became of its last attempts.
             let in_flight = isolated.catalog().alerting().possibly_in_flight(self.now(), |_| true);
-            cluster.doubt_deliveries(self.host.replicated.me, in_flight).await;
+            let started = self.now() - self.started.elapsed().as_nanos() as i64;
+            cluster.doubt_deliveries(self.host.replicated.me, in_flight, started).await;
         }
         Ok(Rejoined { points, differing: self.correct().await? })
     }

@@ -8,6 +8,7 @@ use alerting::log::GroupKey;
 use alerting::results::{Content, PlanResult};
 use catalog::{Command, Duty};
 use cluster::MemberId;
+use model::Time;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,15 +37,21 @@ impl Member {
             // Without quorum, this member cannot tell who is gone, nor what receivers have.
             if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()
             {
-                member.doubt_deliveries(id, in_flight).await;
+                member.doubt_deliveries(id, in_flight, Time::MAX).await;
             }
         });
     }
 
     /// Repeats the current state where one of the notifications that a member had `in_flight` would have replaced it.
-    pub async fn doubt_deliveries(&self, member: MemberId, in_flight: BTreeMap<GroupKey, Content>) {
+    /// A notification that was delivered after its attempts had `ended` is not in doubt.
+    pub async fn doubt_deliveries(
+        &self,
+        member: MemberId,
+        in_flight: BTreeMap<GroupKey, Content>,
+        ended: Time,
+    ) {
         let (now, limits) = (self.host.recovery.clock.wall(), self.replicated().outbox_limits());
-        let doubts = self.catalog().alerting().doubt_superseded(in_flight, now);
+        let doubts = self.catalog().alerting().doubt_superseded(in_flight, ended, now);
         for results in sized_parts(doubts, PlanResult::bytes) {
             let command = Command::RecordPlans { member, results, now, limits };
             retry_until_applied(self.membership(), command, "doubts about deliveries").await;
