@@ -12,7 +12,8 @@
 # make deny          licences, sources and advisories of the dependencies
 # make fresh         the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
 # make deb           a package for Debian and Ubuntu; make dist: an archive for other systems
-# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-routes, load-idle. ARGS=--help for options
+# make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-routes, load-storm, load-idle. ARGS=--help for options
+# make load-compare  compare with another release or Kapacitor: BASELINE=old/kapacitord ARGS="fleet --members 3"
 # make bench         microbenchmarks; BENCH=crate for one crate
 # make proto         regenerate the protocol code after a change in proto/proto
 
@@ -27,7 +28,7 @@ export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
 .PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all stress upgrade-test \
 	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
-	load-routes load-idle fmt lint deny fresh proto check
+	load-routes load-storm load-idle load-compare fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
@@ -103,6 +104,12 @@ load-routes: release-server
 
 load-idle: release-server
 	$(PYTHON) tools/bench/idle.py "$(SERVER)" $(ARGS)
+
+load-storm: release-server
+	$(PYTHON) tools/bench/webhook_storm.py "$(SERVER)" $(ARGS)
+
+load-compare: release-server
+	$(PYTHON) tools/bench/compare.py "$(SERVER)" "$(or $(BASELINE),$(error BASELINE must name a kapacitord))" $(or $(ARGS),fleet)
 
 fmt:
 	$(CARGO) fmt --all --check

@@ -42,6 +42,11 @@ def new_parser(description: str | None) -> argparse.ArgumentParser:
     return parser
 
 
+def add_settle_option(parser: argparse.ArgumentParser) -> None:
+    # Farad saves its catalog every five seconds.
+    parser.add_argument("--settle", type=positive, default=6, metavar="SECONDS", help="wait for deferred writes (default: 6)")
+
+
 def emit(result: dict[str, Any]) -> None:
     print(json.dumps(result), flush=True)
 

@@ -170,6 +170,12 @@ class Deployment:
         statuses = (Path(f"/proc/{process.pid}/status").read_text() for process in self.processes)
         return sum(int(status.partition(f"{field}:")[2].split()[0]) for status in statuses) // 1024
 
+    def disk_bytes_written(self) -> int:
+        """The sum over all processes. It is zero if TMPDIR is on a tmpfs."""
+        self.check_alive()
+        counters = (Path(f"/proc/{process.pid}/io").read_text() for process in self.processes)
+        return sum(int(text.partition("\nwrite_bytes:")[2].split()[0]) for text in counters)
+
     def disk_megabytes(self) -> int:
         # du fails when a file disappears under it, and still prints the total.
         return int(subprocess.run(["du", "-sm", self.directory], capture_output=True, check=False).stdout.split()[0])
