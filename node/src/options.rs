@@ -24,11 +24,7 @@ pub fn engine(
     let farad = &config.farad;
     let mut options = engine::Options::new(data_dir.path());
     options.shards = shards(config)?;
-    options.locality_tag = match config.cluster.locality_tag.as_str() {
-        // A configured number of shards may have been chosen for an even spread.
-        "auto" if options.shards != 0 => String::new(),
-        tag => tag.to_owned(),
-    };
+    options.locality_tag.clone_from(&config.cluster.locality_tag);
     options.sync = match farad.sync {
         SyncConfig::Always => store::Sync::Always,
         SyncConfig::Interval => store::Sync::Interval(farad.sync_interval),

@@ -41,6 +41,7 @@ fn screen(cluster: &Cluster) -> String {
         text.push_str("\nThis server is not clustered: [cluster] enabled is false.\n");
     } else {
         let _ = write!(text, "\n{}\n{}\n", control(cluster), shards(cluster));
+        text.extend(shard_shortage(cluster));
     }
     if let Some(version) = &cluster.cluster_version {
         let _ = writeln!(text, "{}", cluster_version(version));
@@ -50,6 +51,15 @@ fn screen(cluster: &Cluster) -> String {
         let _ = write!(text, "\n{word}: {}\n    {}\n", problem.what, problem.advice);
     }
     text
+}
+
+/// Not one of the problems: those raise alerts, and such a cluster works.
+fn shard_shortage(cluster: &Cluster) -> Option<String> {
+    let is_worker =
+        |member: &&Member| member.status == "alive" && !member.roles.iter().any(|role| role == "witness");
+    let (members, shards) = (cluster.members.iter().filter(is_worker).count(), cluster.shards.len());
+    (1..members).contains(&shards).then(|| format!(
+"Only {shards} of {members} members can run tasks. To use all, restore a backup into a new cluster with [cluster] shards = {members}.\n"))
 }
 
 fn cluster_version(version: &ClusterVersion) -> String {

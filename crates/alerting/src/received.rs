@@ -35,6 +35,15 @@ impl Deadlines {
         self.in_order.iter().take_while(move |(deadline, _)| *deadline <= now)
     }
 
+    /// Ignores alerts that have ended, or already have a later deadline.
+    pub fn postpone(&mut self, deadlines: &[(Name, Time)]) {
+        for (id, later) in deadlines {
+            if let Some((id, _)) = self.by_event.get_key_value(id).filter(|(_, deadline)| *deadline < later) {
+                self.set(&id.clone(), Some(*later));
+            }
+        }
+    }
+
     pub fn set(&mut self, id: &Name, deadline: Option<Time>) {
         if let Some(before) = self.by_event.remove(id) {
             self.in_order.remove(&(before, id.clone()));

@@ -70,6 +70,7 @@ impl Catalog {
             Command::DeleteTopic { topic } => state.delete_topic(topic),
             Command::SetEventState { topic, state: event } => state.import(topic, event, None),
             Command::RestoreEvent { topic, state: event, now } => state.import(topic, event, Some(*now)),
+            Command::RenewReceived { deadlines } => state.deadlines.postpone(deadlines),
             Command::ForgetAlerts { bytes_max } => state.forget_alerts(*bytes_max),
             Command::DefineHandler { topic, handler } => state.define_handler(topic, handler)?,
             Command::SetRoutes { json, .. } => state.set_routes(json.as_deref()),

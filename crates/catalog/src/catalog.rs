@@ -80,6 +80,9 @@ impl Catalog {
         let (outcome, changes) = self.define(command)?;
         changes.into_iter().for_each(|change| self.alerting.follow_task(change));
         match command {
+            Command::Found { .. } if self.definitions.tasks.is_empty() => {
+                *self.roster.prefers_locality.edit() = true
+            }
             Command::Recover { .. } => self.alerting.end_isolation(),
             // The task's end may have come first, and none follows then.
             Command::RetireTask { id } | Command::StopTask { id }
@@ -173,6 +176,11 @@ impl Catalog {
             Command::RaiseVersion { version } => roster.raise_version(*version),
             about_alerts => self.publish(about_alerts),
         }
+    }
+
+    /// Whether the cluster began without tasks, in version 4 or later.
+    pub fn prefers_locality(&self) -> bool {
+        *self.roster.prefers_locality
     }
 
     /// Index of the last command applied; 0 before the first.

@@ -483,6 +483,10 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
+    /// Postpones the expiry of received alerts, by ID.
+    RenewReceived {
+        deadlines: Vec<(Name, Time)>,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -505,6 +509,11 @@ impl Command {
         matches!(self, PublishEvents { .. } | PublishEventsOfRuns { .. } | PublishEventsAhead { .. })
     }
 
+    /// True if it records the results of notifications.
+    pub fn is_report(&self) -> bool {
+        matches!(self, Command::DeliveredAt { .. } | Command::RecordPlans { .. })
+    }
+
     /// True for the commands about members and replicas, which every cluster version applies alike.
     pub fn is_about_membership(&self) -> bool {
         use Command::*;
@@ -525,6 +534,7 @@ impl Command {
             || matches!(
                 self,
                 ReceiveAlerts { .. }
+                    | RenewReceived { .. }
                     | EndReceived { .. }
                     | Reconcile { .. }
                     | CloseWindow { .. }

@@ -24,6 +24,11 @@ fn formats_are_unchanged() {
         samples.hint("RaiseVersion.version", Hint::Number(2));
         samples.hint("Stored.event", Hint::Number(EVENT));
         samples.generated("command", Command::encode, Command::decode);
+        // It refers to all of the dictionary. Another version of the library may compress differently.
+        let text = codec::DICTIONARY.repeat(2);
+        let is_read = |bytes: &[u8]| codec::decode::<String>("a text", bytes).is_ok_and(|read| read == text);
+        samples.bytes("compression dictionary", codec::DICTIONARY.as_bytes());
+        samples.readable("compressed record", &codec::compress(codec::encode(&text)), is_read);
         samples.generated("key", Key::encode, Key::decode);
         for key in golden::values::<Key>().into_iter().filter(|key| !key.is_retired()) {
             value_type(&key)(samples, &key);
@@ -82,6 +87,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Reset(..) => value::<crate::resets::Reset>,
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
+        Key::Locality => value::<bool>,
         Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
         Key::Table(_) => value::<String>,

@@ -119,6 +119,8 @@ pub enum Key {
     TaskState(Name),
     /// Topic and alert ID.
     Unconfirmed(Name, Name),
+    /// See [`crate::Catalog::prefers_locality`].
+    Locality,
 }
 
 impl Key {
@@ -173,6 +175,7 @@ impl Key {
             Key::Fork => out.push(b'K'),
             Key::Renamed => out.push(b'M'),
             Key::Stalled => out.push(b'D'),
+            Key::Locality => out.push(b'@'),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
             Key::Table(name) => put(&mut out, b'1', &[name]),
             Key::Routes => out.push(b'Y'),
@@ -297,6 +300,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'K' => Key::Fork,
         b'M' => Key::Renamed,
         b'D' => Key::Stalled,
+        b'@' => Key::Locality,
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
         b'Q' => Key::Pruned(text(&mut rest)?),
         b'1' => Key::Table(text(&mut rest)?),
@@ -393,6 +397,7 @@ mod tests {
             Key::Pruned("t".into()),
             Key::Renamed,
             Key::Stalled,
+            Key::Locality,
             Key::Ahead(7),
             Key::Routes,
             Key::Routed("t".into(), "e".into()),

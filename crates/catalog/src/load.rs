@@ -48,6 +48,7 @@ impl Catalog {
         keys.extend(self.roster.version.take_changed().then_some(Key::Version));
         keys.extend(self.roster.cluster.take_changed().then_some(Key::Cluster));
         keys.extend(self.roster.stalled.take_changed().then_some(Key::Stalled));
+        keys.extend(self.roster.prefers_locality.take_changed().then_some(Key::Locality));
         keys.extend(self.accounts.subscription_key.take_changed().then_some(Key::SubscriptionKey));
         keys.extend(self.accounts.ended_sessions.take_changed().then_some(Key::EndedSessions));
         keys.extend(self.load_dir.take_changed().then_some(Key::LoadDir));
@@ -70,7 +71,7 @@ impl Catalog {
 
     /// The keys of all that is held; some have no value.
     pub(crate) fn keys(&self) -> Vec<Key> {
-        let mut keys = vec![Key::Meta, Key::Version, Key::Stalled];
+        let mut keys = vec![Key::Meta, Key::Version, Key::Stalled, Key::Locality];
         keys.extend(self.definitions.tasks.keys().cloned().map(Key::Task));
         keys.extend(self.definitions.templates.keys().cloned().map(Key::Template));
         keys.extend(self.jobs.recordings.keys().cloned().map(Key::Recording));
@@ -117,6 +118,7 @@ impl Catalog {
             Key::Task(id) => self.definitions.tasks.get(id).map(codec::encode),
             Key::Version => self.roster.version.as_ref().map(codec::encode),
             Key::Stalled => (!self.roster.stalled.is_empty()).then(|| codec::encode(&*self.roster.stalled)),
+            Key::Locality => self.prefers_locality().then(|| codec::encode(&true)),
             Key::Cluster => self.roster.cluster.as_ref().map(codec::encode),
             Key::Member(id) => self.roster.members.get(id).map(codec::encode),
             Key::Removed(id) => self.roster.removed.get(id).map(codec::encode),
@@ -197,6 +199,9 @@ impl Catalog {
             }
             Key::Version => *self.roster.version.edit() = Some(codec::decode("the cluster version", value)?),
             Key::Stalled => *self.roster.stalled.edit() = codec::decode("the stalled members", value)?,
+            Key::Locality => {
+                *self.roster.prefers_locality.edit() = codec::decode("the default locality", value)?
+            }
             Key::Cluster => *self.roster.cluster.edit() = Some(codec::decode("the cluster", value)?),
             Key::Member(id) => _ = self.roster.members.insert(id, codec::decode("a member", value)?),
             Key::Removed(id) => _ = self.roster.removed.insert(id, codec::decode("a removed member", value)?),

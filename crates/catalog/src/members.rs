@@ -98,6 +98,7 @@ pub(crate) struct Roster {
     pub members: Table<MemberId, Member>,
     /// Members that run, but cannot write to their disks.
     pub stalled: Tracked<BTreeSet<MemberId>>,
+    pub prefers_locality: Tracked<bool>,
     pub removed: Table<MemberId, Removed>,
     pub places: Table<u32, ShardPlace>,
     /// The members that the current command has removed, for the other parts.

@@ -74,6 +74,8 @@ pub mod kind {
     pub const PAUSE: u32 = 35;
     /// Announces that points are being backfilled.
     pub const BACKFILLING: u32 = 36;
+    /// Renewals of received alerts.
+    pub const RENEW: u32 = 37;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -53,24 +53,35 @@ impl Engine {
         let (host, (sender, chunks)) = (&self.host, mpsc::channel(CHUNKS_MAX));
         let missing = (0..host.options.shards).filter(|shard| host.replica(*shard).is_none()).collect();
         let (state, shards) = (host.recovery.state.clone(), host.options.shards);
+        let replicated = host.replicated.clone();
         let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: only };
-        tokio::task::spawn_blocking(move || write(&state, shards, out));
+        tokio::task::spawn_blocking(move || write(&state, shards, || replicated.save(), out));
         Some(Backup { chunks, missing })
     }
 }
 
-fn write(state: &State, shards: u32, mut out: Chunks) {
-    if let Err(error) = write_all(state, shards, &mut out) {
+fn write(state: &State, shards: u32, save_catalog: impl Fn() -> store::Result<()>, mut out: Chunks) {
+    if let Err(error) = write_all(state, shards, save_catalog, &mut out) {
         tracing::warn!(%error, "a backup did not complete");
         let _ = out.send(Err(error));
     }
 }
 
-fn write_all(state: &State, shards: u32, out: &mut Chunks) -> io::Result<()> {
+fn write_all(
+    state: &State,
+    shards: u32,
+    save_catalog: impl Fn() -> store::Result<()>,
+    out: &mut Chunks,
+) -> io::Result<()> {
     out.write_all(HEAD)?;
     let mut sum = Checksum::default();
     // The catalog is read last, because no shard may run a task that it does not know.
     for (family, mark) in [(Family::Checkpoints, CHECKPOINTS), (Family::Control, CATALOG)] {
+        if family == Family::Control
+            && let Err(error) = save_catalog()
+        {
+            tracing::warn!(%error, "a backup lacks the alerts since the control state could last be written");
+        }
         let mut written = Ok(());
         let scanned = state.scan_from(family, b"", b"", |key, value| {
             if !belongs(family, shards, key) {

@@ -243,6 +243,8 @@ impl Engine {
         let threads = std::mem::take(&mut *self.threads.lock());
         let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(join));
         let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), joined).await;
+        // This only shortens the next start.
+        let _ = tokio::time::timeout(REPORTS_TIMEOUT_MIN, self.host.replicated.checkpoint()).await;
     }
 
     /// Waits until all delivery reports so far are committed.

@@ -40,6 +40,24 @@ const CONCURRENT_MAX: usize = 8;
 /// Uncommitted submissions of small writes, beyond which an overloaded member merges the next ones.
 const IN_FLIGHT_MAX: usize = 2;
 
+/// The key by which a write is deduplicated.
+#[derive(Clone, Copy)]
+pub enum Key {
+    /// Only the first write with this name counts.
+    Name(u64),
+    /// A sender and a number. Numbers that are not above the last one are duplicates. It needs an entry of its own.
+    Sequence((u64, u64)),
+}
+
+impl Key {
+    pub fn identity(self) -> (u64, u64) {
+        match self {
+            Key::Name(name) => (name, shard::taken::NAMED),
+            Key::Sequence(identity) => identity,
+        }
+    }
+}
+
 pub struct GroupCommit {
     membership: Arc<dyn Membership>,
     window_max: Duration,
@@ -142,18 +160,19 @@ impl GroupCommit {
         Request { group_commit: self, client: None, pace: Pace::Waiting, is_counted: false }
     }
 
-    /// Submits a write whose body has `bytes` bytes, after those of earlier calls. A write with an identity needs an entry of
-    /// its own. `recycle` gets the buffers that a batch does not keep.
+    /// Submits a write whose body has `bytes` bytes, after those of earlier calls. `recycle` gets the buffers that a batch
+    /// does not keep.
     pub fn submit(
         self: &Arc<Self>,
         request: &mut Request<'_>,
         points: Points,
-        identity: Option<(u64, u64)>,
+        key: Option<Key>,
         bytes: u64,
         recycle: impl FnMut(model::SourceRun),
     ) -> Submission {
         let mut state = self.state.lock();
-        if identity.is_some() || bytes > WRITE_BYTES_MAX || self.window_max.is_zero() {
+        let identity = key.map(Key::identity);
+        if matches!(key, Some(Key::Sequence(_))) || bytes > WRITE_BYTES_MAX || self.window_max.is_zero() {
             self.flush(&mut state, None);
             drop(state);
             return Submission::Alone(self.write(points, identity, None));
@@ -169,9 +188,9 @@ impl GroupCommit {
         let Some(open) = &mut state.open else {
             drop(state);
             tracing::trace!("submitted a small write alone");
-            return Submission::Alone(self.write(points, None, self.try_permit()));
+            return Submission::Alone(self.write(points, identity, self.try_permit()));
         };
-        open.batch.add(points.lanes, recycle);
+        open.batch.add(points.lanes, identity.map(|(name, _)| name), recycle);
         open.writes += 1;
         open.bytes += bytes;
         let submitted = open.submitted.clone();

@@ -56,6 +56,9 @@ impl Engine {
     pub async fn receive_alerts(&self, alerts: Vec<(Arc<Event>, Time)>) -> Result<(), TaskError> {
         let isolated = self.alone().filter(|_| self.membership.lost().is_some());
         let engine = isolated.as_deref().unwrap_or(self);
+        if member::leases::renew(&engine.host, &*engine.membership, &alerts).await {
+            return Ok(());
+        }
         let receive = async |alerts| {
             let limits = engine.host.replicated.outbox_limits();
             engine.propose(Command::ReceiveAlerts { alerts, now: engine.now(), limits }).await.map(drop)
@@ -72,6 +75,11 @@ impl Engine {
             }
         }
         result
+    }
+
+    /// When a received alert expires unless it is renewed.
+    pub fn expiry_of(&self, catalog: &catalog::Catalog, id: &str) -> Option<Time> {
+        self.host.replicated.leases.deadline(catalog, id)
     }
 
     /// Withdraws acknowledgements: topic and event id.

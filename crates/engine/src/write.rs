@@ -1,7 +1,7 @@
 //! One write: line protocol in chunks, then the decision to accept all of it, its valid lines, or nothing.
 
 use crate::engine::Engine;
-use crate::group_commit::{Client, Request};
+use crate::group_commit::{Client, Key, Request};
 use line::{Builder, Limits, Parser, Precision, Summary};
 use member::error::WriteError;
 use member::router::{Database, Lanes, Points};
@@ -16,15 +16,6 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Longest time that a write waits until the member's catalog is up to date.
 const READY_TIMEOUT_MAX: Duration = Duration::from_secs(15);
-
-/// The key by which a write is deduplicated.
-#[derive(Clone, Copy)]
-enum Key {
-    /// Only the first write with this name is accepted.
-    Name(u64),
-    /// Sender and sequence number of loopback points. Numbers that are not above the last one are duplicates.
-    Loopback((u64, u64)),
-}
 
 /// The outcome of a write that was logged.
 #[derive(Clone, Copy, Debug)]
@@ -132,7 +123,7 @@ impl Write<'_> {
 
     /// Points that a task writes back, with their sender and number.
     pub(crate) fn of_task(&mut self, identity: (u64, u64)) {
-        self.key = Some(Key::Loopback(identity));
+        self.key = Some(Key::Sequence(identity));
     }
 
     /// Whether the write will be rejected regardless of further chunks.
@@ -168,13 +159,20 @@ impl Write<'_> {
         self.engine.drop_far_ahead(&mut lanes);
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
         let submission = (!lanes.is_empty()).then(|| {
-            let identity = self.key.map(|key| match key {
-                Key::Name(name) => (name, 1),
-                Key::Loopback(identity) => identity,
-            });
-            let points = Points { lanes, directories: self.database.lock().directories().clone() };
+            let key = match self.key {
+                // An earlier cluster version cannot read an entry with several names.
+                Some(key @ Key::Name(_)) if frozen::is_active(&host.catalog()) => {
+                    Some(Key::Sequence(key.identity()))
+                }
+                key => key,
+            };
+            let points = Points {
+                lanes,
+                directories: self.database.lock().directories().clone(),
+                named: Default::default(),
+            };
             let recycle = |run| self.builder.recycle(run);
-            group_commit.submit(&mut self.request, points, identity, self.bytes, recycle)
+            group_commit.submit(&mut self.request, points, key, self.bytes, recycle)
         });
         // The next write can use the builder while this one waits.
         self.engine.builders.give(std::mem::take(&mut self.builder));
@@ -193,7 +191,7 @@ impl Write<'_> {
     async fn wait_for_room(&self, deadline: tokio::time::Instant) -> Result<(), WriteError> {
         let host = &self.engine.host;
         // Loopback writes drain the queue, so waiting here would deadlock.
-        let must_wait = !matches!(self.key, Some(Key::Loopback(_))) && !host.is_stopping();
+        let must_wait = !matches!(self.key, Some(Key::Sequence(_))) && !host.is_stopping();
         let room = async {
             host.effects.wait_for_room().await;
             host.backlog.wait_for_room().await;

@@ -84,17 +84,21 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
     let led = host.replica(*shard).and_then(|replica| {
         // Read first, so that no entry before it is newer than the directory.
         let end = replica.feed.committed() + 1;
-        let series = replica
-            .intake
-            .with(|open| (open.sequencer.directory.clone(), open.sequencer.numbered_since()))?;
+        let series = replica.intake.with(|open| {
+            (
+                open.sequencer.directory.clone(),
+                open.sequencer.numbered_since(),
+                open.sequencer.taken().clone(),
+            )
+        })?;
         Some((series, end))
     });
-    let ((directory, numbered_since), end) =
+    let ((directory, numbered_since, taken), end) =
         led.ok_or_else(|| transient!("this member does not lead the shard"))?;
     let place = (*shard, host.options.shards);
     // The series of earlier entries have been freed.
     let since = numbered_since.max(*since);
-    let mut reading = Reading { received, place, since, directory, points: Vec::new(), bytes: 0 };
+    let mut reading = Reading { received, place, since, directory, taken, points: Vec::new(), bytes: 0 };
     let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
     let (mut decoder, mut read) = (Decoder::new(), 0);
     for record in host.recovery.log.read_purged(group(*shard), cursor.index..cursor.end) {
@@ -129,6 +133,7 @@ struct Reading {
     place: (u32, u32),
     since: Time,
     directory: Arc<Mutex<Directory>>,
+    taken: shard::taken::Taken,
     points: Vec<PastPoint>,
     /// Bytes of their lines.
     bytes: usize,
@@ -159,7 +164,14 @@ impl Reading {
             return None;
         }
         let known = self.directory.lock().len();
-        decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()
+        let mut entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()?;
+        // A retry that was merged with other writes is in the log again.
+        for write in std::mem::take(&mut entry.named) {
+            if self.taken.clock_of(write.name).is_some_and(|first| first < entry.clock) {
+                entry.remove_lines(&write.ordinals);
+            }
+        }
+        Some(entry)
     }
 
     /// Collects the entry's points that their task received in this shard, starting at ordinal `from`. Returns the ordinal to

@@ -6,7 +6,7 @@
 //! [`placement`] assigns replicas, and [`admin`] serves operators. [`serve`] handles peer requests; [`gather`] queries
 //! peers. [`peers`] probes them and finds relays, [`health`] draws conclusions, and [`recovery`] restarts a lost shard.
 //! [`outdated`] deals with a cluster that is too old for a rolling upgrade. [`deliveries`] fails deliveries over to peers,
-//! [`late`] corrects those of a member that has vanished, and [`repair`] replaces damaged replicas.
+//! [`late`] corrects those of a member that has vanished, [`repair`] replaces damaged replicas, and [`compaction`] purges the log.
 
 mod admin;
 mod backfill;
@@ -14,6 +14,7 @@ mod bootstrap;
 mod checkpoint;
 #[cfg(test)]
 mod checkpoint_tests;
+mod compaction;
 pub(crate) mod deliveries;
 mod frames;
 pub mod gather;
@@ -41,6 +42,7 @@ mod unsent;
 pub use machine::is_clustered;
 
 use crate::error::Error;
+use crate::held_reports::HeldReports;
 use crate::host::Host;
 use crate::membership::{Membership, WriteTarget};
 use crate::options::ClusterOptions;
@@ -82,6 +84,7 @@ pub struct Member {
     gossip_refusals: Refusals,
     rpc_refusals: Refusals,
     control: Group,
+    held_reports: HeldReports<propose::Unproposed>,
     groups: Groups,
     identity: Identity,
     promise: Promise,
@@ -166,7 +169,7 @@ impl Member {
         };
         let (log, state) = (host.recovery.log.clone(), host.recovery.state.clone());
         let promise = Promise::open(state.clone())?;
-        let machine = ControlMachine::open(host.replicated.clone(), &state)?;
+        let machine = ControlMachine::new(host.replicated.clone());
         let control =
             Group::start(group, log, state, carrier.clone(), machine).await.map_err(Error::cluster)?;
         let groups = Groups::new();
@@ -183,6 +186,7 @@ impl Member {
             gossip_refusals: Refusals::default(),
             rpc_refusals: Refusals::default(),
             control,
+            held_reports: HeldReports::default(),
             groups,
             identity,
             promise,
@@ -256,6 +260,12 @@ impl Member {
     pub async fn ended(&self) -> String {
         let mut ended = self.ended.subscribe();
         ended.wait_for(Option::is_some).await.ok().and_then(|why| why.clone()).unwrap_or_default()
+    }
+
+    /// Whether `locality-tag = "auto"` selects a tag. A cluster from before version 4 with fewer than 16 shards, or a configured
+    /// number, may have been sized for an even spread.
+    pub fn has_default_locality(&self) -> bool {
+        self.catalog().prefers_locality() || self.adopts_shard_count && self.host.options.shards >= 16
     }
 
     /// Reloads the peer port's certificates.

@@ -1,10 +1,10 @@
 //! Creates the initial data of an isolated member: the catalog with no other members, and the last checkpoint and subsequent
 //! log of each local shard.
 
+use crate::catalog_store::{changes, load_catalog};
 use crate::error::Error;
 use crate::host::Host;
 use crate::replica::Replica;
-use crate::replicated::{changes, load_catalog};
 use catalog::{Catalog, Command};
 use cluster::raft::{
     Content, EntryId, LOCAL_TERM, LocalEntry, Membership, Position, append_local, append_voter,
@@ -77,6 +77,7 @@ pub fn make(host: &Host, dir: &Path, lost: Duration) -> Result<(), Failure> {
 
 fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let data_dir = DataDir::open(dir)?;
+    host.replicated.save()?;
     host.recovery.state.copy_to(&data_dir.state_dir())?;
     let state = State::open(data_dir.state_dir())?;
     let (log, _) = Log::open(data_dir.log_dir(), store::Options::default())?;
@@ -172,7 +173,7 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
         let (index, content) = (record.index, read_committed(record).map(|entry| entry.content));
         // Entries that only matter for replication become no-ops.
         let (kind, bytes) = match &content {
-            Ok(Content::Proposal(proposal)) if !is_checkpoint(proposal.kind) => {
+            Ok(Content::Proposal(proposal)) if !kind::is_checkpoint(proposal.kind) => {
                 (proposal.kind, &*proposal.bytes)
             }
             _ => (kind::CHECKPOINT_PART, &[][..]),
@@ -198,10 +199,6 @@ fn begin_log(host: &Host, state: &State, log: &Log, shard: u32, last: u64) -> Re
     log.purge(group(shard), last)?;
     append_voter(log, group(shard), last + 1, host.replicated.me)?;
     Ok(last + 1)
-}
-
-fn is_checkpoint(kind: u8) -> bool {
-    matches!(kind, kind::CHECKPOINT | kind::CHECKPOINT_PART)
 }
 
 /// Converts a copy that an earlier release has left.

@@ -62,6 +62,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
     call::<crate::interruption::Backfilling>(samples, "Backfilling");
+    call::<crate::leases::Renew>(samples, "Renew");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");
@@ -71,6 +72,7 @@ fn calls(samples: &mut Samples) {
 fn stored(samples: &mut Samples) {
     samples.bytes("key of the number of shards", crate::shard_count::KEY);
     samples.constants("control group key", "member/src/clustered/machine.rs");
+    samples.constants("catalog key", "member/src/catalog_store.rs");
     samples.constants("bootstrap key", "member/src/clustered/bootstrap.rs");
     message::<Founder>(samples, "bootstrap promise");
     samples.constants("isolation key", "member/src/fork.rs");

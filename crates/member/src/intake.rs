@@ -14,7 +14,7 @@ use shard::entry::{Answered, Other, kind};
 use shard::recovery::Led;
 use shard::sequencer::Sequencer;
 use shard::series_memory::Room;
-use shard::taken::FREE_SERIES;
+use shard::taken::{FREE_SERIES, NAMED};
 use shard::translation::{Translation, swap_series};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -291,6 +291,7 @@ impl Intake {
         let pending = self.pending(open.epoch, proposed);
         open.in_flight.retain(|_, pending| pending.peek().is_none());
         open.in_flight.insert(identity, pending.clone());
+        open.in_flight.extend(entry.named.iter().map(|write| ((write.name, NAMED), pending.clone())));
         Ok(pending)
     }
 

@@ -7,6 +7,7 @@
 pub mod batches;
 pub mod calls;
 pub mod cardinality;
+pub mod catalog_store;
 pub mod charts;
 pub mod clustered;
 mod commits;
@@ -16,11 +17,13 @@ pub mod fork;
 pub mod freeing;
 #[cfg(test)]
 mod golden;
+mod held_reports;
 pub mod host;
 mod intake;
 pub mod interruption;
 mod journal;
 mod latest;
+pub mod leases;
 pub mod membership;
 pub mod notifier;
 pub mod open;

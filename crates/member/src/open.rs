@@ -4,6 +4,7 @@ mod chart_source;
 
 use crate::calls::Calls;
 use crate::cardinality::Cardinality;
+use crate::catalog_store::{CatalogStore, SAVE_INTERVAL, load_catalog};
 use crate::clustered::{Member, member_id};
 use crate::configuration::Configuration;
 use crate::error::Error;
@@ -12,7 +13,7 @@ use crate::host::{Host, queries, runs};
 use crate::membership::Membership;
 use crate::options::{self, ClusterOptions, Options};
 use crate::publisher;
-use crate::replicated::{ReplicatedState, load_catalog};
+use crate::replicated::ReplicatedState;
 use crate::router::Router;
 use crate::samples::{Arrivals, Watched};
 use crate::standalone::Standalone;
@@ -80,7 +81,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         shard_count::save(&state, cluster.shards)?;
     }
     let adopts_shard_count = options.shards == 0;
-    options.shards = shard_count::open(&state, options.shards, cluster.is_some())?;
+    options.shards = shard_count::open(&state, options.shards, cluster.as_ref())?;
     let log = open_log(data_dir, &options)?;
     let kills = limits::process::out_of_memory_kills().unwrap_or_default();
     let crashes = Crashes::open(data_dir, state.clone(), options.shards, kills).map_err(Error::Shard)?;
@@ -98,8 +99,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let replicated = Arc::new(ReplicatedState::new(
         me,
         catalog,
-        state.clone(),
-        data_dir.format(),
+        CatalogStore::open(state.clone(), data_dir.format())?,
         deliverer.clone(),
         options.clock.clone(),
     ));
@@ -172,6 +172,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     });
     queries::serve(&host);
     crate::interruption::serve(&host);
+    crate::leases::serve(&host);
     let stopped = |_: &Error| {
         host.close();
         host.end_workers();
@@ -205,6 +206,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
 fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
     let runtime = Handle::current();
     host.spawn_on(&runtime, checkpoint_regularly(host.clone()));
+    host.spawn_on(&runtime, save_catalog_regularly(host.replicated.clone()));
     if !host.options.is_quiet() {
         host.spawn_on(&runtime, ticker::tick(host.clone()));
         let sampled = host.clone();
@@ -302,6 +304,18 @@ async fn checkpoint_regularly(host: Arc<Host>) {
         let interval = (!large).then_some(host.options.checkpoint_interval);
         for worker in &host.workers {
             worker.push(Job::Checkpoint { interval, waiting: None });
+        }
+    }
+}
+
+async fn save_catalog_regularly(replicated: Arc<ReplicatedState>) {
+    let mut applied = replicated.applied.subscribe();
+    loop {
+        tokio::time::sleep(SAVE_INTERVAL).await;
+        applied.mark_unchanged();
+        match replicated.checkpoint().await {
+            Ok(()) => drop(applied.changed().await),
+            Err(why) => tracing::warn!(%why, "cannot write the control state; its log is kept"),
         }
     }
 }

@@ -2,6 +2,7 @@
 //! committed; duplicates count once.
 
 mod queue;
+mod refreshes;
 
 use crate::batches::command_parts;
 use crate::commits::count_inhibited;
@@ -21,7 +22,7 @@ use tokio::sync::mpsc;
 /// Capacity of the queue from the shards, which block when the catalog falls behind.
 pub const MESSAGES_MAX: usize = 1024;
 
-/// Interval between checks of the topics' memory use.
+/// Minimum interval between checks of the topics' memory use.
 const ALERTS_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Publishes until all senders are dropped. Sequential, because an event counts as a duplicate after a later one of its task.
@@ -31,10 +32,10 @@ pub async fn publish(
     mut messages: mpsc::Receiver<Published>,
 ) {
     let (mut queue, turn) = (Queue::default(), host.options.events_per_turn);
+    let mut refreshes = refreshes::Refreshes::default();
     loop {
-        if queue.is_empty() {
-            let Some(message) = messages.recv().await else { return };
-            queue.push(message);
+        if queue.is_empty() && refreshes.receive(&host, &mut messages, &mut queue).await.is_none() {
+            return;
         }
         std::iter::from_fn(|| messages.try_recv().ok())
             .take(MESSAGES_MAX)
@@ -138,7 +139,9 @@ pub async fn run_planner(host: Arc<Host>, membership: Arc<dyn Membership>) {
 /// memory sets the limit.
 pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     let max = host.options.memory.max(limits::Share::Alerts);
-    loop {
+    let mut applied = host.replicated.applied.subscribe();
+    applied.mark_changed();
+    while applied.changed().await.is_ok() {
         limits::pulse(ALERTS_CHECK_INTERVAL).await;
         let bytes = frozen::alert_bytes(&host.catalog());
         if bytes > max {

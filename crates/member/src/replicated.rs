@@ -1,11 +1,14 @@
 //! The local copy of the catalog, and the side effects of changing it: deliveries, handler updates and handler warnings.
 
+use crate::catalog_store::CatalogStore;
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
+use crate::leases::Leases;
 use crate::notifier::Notifier;
 use crate::timers::{self, Timers};
 use crate::wire::Applied;
 use alert::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
+use catalog::received::RECEIVED;
 use catalog::{Catalog, Command, Dropped, Duty, OutboxLimits, Outcome};
 use cluster::MemberId;
 use handler::Deliverer;
@@ -14,10 +17,9 @@ use model::{Name, Time};
 use parking_lot::{Mutex, RwLock};
 use shard::clock::Clock;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
-use store::{Batch, Family, Format, State};
 use tokio::sync::{Notify, watch};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -27,10 +29,8 @@ const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub struct ReplicatedState {
     pub me: MemberId,
     pub catalog: RwLock<Catalog>,
-    state: Arc<State>,
-    format: Format,
-    /// The data directory is known to have at least this format.
-    recorded_format: AtomicU32,
+    pub(crate) store: CatalogStore,
+    pub leases: Leases,
     /// Why this build cannot apply the catalog's log any further. The member must stop.
     pub unreadable: OnceLock<String>,
     pub deliverer: Deliverer,
@@ -48,8 +48,8 @@ pub struct ReplicatedState {
     /// Number of failed writes.
     pub failures: AtomicU64,
     handler_warnings: HandlerWarnings,
-    /// When deliveries were last resumed.
-    resumed: Mutex<Instant>,
+    /// Since when this member is the one that expires received alerts.
+    expires_since: Mutex<Option<Instant>>,
     /// Notified when aggregate windows may have to be closed.
     pub timers_changed: Notify,
     /// Notified when runs of Flux tasks may have to begin or end.
@@ -72,30 +72,15 @@ struct FollowUps {
     flux: bool,
 }
 
-pub fn load_catalog(state: &State) -> Result<Catalog, crate::error::Error> {
-    let mut entries = Vec::new();
-    state.scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())))?;
-    Ok(frozen::load(entries)?)
-}
-
-/// Drains the catalog's unsaved changes into a batch.
-pub fn changes(catalog: &mut Catalog) -> Batch {
-    let mut batch = Batch::new();
-    for (key, value) in catalog.take_changes() {
-        match value {
-            Some(value) => batch.put(Family::Control, key, value),
-            None => batch.delete(Family::Control, key),
-        }
-    }
-    batch
+pub(crate) fn is_alert_traffic(commands: &[(u64, Command)]) -> bool {
+    !commands.is_empty() && commands.iter().all(|(_, command)| command.is_alert_traffic())
 }
 
 impl ReplicatedState {
     pub fn new(
         me: MemberId,
         catalog: Catalog,
-        state: Arc<State>,
-        format: Format,
+        store: CatalogStore,
         deliverer: Deliverer,
         clock: Arc<Clock>,
     ) -> ReplicatedState {
@@ -105,9 +90,8 @@ impl ReplicatedState {
             defined: watch::Sender::new(catalog.applied()),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             catalog: RwLock::new(catalog),
-            state,
-            format,
-            recorded_format: AtomicU32::new(0),
+            store,
+            leases: Leases::default(),
             unreadable: OnceLock::new(),
             notifier: Notifier::new(me, deliverer.clone(), clock),
             deliverer,
@@ -115,24 +99,25 @@ impl ReplicatedState {
             owning: Mutex::default(),
             failures: AtomicU64::new(0),
             handler_warnings: HandlerWarnings::default(),
-            resumed: Mutex::new(Instant::now()),
+            expires_since: Mutex::default(),
             timers_changed: Notify::new(),
             flux_changed: Notify::new(),
         }
     }
 
-    /// Applies `commands`, with their indexes, up to entry `upto`. Saves the changes together with `position`, then runs the
-    /// side effects. `locked` is called before the changes become visible. With `durable`, they are on disk on return.
+    /// Applies `commands`, with their indexes, up to entry `upto`, then runs the side effects. `locked` is called before the
+    /// changes become visible. With `is_logged`, the changes are left to the next checkpoint.
     pub fn apply(
         &self,
         upto: u64,
         commands: &[(u64, Command)],
-        position: Batch,
-        durable: bool,
+        is_logged: bool,
         locked: impl FnOnce(&mut Catalog),
     ) -> Vec<Result<Applied, Failure>> {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
-        let mut catalog = self.catalog.write();
+        // Raft's threads call this, and must not wait for a long read.
+        let mut catalog =
+            self.catalog.try_write().unwrap_or_else(|| tokio::task::block_in_place(|| self.catalog.write()));
         let (resets, version) = (catalog.resets().clone(), catalog.version());
         // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
         for (result, (index, _)) in frozen::apply_outdated(&mut catalog, commands).into_iter().zip(commands) {
@@ -142,18 +127,19 @@ impl ReplicatedState {
         }
         for (index, command) in &commands[responses.len()..] {
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
+            self.leases.follow(&catalog, command);
         }
-        let is_traffic =
-            !commands.is_empty() && commands.iter().all(|(_, command)| command.is_alert_traffic());
+        let is_traffic = is_alert_traffic(commands);
         let defines = !is_traffic || !Arc::ptr_eq(&resets, catalog.resets());
         follow_ups.withdrawn = std::mem::take(&mut catalog.alerting_mut().outbox.withdrawn);
         follow_ups.owners |= catalog.version() != version;
         self.notifier.collect(&mut catalog);
         locked(&mut catalog);
-        let mut batch = self.take_changes(&mut catalog);
+        self.note_runs(&catalog);
         drop(catalog);
-        batch.append(position);
-        self.write(&batch, durable);
+        if !is_logged {
+            self.retry(|| self.store.save(&self.catalog));
+        }
         self.execute(follow_ups);
         if defines {
             self.defined.send_replace(upto);
@@ -167,8 +153,7 @@ impl ReplicatedState {
         &self,
         upto: u64,
         entries: Vec<(Vec<u8>, Vec<u8>)>,
-        position: Batch,
-        locked: impl FnOnce(),
+        position: cluster::raft::Position,
     ) -> Result<(), catalog::Error> {
         let mut catalog = self.catalog.write();
         let before: Vec<Delivery> = catalog.deliveries().collect();
@@ -177,11 +162,10 @@ impl ReplicatedState {
             catalog.deliveries().map(|one| (one.topic, one.id)).collect();
         let gone: Vec<&Delivery> =
             before.iter().filter(|one| !pending.contains(&(one.topic.clone(), one.id))).collect();
-        let mut batch = self.take_changes(&mut catalog);
-        locked();
+        self.note_runs(&catalog);
+        self.store.set_applied(position);
         drop(catalog);
-        batch.append(position);
-        self.write(&batch, true);
+        self.retry(|| self.store.save(&self.catalog));
         self.deliverer.cancel(gone.iter().map(|one| (&one.topic, &one.handler.id, one.id)));
         self.sync_ownership();
         self.defined.send_replace(upto);
@@ -202,7 +186,6 @@ impl ReplicatedState {
     /// Resumes or pauses deliveries.
     pub fn set_delivering(&self, delivering: bool) {
         if self.delivering.swap(delivering, Relaxed) != delivering {
-            *self.resumed.lock() = Instant::now();
             self.sync_ownership();
         }
     }
@@ -243,6 +226,8 @@ impl ReplicatedState {
         let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
         self.notifier.reassign(&catalog, self.is_delivering());
+        let since = self.expires_since.lock().unwrap_or_else(Instant::now);
+        *self.expires_since.lock() = self.owns(&catalog, Duty::Topic(RECEIVED)).then_some(since);
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
@@ -258,11 +243,16 @@ impl ReplicatedState {
     pub fn due_timers(&self, now: Time, is_isolated: bool) -> Timers {
         let catalog = self.catalog.read_recursive();
         // While this member is isolated, clients may be renewing their alerts on the others.
-        let may_expire = !is_isolated && self.resumed.lock().elapsed() >= timers::RENEWAL_GRACE_PERIOD;
-        timers::check(timers::pending(&catalog, now), now, |command| {
-            self.owns(&catalog, timers::duty(command))
-                && (may_expire || !matches!(command, Command::EndReceived { .. }))
-        })
+        let may_expire = !is_isolated
+            && self.expires_since.lock().is_some_and(|since| since.elapsed() >= timers::RENEWAL_GRACE_PERIOD);
+        let is_expiry = |command: &Command| matches!(command, Command::EndReceived { .. });
+        let mut due = timers::check(timers::pending(&catalog, now), now, |command| {
+            self.owns(&catalog, timers::duty(command)) && (may_expire || !is_expiry(command))
+        });
+        if due.commands.iter().any(is_expiry) {
+            due.commands.splice(..0, self.leases.commands(&catalog, now));
+        }
+        due
     }
 
     pub fn is_delivering(&self) -> bool {
@@ -277,36 +267,38 @@ impl ReplicatedState {
         }
     }
 
-    fn take_changes(&self, catalog: &mut Catalog) -> Batch {
+    fn note_runs(&self, catalog: &Catalog) {
         self.changed_runs.lock().extend(catalog.changed_runs().cloned());
-        changes(catalog)
     }
 
-    fn write(&self, batch: &Batch, durable: bool) {
-        while !batch.is_empty()
-            && let Err(error) = self.record_format().and_then(|()| self.state.write(batch, durable))
-        {
+    /// Brings the stored catalog up to date. Blocks until that is durable.
+    pub fn save(&self) -> store::Result<()> {
+        self.store.save(&self.catalog).inspect_err(|_| _ = self.failures.fetch_add(1, Relaxed))
+    }
+
+    /// Like [`Self::save`], for callers that must not block.
+    pub async fn checkpoint(self: &Arc<Self>) -> Result<(), Failure> {
+        let this = self.clone();
+        tokio::task::spawn_blocking(move || this.save())
+            .await
+            .map_err(Failure::permanent)?
+            .map_err(Failure::transient)
+    }
+
+    /// Repeats a write until it succeeds.
+    pub(crate) fn retry(&self, write: impl Fn() -> store::Result<()>) {
+        while let Err(error) = write() {
             self.failures.fetch_add(1, Relaxed);
             tracing::error!(%error, "cannot write the control state; tasks and alerts of this member wait until it can be written");
             std::thread::sleep(RETRY_DELAY);
         }
     }
 
-    /// Raises the format of the data directory to the cluster version, so that older builds refuse it.
-    fn record_format(&self) -> store::Result<()> {
-        let version = self.catalog.read_recursive().version();
-        if self.recorded_format.load(Relaxed) < version {
-            self.format.raise(version)?;
-            self.recorded_format.store(version, Relaxed);
-        }
-        Ok(())
-    }
-
     fn execute(&self, follow_ups: FollowUps) {
         self.forget_reported(follow_ups.delivered);
         self.deliverer.cancel(follow_ups.withdrawn.iter().map(|(topic, handler, id)| (topic, handler, *id)));
         if follow_ups.owners || !follow_ups.withdrawn.is_empty() {
-            self.sync_ownership();
+            tokio::task::block_in_place(|| self.sync_ownership());
         }
         self.notifier.follow(&self.catalog.read_recursive());
         if follow_ups.flux {

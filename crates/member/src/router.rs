@@ -32,6 +32,8 @@ pub type Directories = Arc<[SharedDirectory]>;
 pub struct Points {
     pub lanes: Lanes,
     pub directories: Directories,
+    /// By shard.
+    pub named: BTreeMap<u32, Vec<model::NamedWrite>>,
 }
 
 type Databases = BTreeMap<(String, String), Arc<Mutex<Database>>>;

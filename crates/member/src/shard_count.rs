@@ -18,19 +18,32 @@ const RESHARD: &[u8] = b"shards-before";
 const REFUSAL: &str = "the cluster has ";
 
 /// The stored number, or else that of a new data directory. `wanted` is 0 unless it is configured.
-pub(crate) fn open(state: &State, wanted: u32, is_clustered: bool) -> Result<u32, Error> {
+pub(crate) fn open(
+    state: &State,
+    wanted: u32,
+    cluster: Option<&options::ClusterOptions>,
+) -> Result<u32, Error> {
     if let Some(found) = stored(state)? {
         let is_valid = found > 0 && (wanted == 0 || found == wanted);
         return if is_valid { Ok(found) } else { Err(Error::Shards { found, wanted }) };
     }
-    let shards = match wanted {
-        // The members that bootstrap a cluster need not restart if they agree, regardless of hardware.
-        0 if is_clustered => options::cluster::SHARDS,
-        0 => (2 * options::cores()).clamp(4, 16) as u32,
-        wanted => wanted,
+    let shards = match (wanted, cluster) {
+        (0, Some(cluster)) => of_new_cluster(cluster.bootstrap_expect),
+        (0, None) => (2 * options::cores()).clamp(4, 16) as u32,
+        (wanted, _) => wanted,
     };
     save(state, shards)?;
     Ok(shards)
+}
+
+/// Every shard that a write touches costs a Raft entry, so there is one for each member. Hardware does not count: the members
+/// that bootstrap a cluster need not restart if they agree.
+fn of_new_cluster(expected_members: usize) -> u32 {
+    match expected_members {
+        // The size is unknown. This divides evenly among two or three members, and suffices for five.
+        0 | 1 => 6,
+        members => members.clamp(3, 1024) as u32,
+    }
 }
 
 pub fn stored(state: &State) -> store::Result<Option<u32>> {

@@ -2,11 +2,12 @@
 
 use crate::clustered::is_clustered;
 use crate::error::{Error, WriteError};
+use crate::held_reports::HeldReports;
 use crate::host::Host;
 use crate::journal::{Journal, Proposed};
 use crate::membership::{Commit, Membership};
 use crate::replica::Replica;
-use crate::replicated::ReplicatedState;
+use crate::replicated::{ReplicatedState, is_alert_traffic};
 use crate::router::Points;
 use crate::supervisor;
 use crate::wire::{Applied, Settled};
@@ -53,7 +54,8 @@ pub struct Standalone {
     /// Sender ID for writes without an identity. Changes with each restart.
     sender: u64,
     number: AtomicU64,
-    changes: Mutex<Option<mpsc::Sender<Change>>>,
+    changes: Mutex<Option<mpsc::Sender<Vec<Change>>>>,
+    held_reports: HeldReports<Change>,
 }
 
 struct Shard {
@@ -119,7 +121,14 @@ impl Standalone {
         })?);
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
         let (number, changes) = (AtomicU64::new(0), Mutex::new(Some(changes)));
-        Ok(Arc::new(Standalone { host: host.clone(), shards, sender, number, changes }))
+        Ok(Arc::new(Standalone {
+            host: host.clone(),
+            shards,
+            sender,
+            number,
+            changes,
+            held_reports: HeldReports::default(),
+        }))
     }
 
     /// Sequences each shard's part of a write, and logs all parts in one append.
@@ -128,7 +137,7 @@ impl Standalone {
         points: Points,
         identity: Option<(u64, u64)>,
     ) -> Result<(Position, Vec<u32>), WriteError> {
-        let Points { lanes, directories } = points;
+        let Points { lanes, directories, mut named } = points;
         let shards: Vec<&Shard> = lanes.iter().map(|(shard, _)| &self.shards[*shard as usize]).collect();
         let mut opened: Vec<_> = shards.iter().map(|shard| shard.replica.intake.lock()).collect();
         let clock = self.host.recovery.clock.now();
@@ -141,7 +150,8 @@ impl Standalone {
                 continue;
             }
             open.translate(&directories[shard as usize], &mut runs);
-            let mut entry = Entry { clock, first_series: 0, new_series: Vec::new(), runs };
+            let mut entry =
+                Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
             let sequenced = open.sequencer.next(identity, clock, &mut entry);
             check_size(&sequenced, &entry)?;
             entries.push((at, sequenced, entry));
@@ -169,7 +179,11 @@ impl Standalone {
     async fn submit(&self, command: Command) -> Option<Result<Applied, Failure>> {
         let changes = self.changes.lock().clone()?;
         let (reply, response) = oneshot::channel();
-        changes.send(Change { command, reply }).await.ok()?;
+        let (permit, is_report) = (changes.reserve().await.ok()?, command.is_report());
+        let batch = self.held_reports.batch(Change { command, reply }, is_report).await;
+        if !batch.is_empty() {
+            permit.send(batch);
+        }
         response.await.ok()
     }
 }
@@ -185,13 +199,12 @@ fn check_size(sequenced: &Sequenced, entry: &Entry) -> Result<(), WriteError> {
 }
 
 /// Applies changes until all senders are dropped. Each batch is flushed once before its responses are sent.
-fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Receiver<Change>) {
-    while let Some(first) = waiting.blocking_recv() {
-        let mut batch = vec![first];
+fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Receiver<Vec<Change>>) {
+    while let Some(mut batch) = waiting.blocking_recv() {
         while batch.len() < BATCH_MAX
             && let Ok(more) = waiting.try_recv()
         {
-            batch.push(more);
+            batch.extend(more);
         }
         if batch.iter().any(|change| change.command.publishes_events()) {
             sync_log(replicated, log);
@@ -200,7 +213,12 @@ fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Rec
         let (commands, replies): (Vec<_>, Vec<_>) =
             (next..).zip(batch).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
-        let responses = replicated.apply(last, &commands, Batch::new(), true, |_| ());
+        let is_logged =
+            is_alert_traffic(&commands) && !frozen::is_active(&replicated.catalog.read_recursive());
+        if is_logged {
+            replicated.retry(|| replicated.store.log(&commands));
+        }
+        let responses = replicated.apply(last, &commands, is_logged, |_| ());
         for (reply, response) in replies.into_iter().zip(responses) {
             let _ = reply.send(response);
         }

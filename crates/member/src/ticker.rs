@@ -8,8 +8,8 @@ use shard::queue::Job;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Longest delay of a tick.
-const TICK_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Timers that expire within this time share a tick.
+const TICK_DELAY_MAX: Duration = Duration::from_millis(100);
 
 /// Time after which a tick counts as lost.
 const TICK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,7 +29,12 @@ pub async fn tick(host: Arc<Host>) {
     let (mut checked_at, mut cooldown_until) = (Instant::now(), Instant::now());
     let mut ticked_at = Instant::now();
     loop {
-        limits::pulse(TICK_POLL_INTERVAL).await;
+        let sleep = crate::timers::sleep_before(host.statuses.next_due(), host.recovery.clock.wall());
+        if sleep > TICK_DELAY_MAX {
+            let _ =
+                tokio::time::timeout(sleep - TICK_DELAY_MAX / 2, host.statuses.due_earlier.notified()).await;
+        }
+        limits::pulse(TICK_DELAY_MAX).await;
         if host.is_stopping() {
             return;
         }

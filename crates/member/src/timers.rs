@@ -9,8 +9,8 @@ use std::time::Duration;
 /// Longest sleep while timers are pending, because their owner can change without notice, and the clock can jump.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// Time that clients get to renew their alerts after a restart or a loss of quorum.
-pub const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(150);
+/// Time that clients get to renew their alerts after a restart, a loss of quorum or a change of owner.
+pub const RENEWAL_GRACE_PERIOD: Duration = Duration::from_secs(300);
 
 /// The limits for one queue, which a command carries so that all members drop the same deliveries.
 pub fn outbox_limits(catalog: &Catalog) -> OutboxLimits {

@@ -14,12 +14,14 @@ mod write;
 pub use read::{Decoder, clock, decode};
 pub use write::encode;
 
-/// The version that is written, and the only one that is read.
 const VERSION: u8 = 1;
+
+/// The version of an entry that has named writes before its runs.
+const VERSION_NAMED: u8 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    #[error("entry has version {0}, this program reads version {VERSION}; upgrade this member first")]
+    #[error("entry has version {0}, this program reads up to {VERSION_NAMED}; upgrade this member first")]
     Version(u8),
     #[error("entry ends in the middle; its bytes are damaged")]
     Truncated,

@@ -51,6 +51,8 @@ fn entries(samples: &mut Samples) {
     ] {
         declare(&format!("{name} series numbers"), entry(series, vec![]));
     }
+    let named = vec![crate::NamedWrite { name: 77, ordinals: 1..3 }];
+    declare("named writes", Entry { named, ..entry([0, 1, 2], vec![]) });
     let mut strings = crate::Strings::default();
     ["a", "", "é"].into_iter().for_each(|text| strings.push(text));
     for (name, data) in [
@@ -89,5 +91,11 @@ fn entry<const ROWS: usize>(series: [u32; ROWS], columns: Vec<Column>) -> Entry 
         ordinals: (10..).take(ROWS).collect(),
         fields: columns.into_iter().map(|column| ("v".into(), column)).collect(),
     };
-    Entry { clock: 2000, first_series: KNOWN_SERIES, new_series: Vec::new(), runs: vec![run] }
+    Entry {
+        clock: 2000,
+        first_series: KNOWN_SERIES,
+        new_series: Vec::new(),
+        runs: vec![run],
+        named: Vec::new(),
+    }
 }

@@ -21,7 +21,7 @@ pub use level::Level;
 pub use mask::Mask;
 pub use row::Row;
 pub use rows::{Field, OriginColumn, Rows, TagColumn};
-pub use series::{Entry, Origin, Series, SeriesTable, SourceRun};
+pub use series::{Entry, NamedWrite, Origin, Series, SeriesTable, SourceRun};
 pub use tags::TagSet;
 pub use value::{Kind, Value};
 

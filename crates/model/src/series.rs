@@ -1,6 +1,7 @@
 //! The series of a shard, and the log entry that brings points to it.
 
 use crate::{Column, Name, TagSet, Time};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The database, retention policy and measurement that points belong to.
@@ -87,9 +88,31 @@ pub struct Entry {
     pub first_series: u32,
     pub new_series: Vec<Series>,
     pub runs: Vec<SourceRun>,
+    /// The writes with an identity that were merged into this one. Needs cluster version 4.
+    pub named: Vec<NamedWrite>,
+}
+
+/// Lines that count only the first time that a shard sees their name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedWrite {
+    pub name: u64,
+    pub ordinals: Range<u32>,
 }
 
 impl Entry {
+    pub fn remove_lines(&mut self, ordinals: &Range<u32>) {
+        for run in std::mem::take(&mut self.runs) {
+            let [from, to] = [ordinals.start, ordinals.end]
+                .map(|bound| run.ordinals.partition_point(|ordinal| *ordinal < bound));
+            if from >= to {
+                self.runs.push(run);
+                continue;
+            }
+            let rest = [run.slice(0, from), run.slice(to, run.times.len())];
+            self.runs.extend(rest.into_iter().filter(|run| !run.times.is_empty()));
+        }
+    }
+
     pub fn points(&self) -> usize {
         self.runs.iter().map(|run| run.times.len()).sum()
     }

@@ -101,6 +101,7 @@ fn entry() -> impl Strategy<Value = Entry> {
             new.iter().map(|(n, tags)| Series { origin: origin(*n), tags: TagSet::new(tags) }).collect();
         let known = first_series + new_series.len() as u32;
         vec(run(known), 0..4).prop_map(move |runs| Entry {
+            named: Vec::new(),
             clock,
             first_series,
             new_series: new_series.clone(),
@@ -168,7 +169,7 @@ fn sample() -> Entry {
         fields: vec![("v".into(), Column::from(vec![1.5; 100]))],
     };
     let new_series = vec![Series { origin: origin(1), tags: TagSet::new([("host", "a")]) }];
-    Entry { clock: 1, first_series: 0, new_series, runs: vec![run] }
+    Entry { clock: 1, first_series: 0, new_series, runs: vec![run], named: Vec::new() }
 }
 
 #[test]

@@ -138,7 +138,8 @@ impl Load {
             }
         };
         let runs = measurements.iter().enumerate().map(run).collect();
-        let entry = Entry { clock: self.second, first_series: 0, new_series: Vec::new(), runs };
+        let entry =
+            Entry { clock: self.second, first_series: 0, new_series: Vec::new(), runs, named: Vec::new() };
         self.second += i64::from(each.div_ceil(HOSTS));
         entry
     }

@@ -175,7 +175,7 @@ fn checkpoint(samples: &mut Samples) {
     let run = SourceRun { origin, times: vec![1000, 2000], series: vec![0, 0], ordinals: vec![0, 1], fields };
     shard.apply(
         1,
-        Entry { clock: 3000, first_series: 0, new_series, runs: vec![run] },
+        Entry { clock: 3000, first_series: 0, new_series, runs: vec![run], named: Vec::new() },
         &mut Effects::default(),
     );
     shard.save(&mut Saved(samples));

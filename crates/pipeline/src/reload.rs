@@ -158,7 +158,7 @@ impl Shard {
     ) {
         let Some(at) = self.position(&task.id) else { return self.start(task, definition, restored) };
         let kept = kept_nodes(&self.tasks[at].task, &task);
-        let mut ends = vec![true; self.tasks[at].states.len()];
+        let mut ends = vec![true; self.tasks[at].task.operators.len()];
         kept.iter().flatten().for_each(|&from| ends[from] = false);
         self.finish_nodes(at, &ends, (index, clock), effects);
         if self.tasks[at].failed.is_some() {
@@ -168,7 +168,7 @@ impl Shard {
         let mut old = self.tasks.remove(at);
         self.start(task, definition, restored);
         let at = self.position(&old.task.id).expect("the task was just started");
-        let new = &mut self.tasks[at];
+        let new = self.tasks[at].allocate();
         for (node, from) in kept.into_iter().enumerate() {
             if let Some(from) = from {
                 new.take_over(node, &mut old, from, self.number);

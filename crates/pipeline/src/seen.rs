@@ -105,7 +105,7 @@ mod tests {
             fields: vec![("v".into(), Column::from(vec![1.0, 2.0, 9.0, 8.0]))],
         };
         let new_series = ["a", "b", "c"].map(series).into();
-        let entry = Entry { clock: 0, first_series: 0, new_series, runs: vec![run] };
+        let entry = Entry { clock: 0, first_series: 0, new_series, runs: vec![run], named: Vec::new() };
         shard.apply(0, entry, &mut Effects::default());
         assert_eq!([2, 3].map(|node| task.stats(node).working_cardinality()), [3, 1]);
     }

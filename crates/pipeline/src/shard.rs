@@ -22,10 +22,7 @@ use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
 use crate::node::{AnyNode, Effects, Log};
-use crate::seen::Seen;
-use crate::state::AnyStates;
 use crate::task::{Failure, PANICKED, Restored, Task};
-use crate::traces::Traces;
 use crate::view::Views;
 use hashbrown::HashMap;
 use jiff::tz::TimeZone;
@@ -135,18 +132,14 @@ impl Shard {
             self.views.add(&task.placement, source, &task.zone, required)
         });
         let views = views.collect();
-        let states: Vec<Option<Box<dyn AnyStates>>> =
-            task.operators.iter().map(|o| o.as_ref().map(|o| AnyNode::states(&*o.node))).collect();
-        let due = |node: &usize| states[*node].as_ref().map_or(Time::MAX, |states| states.due());
-        let timed: Vec<usize> = (0..states.len()).filter(|node| due(node) < Time::MAX).collect();
+        let due = |node: &usize| {
+            task.operators[*node]
+                .as_ref()
+                .map_or(Time::MAX, |operator| AnyNode::states(&*operator.node).due())
+        };
+        let timed: Vec<usize> = (0..task.operators.len()).filter(|node| due(node) < Time::MAX).collect();
         self.due = timed.iter().map(due).fold(self.due, Time::min);
-        let mut seen = Vec::with_capacity(task.operators.len());
-        seen.resize_with(task.operators.len(), Seen::default);
-        let traces = (0..task.operators.len()).map(|node| {
-            let budget = self.share.for_traces()?;
-            Some(Box::new(Traces::new(task.graph.nodes.get(node)?.definition.traced()?, budget.clone())))
-        });
-        let traces = traces.collect();
+        let (states, seen, traces) = Default::default();
         let (account, arrivals) = (Account::default(), Vec::new());
         self.saved.task_started(&task.id);
         self.tasks.insert(Running {
@@ -263,7 +256,7 @@ impl Shard {
         if let Some(run_hook) = &self.run_hook {
             run_hook(&self.tasks[at].task.id);
         }
-        let Running { task, account, states, .. } = &mut self.tasks[at];
+        let Running { task, account, states, .. } = self.tasks[at].allocate();
         let limit = task.memory(self.memory);
         let measure = |meter| states.iter().flatten().map(|states| states.bytes(meter)).sum();
         self.share.held -= account.held();
@@ -329,7 +322,7 @@ impl Shard {
     /// Sets the content of a sideload node's source. For a task that was just started or reloaded.
     pub fn set_source(&mut self, task: &str, node: &str, content: Arc<crate::nodes::sideload::Content>) {
         let Some(at) = self.position(task) else { return };
-        let running = &mut self.tasks[at];
+        let running = self.tasks[at].allocate();
         let named = running.task.names.iter().position(|name| **name == *node);
         if let Some(states) = named.and_then(|node| running.states[node].as_mut()) {
             // Another kind of node has no source.
@@ -365,7 +358,14 @@ impl Shard {
     pub fn show(&self, task: &str, node: usize) -> Option<Vec<Shown>> {
         let running = &self.tasks[self.position(task)?];
         let operator = running.task.operators.get(node)?.as_ref()?;
-        Some(operator.node.show(&**running.states[node].as_ref()?))
+        Some(
+            running
+                .states
+                .get(node)
+                .and_then(Option::as_deref)
+                .map(|states| operator.node.show(states))
+                .unwrap_or_default(),
+        )
     }
 
     /// The tasks of this shard that have stopped working.

@@ -82,7 +82,7 @@ impl<W: World> Player<W> {
     pub fn points(&mut self, time: Time, new_series: Vec<Series>, runs: Vec<SourceRun>) -> Result<(), Error> {
         self.move_clock(time)?;
         let first_series = self.shard.series().len();
-        let entry = model::Entry { clock: self.clock, first_series, new_series, runs };
+        let entry = model::Entry { clock: self.clock, first_series, new_series, runs, named: Vec::new() };
         let mut effects = Effects::default();
         self.index += 1;
         self.shard.apply(self.index, entry, &mut effects);

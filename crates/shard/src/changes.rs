@@ -8,10 +8,10 @@ use store::{Batch, Family};
 /// Keys are those within the shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Change {
-    Put(Vec<u8>, Vec<u8>),
+    Put(Vec<u8>, #[serde(with = "serde_bytes")] Vec<u8>),
     DeletePrefix(Vec<u8>),
     /// The next bytes of the value before, which was cut.
-    Append(Vec<u8>),
+    Append(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
 /// Changes in their order.

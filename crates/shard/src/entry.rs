@@ -24,6 +24,10 @@ pub mod kind {
     /// An [`super::Answered`].
     pub const ANSWER: u8 = 6;
 
+    pub fn is_checkpoint(kind: u8) -> bool {
+        matches!(kind, CHECKPOINT | CHECKPOINT_PART)
+    }
+
     /// False for a kind that only a newer build writes.
     pub fn is_known(kind: u8) -> bool {
         (POINTS..=ANSWER).contains(&kind)

@@ -25,7 +25,13 @@ fn formats_are_unchanged() {
 fn entries(samples: &mut Samples) {
     samples.constants("kind of entry", "shard/src/entry.rs");
     samples.bytes("log group of shard 5", &group(5).to_be_bytes());
-    let points = model::Entry { clock: 4, first_series: 5, new_series: Vec::new(), runs: Vec::new() };
+    let points = model::Entry {
+        clock: 4,
+        first_series: 5,
+        new_series: Vec::new(),
+        runs: Vec::new(),
+        named: Vec::new(),
+    };
     samples.example(
         "points entry",
         &Header { sender: 7, number: 8, chain: Chain::begin(9).next() },

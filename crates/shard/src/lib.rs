@@ -22,6 +22,7 @@ pub mod recovery;
 pub mod reshard;
 pub mod running;
 pub mod saved;
+mod schedule;
 pub mod sequencer;
 pub mod series_memory;
 pub mod status;

@@ -233,6 +233,7 @@ impl Led {
                     self.directory = Directory::default();
                 }
                 self.taken.take(header.sender, header.number, entry.clock);
+                self.taken.take_named(&entry.named, entry.clock);
                 self.clock = entry.clock;
             }
             kind::TASK => match TaskEntry::decode(&proposal.bytes)? {

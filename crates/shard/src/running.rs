@@ -1,11 +1,12 @@
 //! A shard that this member runs: its pipeline, and how the entries of its log change it.
 
 use crate::asked::Asked;
-use crate::changes::Changes;
+use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
 use crate::definition::Run;
 use crate::entry::{self, Chain, HEADER, Header, Other, TaskEntry, kind};
 use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN};
+use crate::schedule::Schedule;
 use crate::taken::{FREE_SERIES, Taken, loopback_number};
 use crate::tasks::Tasks;
 use crate::world::{Checkpoint, World, publish};
@@ -20,10 +21,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::Marks;
 use tokio::sync::Semaphore;
-
-/// A shard works for so many times as long as its last checkpoint took before it makes the next one: large windows
-/// are saved whole.
-const WORK_PER_CHECKPOINT: u32 = 20;
 
 /// Points of an entry that run before the events which they led to are published. The events of a large write would
 /// take more memory than a small server has.
@@ -53,8 +50,7 @@ pub struct RunningShard {
     /// The last checkpoint has some of these.
     loopback_saved: bool,
     pub asked: Asked,
-    /// When the next checkpoint is due; `None` before it was first asked for.
-    due: Option<Instant>,
+    pub(crate) schedule: Schedule,
     /// Taken by a checkpoint that is on its way. What changes meanwhile stays in the pipeline for the next one
     /// instead of piling up.
     checkpoints: Arc<Semaphore>,
@@ -86,7 +82,7 @@ impl RunningShard {
             loopback: VecDeque::new(),
             loopback_saved: false,
             asked: Asked::default(),
-            due: None,
+            schedule: Schedule::after(Instant::now(), 0, Duration::ZERO),
             checkpoints: Arc::new(Semaphore::new(1)),
             failures: 0,
             marks,
@@ -167,7 +163,7 @@ impl RunningShard {
             }
             Content::Blank => return,
         };
-        if matches!(proposal.kind, kind::CHECKPOINT_PART | kind::CHECKPOINT) {
+        if kind::is_checkpoint(proposal.kind) {
             // The replica takes them.
             return;
         }
@@ -203,11 +199,14 @@ impl RunningShard {
                 if !self.chain.take(header.chain) {
                     return Ok(());
                 }
-                let (entry, skipped) = match points {
+                let (mut entry, skipped) = match points {
                     Some(points) => (points, Ok(())),
                     None => self.read_points(&proposal.bytes[HEADER..], admitted)?,
                 };
                 self.taken.take(header.sender, header.number, entry.clock);
+                for duplicate in self.taken.take_named(&entry.named, entry.clock) {
+                    entry.remove_lines(&duplicate);
+                }
                 self.clock = entry.clock;
                 if entry.points() > POINTS_AT_ONCE {
                     self.apply_in_parts(index, entry, cx.world, effects);
@@ -332,20 +331,6 @@ impl RunningShard {
         }
     }
 
-    /// Makes a checkpoint if one is due.
-    pub fn checkpoint_regularly(&mut self, interval: Duration) -> Option<Checkpoint> {
-        let begun = Instant::now();
-        // The first ones are spread over an interval, and the later ones with them.
-        let due = *self.due.get_or_insert_with(|| begun + interval + interval * (self.number % 8) / 8);
-        if begun < due {
-            return None;
-        }
-        let checkpoint = self.checkpoint();
-        let end = Instant::now();
-        self.due = Some(end + interval.max((end - begun) * WORK_PER_CHECKPOINT));
-        checkpoint
-    }
-
     /// Makes a checkpoint, if anything was applied since the last and that one is not on its way.
     pub fn checkpoint(&mut self) -> Option<Checkpoint> {
         let index = self.applied();
@@ -353,7 +338,7 @@ impl RunningShard {
             return None;
         }
         let permit = self.checkpoints.clone().try_acquire_owned().ok()?;
-        let mut changes = Changes::default();
+        let (begun, mut changes) = (Instant::now(), Changes::default());
         self.shard.save(&mut changes);
         changes.set(POSITION, self.position.encode());
         changes.set(CLOCK, self.clock.to_be_bytes().to_vec());
@@ -365,6 +350,8 @@ impl RunningShard {
             self.loopback_saved = !self.loopback.is_empty();
         }
         self.asked.save(&mut changes);
+        self.schedule =
+            Schedule::after(Instant::now(), changes.0.iter().map(Change::bytes).sum(), begun.elapsed());
         let base = std::mem::replace(&mut self.saved, index);
         let (shard, generation, permit) = (self.number, self.generation, Some(permit));
         Some(Checkpoint { shard, base, index, generation, changes, permit, waiting: None })
@@ -399,7 +386,7 @@ impl RunningShard {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::changes::Change;
+
     use cluster::raft::EntryId;
 
     #[test]

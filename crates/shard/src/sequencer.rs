@@ -5,7 +5,7 @@ use crate::entry::{Chain, Header};
 use crate::recovery::Led;
 use crate::series_memory::Room;
 use crate::taken::FREE_SERIES;
-use model::{Entry, Time};
+use model::{Entry, NamedWrite, Time};
 use std::sync::Arc;
 
 pub struct Sequencer {
@@ -22,6 +22,7 @@ pub struct Sequencer {
 pub struct Sequenced {
     pub bytes: Vec<u8>,
     header: Header,
+    named: Vec<NamedWrite>,
     clock: Time,
     /// Number of series that the log defines with this entry.
     series: u32,
@@ -37,6 +38,10 @@ impl Sequencer {
     /// The clock from which on entries use the series numbers of the directory.
     pub fn numbered_since(&self) -> Time {
         self.taken.series_freed_at().map_or(Time::MIN, |clock| clock + 1)
+    }
+
+    pub fn taken(&self) -> &crate::taken::Taken {
+        &self.taken
     }
 
     /// The number of the sender's last write; 0 before the first.
@@ -60,7 +65,7 @@ impl Sequencer {
         entry.new_series = directory.unlogged().to_vec();
         let series = directory.len();
         drop(directory);
-        Sequenced { bytes: header.encode(entry), header, clock, series }
+        Sequenced { bytes: header.encode(entry), header, named: entry.named.clone(), clock, series }
     }
 
     /// The log has the entry, or it was proposed.
@@ -68,6 +73,7 @@ impl Sequencer {
         let Header { sender, number, chain } = entry.header;
         self.directory.lock().set_logged(entry.series);
         self.taken.take(sender, number, entry.clock);
+        self.taken.take_named(&entry.named, entry.clock);
         (self.chain, self.clock) = (chain, entry.clock);
         if sender == FREE_SERIES {
             self.directory = Directory::default().shared_in(&self.room);

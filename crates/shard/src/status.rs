@@ -4,9 +4,13 @@ use model::Time;
 use parking_lot::Mutex;
 use pipeline::{SeriesUse, Shard};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
+use tokio::sync::Notify;
 
-/// One entry for each shard.
-pub struct ShardStatuses(Vec<ShardStatus>);
+pub struct ShardStatuses {
+    shards: Vec<ShardStatus>,
+    /// Notified when a shard wants a tick earlier than before.
+    pub due_earlier: Notify,
+}
 
 struct ShardStatus {
     /// Time of the next tick that it wants.
@@ -27,12 +31,14 @@ impl ShardStatuses {
             expired: AtomicU64::new(0),
             series: Mutex::default(),
         };
-        ShardStatuses((0..shards).map(status).collect())
+        ShardStatuses { shards: (0..shards).map(status).collect(), due_earlier: Notify::new() }
     }
 
     pub fn set(&self, number: u32, shard: &mut Shard) {
-        let status = &self.0[number as usize];
-        status.due.store(shard.due(), Relaxed);
+        let status = &self.shards[number as usize];
+        if shard.due() < status.due.swap(shard.due(), Relaxed) {
+            self.due_earlier.notify_one();
+        }
         status.groups.store(shard.groups() as u64, Relaxed);
         *status.series.lock() = shard.series_use();
         let expired = shard.take_expired();
@@ -43,18 +49,22 @@ impl ShardStatuses {
 
     /// The shard does not run here any more.
     pub fn clear(&self, number: u32) {
-        self.0[number as usize].due.store(Time::MAX, Relaxed);
-        self.0[number as usize].groups.store(0, Relaxed);
-        *self.0[number as usize].series.lock() = SeriesUse::default();
+        self.shards[number as usize].due.store(Time::MAX, Relaxed);
+        self.shards[number as usize].groups.store(0, Relaxed);
+        *self.shards[number as usize].series.lock() = SeriesUse::default();
     }
 
     pub fn series_use(&self, shard: u32) -> SeriesUse {
-        *self.0[shard as usize].series.lock()
+        *self.shards[shard as usize].series.lock()
+    }
+
+    pub fn next_due(&self) -> Time {
+        self.shards.iter().map(|status| status.due.load(Relaxed)).min().unwrap_or(Time::MAX)
     }
 
     /// The shards that want a tick now. Each is named once until [`Self::tick_done`].
     pub fn due(&self, now: Time) -> Vec<u32> {
-        let statuses = self.0.iter().enumerate();
+        let statuses = self.shards.iter().enumerate();
         let due = statuses.filter(|(_, status)| status.due.load(Relaxed) <= now);
         let due = due.filter(|(_, status)| !status.tick_pending.swap(true, Relaxed));
         due.map(|(shard, _)| shard as u32).collect()
@@ -62,13 +72,13 @@ impl ShardStatuses {
 
     /// The tick of a shard has been run, or lost.
     pub fn tick_done(&self, shard: u32) {
-        self.0[shard as usize].tick_pending.store(false, Relaxed);
+        self.shards[shard as usize].tick_pending.store(false, Relaxed);
     }
 
     /// Groups, and groups that ended because they were idle since the process started.
     pub fn groups(&self) -> (u64, u64) {
         let sum = |figure: fn(&ShardStatus) -> &AtomicU64| {
-            self.0.iter().map(|status| figure(status).load(Relaxed)).sum()
+            self.shards.iter().map(|status| figure(status).load(Relaxed)).sum()
         };
         (sum(|status| &status.groups), sum(|status| &status.expired))
     }
@@ -81,7 +91,7 @@ mod tests {
     #[test]
     fn a_shard_is_named_once_until_its_tick_is_done() {
         let statuses = ShardStatuses::new(3);
-        statuses.0[1].due.store(10, Relaxed);
+        statuses.shards[1].due.store(10, Relaxed);
         assert!(statuses.due(9).is_empty());
         assert_eq!(statuses.due(10), [1]);
         assert!(statuses.due(11).is_empty());

@@ -1,8 +1,9 @@
 //! The last write that a shard has taken of each sender, so that a write that is sent again counts once.
 
-use model::Identity;
+use model::{Identity, NamedWrite};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// Senders that are remembered. Each start of each member is one, and so is each `Idempotency-Key`.
 const SENDERS_MAX: usize = 8192;
@@ -12,6 +13,9 @@ const LOOPBACK: u64 = 0x4c4f_4f50_0000_0000;
 
 /// The sender of an entry that frees all series of the shard. Needs cluster version 3.
 pub const FREE_SERIES: u64 = 0x4652_4545_0000_0000;
+
+/// A named write has its name as the sender, and this number.
+pub const NAMED: u64 = 1;
 
 const SHARDS_MAX: u64 = 1 << 16;
 
@@ -50,7 +54,25 @@ impl Taken {
 
     /// The clock of the entry that last freed the series. Earlier entries have other series numbers.
     pub fn series_freed_at(&self) -> Option<i64> {
-        self.0.get(&FREE_SERIES).map(|&(_, clock)| clock)
+        self.clock_of(FREE_SERIES)
+    }
+
+    /// The clock of the sender's last write.
+    pub fn clock_of(&self, sender: u64) -> Option<i64> {
+        self.0.get(&sender).map(|&(_, clock)| clock)
+    }
+
+    /// Remembers the names of merged writes. Returns the lines of those that were known.
+    pub fn take_named(&mut self, writes: &[NamedWrite], clock: i64) -> Vec<Range<u32>> {
+        let mut duplicates = Vec::new();
+        for write in writes {
+            if self.last(write.name) == 0 {
+                self.take(write.name, NAMED, clock);
+            } else {
+                duplicates.push(write.ordinals.clone());
+            }
+        }
+        duplicates
     }
 
     /// Remembers a write. When there are too many senders, the half that has been silent longest is forgotten.

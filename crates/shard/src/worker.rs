@@ -4,7 +4,7 @@
 //! ([`Worker::run_entries`]), and leaves to the thread what may block.
 
 use crate::backlog::Backlog;
-use crate::entry::kind;
+use crate::entry::{group, kind};
 use crate::queue::{Entry, Job, Queue};
 use crate::recovery::Recovery;
 use crate::running::RunningShard;
@@ -172,13 +172,20 @@ impl Core {
                     reply.send(running.and_then(|running| running.shard.oldest(crate::clock::wall(), part)));
             }
             Job::Checkpoint { interval, waiting } => {
+                let (now, shards) = (Instant::now(), self.shards.len() as u32);
                 for running in self.shards.values_mut() {
                     running.written(self.world.written(running.number));
-                    let checkpoint = match interval {
-                        Some(interval) => running.checkpoint_regularly(interval),
-                        None => running.checkpoint(),
-                    };
-                    if let Some(mut checkpoint) = checkpoint {
+                    let log = &self.recovery.log;
+                    let pinned_bytes = log
+                        .pinning_index(group(running.number))
+                        .map_or(0, |_| log.stats().segment_bytes as usize);
+                    // The shards' intervals differ a little, so that they do not all save at once.
+                    let interval = interval
+                        .map(|interval| interval.saturating_add(interval / 32 * (running.number % 8)));
+                    if interval
+                        .is_none_or(|interval| running.schedule.is_due(now, interval, shards, pinned_bytes))
+                        && let Some(mut checkpoint) = running.checkpoint()
+                    {
                         checkpoint.waiting = waiting.clone();
                         self.world.save(checkpoint);
                     }
@@ -195,15 +202,20 @@ impl Core {
     fn apply(&mut self, entry: Entry) {
         let Entry { shard, committed, points, bytes, waiting } = entry;
         let begun = Instant::now();
-        let changes_tasks =
-            matches!(&committed.content, Content::Proposal(proposal) if proposal.kind == kind::TASK);
+        let entry_kind = match &committed.content {
+            Content::Proposal(proposal) => Some(proposal.kind),
+            _ => None,
+        };
         if let Some(running) = self.shards.get_mut(&shard) {
             // Every member finds the same, so only this entry is lost if it is bad.
             let cx = self.recovery.context(&*self.world);
             running.apply(committed, points, true, cx, &mut self.effects);
             self.statuses.set(shard, &mut running.shard);
+            if !entry_kind.is_some_and(kind::is_checkpoint) {
+                running.schedule.count(bytes, begun.elapsed());
+            }
         }
-        if changes_tasks {
+        if entry_kind == Some(kind::TASK) {
             self.weigh_tasks();
         }
         self.backlog.remove_entry(shard, bytes, begun.elapsed());
@@ -240,6 +252,7 @@ impl Core {
             tracing::error!(shard, %error, "cannot replay the log; the shard waits until it can be read");
             std::thread::sleep(REPLAY_RETRY);
         }
+        running.schedule.expedite();
         if entries > 0 {
             tracing::debug!(shard, entries, took = ?begun.elapsed(), "replayed the log after the checkpoint");
         }
@@ -255,8 +268,11 @@ impl Core {
         publish(&*self.world, &mut self.effects);
         if !self.effects.calls.is_empty() {
             let calls: Vec<Arc<Call>> = self.effects.calls.drain(..).map(Arc::new).collect();
-            for call in calls.iter().filter(|call| call.answered) {
-                if let Some(running) = self.shards.get_mut(&call.identity.shard) {
+            for call in &calls {
+                let Some(running) = self.shards.get_mut(&call.identity.shard) else { continue };
+                // A replay would repeat the side effect.
+                running.schedule.expedite();
+                if call.answered {
                     running.asked.add(call.clone());
                 }
             }
@@ -281,7 +297,7 @@ mod tests {
     use super::*;
     use crate::clock::Clock;
     use crate::crashes::Crashes;
-    use crate::entry::group;
+
     use crate::recovery::{Led, Settings};
     use crate::tasks::Tasks;
     use crate::world::Nowhere;

@@ -336,6 +336,11 @@ impl Log {
         self.bounds(group).first
     }
 
+    /// The group's last entry that keeps a segment from being freed, not counting the two newest segments.
+    pub fn pinning_index(&self, group: u64) -> Option<u64> {
+        self.around.index.lock().pinning_index(group)
+    }
+
     pub fn last_index(&self, group: u64) -> Option<u64> {
         self.bounds(group).last
     }

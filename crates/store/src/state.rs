@@ -132,6 +132,7 @@ impl State {
             _ => {}
         }
         written?;
+        self.simulated.written_bytes.fetch_add(bytes, Ordering::Relaxed);
         if durable {
             self.simulated.flushed();
         }

@@ -242,7 +242,7 @@ impl Server {
         let first_series = directory.logged;
         directory.logged += new_series.len() as u32;
         let mut bytes = Vec::new();
-        codec::encode(&Entry { clock, first_series, new_series, runs }, &mut bytes);
+        codec::encode(&Entry { clock, first_series, new_series, runs, named: Vec::new() }, &mut bytes);
         let one = &mut self.shards[at];
         let entry = one.decoder.decode(&bytes, one.shard.series().len())?;
         let mut effects = Effects::default();

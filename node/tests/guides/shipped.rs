@@ -19,8 +19,9 @@ const CHANGES: &[Change] = &[
     Change { release: "08c927d9", old: "events  expected  came", new: "events  expected  actual" },
     // A silence does not withhold the recovery of a failure that was sent.
     Change { release: "08c927d9", old: "switched off (silence 11638c02)", new: "switched off" },
-    // New clusters have 16 shards.
-    Change { release: "08c927d9", old: "grep -c ',.*,'\n6\n", new: "grep -c ',.*,'\n16\n" },
+    // A new cluster has one shard for each member.
+    Change { release: "08c927d9", old: "grep -c ',.*,'\n6\n", new: "grep -c ',.*,'\n3\n" },
+    Change { release: "9233c7a7", old: "grep -c ',.*,'\n16\n", new: "grep -c ',.*,'\n3\n" },
 ];
 
 #[test]

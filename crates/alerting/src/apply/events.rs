@@ -49,6 +49,23 @@ impl Alerting {
         Published { decisions, ..self.bound_queues(first, terms) }
     }
 
+    /// Whether an event only refreshes the values of its alert: no level changes, and no handler gets it.
+    pub fn is_refresh(&self, event: &Event, now: Time) -> bool {
+        let level = event.state.level;
+        let ignores = |handler: &Handler| {
+            matches!(handler.role, Role::Route | Role::Escalate(_))
+                || refusal(handler, event, level, now).is_some()
+        };
+        let is_unaffected = |topic: &Name| {
+            self.topics.level(topic, &event.state.id) == level
+                && self.topics.handlers(topic).iter().all(ignores)
+        };
+        event.purpose == Purpose::Alert
+            && event.previous_level == level
+            && event.inhibits.is_none()
+            && event.topics.iter().all(is_unaffected)
+    }
+
     /// Publishes an event that no shard made. `adjust` completes its record.
     pub(super) fn publish_own(
         &mut self,

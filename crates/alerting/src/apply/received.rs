@@ -3,7 +3,7 @@
 use super::{Published, Terms};
 use crate::received::{self, RECEIVED, RECEIVED_MAX};
 use crate::record::Origin;
-use crate::{Alerting, Error};
+use crate::{Alert, Alerting, Error};
 use model::{Event, EventState, Level, Name, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,19 @@ const SENDER_LAG: Time = 90_000_000_000;
 /// Alerts that one command expires.
 const EXPIRED_MAX: usize = 1000;
 
+fn renewed(known: &Alert, report: &Event) -> Alert {
+    let mut renewed = known.refreshed(report);
+    renewed.phase.routed.get_or_insert_with(|| report.tags.clone());
+    renewed
+}
+
 impl Alerting {
+    /// Whether [`Self::receive`] would only move the alert's deadline.
+    pub fn is_renewal(&self, report: &Event) -> bool {
+        let known = self.topics.latest(RECEIVED, &report.state.id).filter(|known| known.is_firing());
+        self.rejoins.fork.is_none() && known.is_some_and(|known| renewed(known, report) == *known)
+    }
+
     /// Takes alerts, each with the time at which it expires. Those whose level the topic has are only renewed.
     pub fn receive(&mut self, alerts: &[(Arc<Event>, Time)], terms: Terms) -> Result<Published, Error> {
         let is_new = |state: &EventState| {
@@ -33,8 +45,7 @@ impl Alerting {
             if level != self.topics.level(RECEIVED, id) {
                 published.append(self.publish_own(Event::clone(event), terms, |_| ()));
             } else if let Some(known) = self.topics.latest(RECEIVED, id).filter(|known| known.is_firing()) {
-                let mut renewed = known.refreshed(event);
-                renewed.phase.routed.get_or_insert_with(|| event.tags.clone());
+                let renewed = renewed(known, event);
                 if renewed != *known {
                     self.put_alert(&topic, renewed);
                 }

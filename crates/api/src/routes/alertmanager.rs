@@ -16,7 +16,6 @@ use alert::labels::Matcher;
 use alerting::groups::{Group, GroupName};
 use alerting::{Alert, Alerting, Hold};
 use bytes::Bytes;
-use catalog::Catalog;
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -174,7 +173,10 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
             && (is_receiver(labels.topic)
                 || groups().iter().any(|((topic, _), _)| is_receiver(receiver_name(topic))))
     });
-    let shown = found.iter().map(|alert| show(&catalog, alert, is_receiver, now));
+    let shown = found.iter().map(|alert| {
+        let expiry = call.server.engine.expiry_of(&catalog, &alert.first().state.id);
+        show(alert, expiry, is_receiver, now)
+    });
     let shown = shown.filter(|alert| {
         (active || alert.is_suppressed())
             && (silenced || alert.silences.is_empty())
@@ -189,7 +191,7 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     Ok((shown.iter().map(bytes).sum(), shown))
 }
 
-fn show(catalog: &Catalog, alert: &Merged<'_>, is_receiver: impl Fn(&str) -> bool, now: Time) -> Shown {
+fn show(alert: &Merged<'_>, expiry: Option<Time>, is_receiver: impl Fn(&str) -> bool, now: Time) -> Shown {
     let (Alert { state, tags, source, annotations, .. }, alerting, topics) =
         (alert.first(), alert.alerting, alert.topics());
     let mut groups: Vec<_> =
@@ -213,7 +215,7 @@ fn show(catalog: &Catalog, alert: &Merged<'_>, is_receiver: impl Fn(&str) -> boo
         inhibited_by: alert.inhibited_by().map(|source| routed_fingerprint(alerting, source)),
         acknowledged: alert.ack().map(|ack| format!("{}: {}", ack.author, ack.comment)),
         annotations: if source.is_received() { annotations.clone() } else { TagSet::empty() },
-        end: catalog.deadline(&state.id).unwrap_or(now.saturating_add(LASTS)),
+        end: expiry.unwrap_or(now.saturating_add(LASTS)),
     }
 }
 

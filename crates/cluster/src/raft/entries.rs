@@ -26,7 +26,7 @@ const READ_ENTRIES_MAX: u64 = 1024;
 /// Records that are written to the log with one call, in bytes.
 const WRITE_BYTES_MAX: usize = 16 << 20;
 /// Interval at which a group without `sync` saves its commit mark.
-const COMMITTED_INTERVAL: Duration = Duration::from_millis(100);
+const COMMITTED_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Wait between two attempts to write to a full disk.
 const SPACE_PAUSE: Duration = Duration::from_millis(500);

@@ -329,6 +329,14 @@ impl Group {
         self.raft().trigger().snapshot().await.map_err(|fatal| self.stopped_by(fatal))
     }
 
+    /// Purges the log up to `index`, including the entries that [`Group::snapshot_saved`] has kept, but never beyond the saved state.
+    ///
+    /// # Errors
+    /// [`Error::Stopped`].
+    pub async fn purge(&self, index: u64) -> Result<(), Error> {
+        self.raft().trigger().purge_log(index).await.map_err(|fatal| self.stopped_by(fatal))
+    }
+
     /// Stops the group on this member. Committed entries stay, and the group can be started again.
     pub async fn stop(&self) {
         self.inner.stopped.store(true, Ordering::Release);

@@ -36,8 +36,8 @@ tables! {
         sync "sync": Sync = Sync::Interval, own;
         /// Maximum time between acknowledging a write and fsyncing it.
         sync_interval "sync-interval": Duration = seconds(1), own, filled;
-        /// Interval between checkpoints of changed task state; a restart replays the log after the last one.
-        /// Large state is saved less often, so that saving takes at most 5% of the time.
+        /// Minimum interval between checkpoints of changed task state; a restart replays the log after the last one.
+        /// While that log is short and has no side effects, up to five minutes pass.
         checkpoint_interval "checkpoint-interval": Duration = seconds(10), own, filled;
         /// Maximum size of a request body after decompression; larger ones get 413. 0 means no limit.
         max_body_bytes "max-body-bytes": Size = Size(1 << 30), own;
@@ -110,12 +110,12 @@ tables! {
         /// such as the output of kapacitorctl secret.
         shared_secret "shared-secret": String = "", own, redacted;
         /// Number of shards (1 to 1024), fixed when the data directory is created or restored. 0 keeps the
-        /// existing number; a new directory then gets that of the cluster that it joins, 16 in a new cluster, or
-        /// twice the number of cores (4 to 16) on a single server.
+        /// existing number; a new directory then gets that of the cluster that it joins. A new cluster gets
+        /// bootstrap-expect shards (at least 3, and 6 if that is 1), and a single server twice its cores (4 to 16).
         shards "shards": i64 = 0, own;
         /// The tag that identifies an agent. Tasks that group by it keep the series with one value in one shard,
-        /// which makes small writes cheaper. "auto" is "host" in a cluster with 16 or more shards if shards is 0,
-        /// and otherwise none (""). Applies to tasks that are enabled afterwards.
+        /// which makes small writes cheaper. "auto" is "host" in a new cluster, and none ("") on a single server;
+        /// an existing cluster keeps its default. Applies to tasks that are enabled afterwards.
         locality_tag "locality-tag": String = "auto", own;
         /// Replicas of each shard (1 to 9), or all members if there are fewer. The value of the bootstrapping
         /// member applies permanently. Below 5, a five-member cluster survives the loss of two only if no

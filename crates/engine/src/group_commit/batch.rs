@@ -1,7 +1,7 @@
 //! Merges the points of several writes into long columns, as if their bodies had been one.
 
 use member::router::{Directories, Lanes, Points};
-use model::SourceRun;
+use model::{NamedWrite, SourceRun};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -12,11 +12,18 @@ pub struct Batch {
     last_runs: BTreeMap<(u32, usize), usize>,
     /// The ordinal of the next write's first line.
     lines: u32,
+    named: BTreeMap<u32, Vec<NamedWrite>>,
 }
 
 impl Batch {
     pub fn new(directories: Directories) -> Batch {
-        Batch { directories, lanes: BTreeMap::new(), last_runs: BTreeMap::new(), lines: 0 }
+        Batch {
+            directories,
+            lanes: BTreeMap::new(),
+            last_runs: BTreeMap::new(),
+            lines: 0,
+            named: BTreeMap::new(),
+        }
     }
 
     /// Whether the points use the same series numbers.
@@ -25,7 +32,7 @@ impl Batch {
     }
 
     /// Appends a write. `recycle` gets the runs that were copied.
-    pub fn add(&mut self, lanes: Lanes, mut recycle: impl FnMut(SourceRun)) {
+    pub fn add(&mut self, lanes: Lanes, name: Option<u64>, mut recycle: impl FnMut(SourceRun)) {
         let first_line = self.lines;
         for (shard, runs) in lanes {
             let lane = self.lanes.entry(shard).or_default();
@@ -40,11 +47,17 @@ impl Batch {
                     lane.push(run);
                 }
             }
+            if let Some(name) = name {
+                self.named
+                    .entry(shard)
+                    .or_default()
+                    .push(NamedWrite { name, ordinals: first_line..self.lines });
+            }
         }
     }
 
     pub fn into_points(self) -> Points {
-        Points { lanes: self.lanes.into_iter().collect(), directories: self.directories }
+        Points { lanes: self.lanes.into_iter().collect(), directories: self.directories, named: self.named }
     }
 }
 
@@ -109,7 +122,7 @@ mod tests {
             for _ in 0..20 {
                 let write = random_write(&chance, &origins);
                 expected.extend(points_of(&write));
-                batch.add(write, drop);
+                batch.add(write, None, drop);
             }
             let lanes = batch.into_points().lanes;
             assert_eq!(points_of(&lanes), expected);

@@ -67,8 +67,7 @@ impl Engine {
     fn locality(&self) -> Option<model::Name> {
         let options = &self.host.options;
         let tag = match options.locality_tag.as_str() {
-            // Clusters with fewer shards may have been sized for an even spread.
-            "auto" if self.is_clustered() && options.shards >= member::options::cluster::SHARDS => "host",
+            "auto" if self.cluster().is_ok_and(|cluster| cluster.has_default_locality()) => "host",
             "auto" | "" => return None,
             tag => tag,
         };

@@ -48,6 +48,7 @@
 //! and [`health`] those that concern availability.
 
 mod batching;
+mod cost;
 mod coverage;
 mod damage;
 mod deadman;
@@ -67,6 +68,7 @@ mod oracle;
 mod pager;
 mod points;
 mod power;
+mod renewals;
 mod scenes;
 mod setup;
 mod stage;

@@ -1,4 +1,4 @@
-//! Writers without idempotency keys, like Telegraf. Only their writes pass through group commit. A write that fails may have
+//! Writers without idempotency keys, like Telegraf. A write that fails may have
 //! been accepted, so the check is acknowledged ≤ counted ≤ attempted, for each series.
 
 use super::coverage::{Excuse, Path};

@@ -80,7 +80,7 @@ pub async fn write_unkeyed(client: &Client, sender: engine::Client, lines: Strin
     send(client, lines, move |write| write.set_client(sender)).await
 }
 
-async fn send(
+pub async fn send(
     client: &Client,
     lines: String,
     prepare: impl FnOnce(&mut engine::Write<'_>) + Send + 'static,

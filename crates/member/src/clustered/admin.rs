@@ -214,13 +214,13 @@ impl Member {
 
     fn shard_view(&self, replica: &GroupReplica) -> ShardView {
         let group = self.group_view(&replica.group);
-        let (checkpoint_index, at) = replica.saved.get();
+        let (checkpoint_index, age) = replica.saved.get();
         let queued = replica.feed.waiting();
         ShardView {
             behind: queued.0,
             queue_bytes: queued.1,
             checkpoint_index,
-            checkpoint_age_seconds: at.map_or(self.age(), |at| at.elapsed()).as_secs(),
+            checkpoint_age_seconds: age.as_secs(),
             series: replica.intake.series().into(),
             group,
             ..ShardView::default()

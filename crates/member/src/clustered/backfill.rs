@@ -74,8 +74,7 @@ async fn send_all(
         }
         for logged in read.into_iter().flatten() {
             points += logged.entry.points() as u64;
-            let ack =
-                sender.send(logged.entry.clock, directory.clone(), logged.entry.runs, Some(logged.identity));
+            let ack = sender.send(directory.clone(), logged.entry, Some(logged.identity));
             bytes += logged.bytes;
             sent.push_back((ack, logged.bytes));
             while sent.len() > IN_FLIGHT_MAX.0 || bytes > IN_FLIGHT_MAX.1 {

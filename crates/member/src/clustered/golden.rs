@@ -22,6 +22,12 @@ pub fn declare(samples: &mut Samples) {
         read_pairs(bytes, |key, value| pairs.push((key, value))).map(|()| pairs)
     });
 
-    let entry = model::Entry { clock: 4, first_series: 5, new_series: Vec::new(), runs: Vec::new() };
+    let entry = model::Entry {
+        clock: 4,
+        first_series: 5,
+        new_series: Vec::new(),
+        runs: Vec::new(),
+        named: Vec::new(),
+    };
     samples.bytes("INGEST frame", &frame(7, (8, 9), &entry));
 }

@@ -29,9 +29,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between log lines that explain why the member has not joined yet.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Interval between compactions of the control group's log.
-const COMPACTION_INTERVAL: Duration = Duration::from_secs(10);
-
 /// How long to wait for an isolated member's backfill.
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -75,11 +72,10 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
     }
 }
 
-/// Allows writes and deliveries only while the catalog is up to date: a stale task list would misroute points. Also compacts
-/// the control group's log.
+/// Allows writes and deliveries only while the catalog is up to date: a stale task list would misroute points.
 pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
-    let (mut compacted_at, mut last_check) = (Instant::now(), (Instant::now(), false));
+    let mut last_check = (Instant::now(), false);
     let (mut was_frozen, mut was_stalled, mut writable_since) = (false, false, Instant::now());
     loop {
         let leader = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
@@ -116,10 +112,6 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             member.host.spawn(wait_for_backfill(member.clone()));
             member.current.send_replace(true);
             member.host.spawn(resume_deliveries(member.clone()));
-        }
-        if compacted_at.elapsed() >= COMPACTION_INTERVAL {
-            compacted_at = Instant::now();
-            member.compact_log().await;
         }
         let slept = Instant::now();
         limits::pulse(STATUS_POLL_INTERVAL / 2).await;
@@ -442,19 +434,6 @@ impl Member {
             Ok(_) => Joined::Welcome { cluster: cluster.id, uuid },
             Err(Failure::Permanent(why)) => Joined::Refused(why),
             Err(Failure::Transient(why)) => Joined::NotNow(why),
-        }
-    }
-
-    /// Flushes the catalog and compacts the control group's log up to it.
-    async fn compact_log(&self) {
-        let state = self.host.recovery.state.clone();
-        let flushed = tokio::task::spawn_blocking(move || state.flush()).await;
-        if !matches!(flushed, Ok(Ok(()))) {
-            tracing::warn!("cannot flush the control state; its log is kept");
-            return;
-        }
-        if let Err(error) = self.control.snapshot_saved().await {
-            tracing::warn!(%error, "cannot shorten the control group's log");
         }
     }
 }

@@ -1,24 +1,24 @@
 //! The control group's state machine: the catalog and its log position.
 
 use super::replica::{read_pairs, write_pair};
+use crate::catalog_store;
 use crate::error::{Error, needs_newer_build};
 use crate::host::Host;
-use crate::replicated::ReplicatedState;
+use crate::replicated::{ReplicatedState, is_alert_traffic};
 use crate::wire;
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::{self, Committed, Content, Machine, Position, Proposal, SnapshotSource};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use shard::entry::group;
 use std::io::{self, BufReader, BufWriter, Write};
 use std::sync::Arc;
-use store::{Batch, Family, Log, State};
+use store::{Log, State};
 use tokio::task::block_in_place;
 
-/// Key of the catalog's log position, stored alongside Raft's own state.
-const POSITION: &[u8] = b"position/control";
+/// Alert traffic up to this size is applied on Raft's own thread. Handing the runtime to another one would cost more.
+const INLINE_BYTES_MAX: usize = 4 << 10;
 
 /// Proposal kind of a [`Command`].
 const COMMAND: u8 = 1;
@@ -30,17 +30,11 @@ pub fn proposal(command: Bytes) -> Proposal {
 /// Whether the data belongs to a cluster member. A power failure can lose the first position, but not the control group's
 /// log.
 pub fn is_clustered(log: &Log, state: &State) -> Result<bool, store::Error> {
-    Ok(log.last_index(0).is_some() || state.get(Family::Raft, POSITION)?.is_some())
+    Ok(log.last_index(0).is_some() || catalog_store::has_position(state)?)
 }
 
 fn is_migrated(entry: &Committed) -> bool {
     matches!(&entry.content, Content::Proposal(proposal) if proposal.kind == migrate::format1::COMMAND)
-}
-
-fn saved(position: &Position) -> Batch {
-    let mut batch = Batch::new();
-    batch.put(Family::Raft, POSITION, position.encode());
-    batch
 }
 
 /// Converts standalone data into the Raft state of a cluster's first member.
@@ -59,23 +53,20 @@ pub fn adopt(host: &Host) -> Result<(), Error> {
     }
     log.append(&[]).and_then(|end| log.wait_durable(end))?;
     let position = raft::adopt(state, me, 0, index).map_err(Error::cluster)?;
-    Ok(state.write(&saved(&position), true)?)
+    host.replicated.store.set_applied(position);
+    Ok(host.replicated.save()?)
 }
 
 pub struct ControlMachine {
     replicated: Arc<ReplicatedState>,
-    /// Only changes while the catalog is locked.
-    position: Arc<Mutex<Option<Position>>>,
 }
 
 impl ControlMachine {
-    pub fn open(replicated: Arc<ReplicatedState>, state: &State) -> Result<ControlMachine, Error> {
-        let position = state.get(Family::Raft, POSITION)?.map(|bytes| Position::decode(&bytes));
-        let position = position.transpose().map_err(Error::cluster)?;
+    pub fn new(replicated: Arc<ReplicatedState>) -> ControlMachine {
         // The catalog only knows its last command. Linearizable reads also wait for the blank and membership entries after it.
-        let index = position.as_ref().map_or(0, |position| position.id.index);
+        let index = replicated.store.positions().applied.map_or(0, |position| position.id.index);
         replicated.applied.send_modify(|applied| *applied = index.max(*applied));
-        Ok(ControlMachine { replicated, position: Arc::new(Mutex::new(position)) })
+        ControlMachine { replicated }
     }
 
     fn apply_all(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
@@ -88,8 +79,8 @@ impl ControlMachine {
 
     /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
     fn apply_run(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
-        let mut position = self.position.lock().clone().unwrap_or_default();
-        let (mut commands, mut offsets) = (Vec::new(), Vec::new());
+        let mut position = self.replicated.store.positions().applied.unwrap_or_default();
+        let (mut commands, mut offsets, mut bytes) = (Vec::new(), Vec::new(), 0);
         for (offset, entry) in entries.iter().enumerate() {
             position.id = entry.id;
             match &entry.content {
@@ -98,6 +89,7 @@ impl ControlMachine {
                     commands
                         .push((entry.id.index, command.map_err(|error| self.halt(entry.id.index, &error))?));
                     offsets.push(offset);
+                    bytes += proposal.bytes.len();
                 }
                 Content::Membership(membership) => position.membership = membership.clone(),
                 Content::Blank => {}
@@ -105,14 +97,19 @@ impl ControlMachine {
         }
         // After a power failure the log is replayed only once a leader says what is committed. A member that restarts in
         // isolation has no leader, and would drop the points of a task that it lacks.
-        let durable = !commands.iter().all(|(_, command)| command.is_alert_traffic());
-        let applied =
-            self.replicated.apply(position.id.index, &commands, saved(&position), durable, |catalog| {
-                if entries.first().is_some_and(is_migrated) {
+        let is_migration = entries.first().is_some_and(is_migrated);
+        let is_logged = is_alert_traffic(&commands) && !is_migration;
+        let apply = || {
+            self.replicated.apply(position.id.index, &commands, is_logged, |catalog| {
+                if is_migration {
                     migrate::format1::restrict(catalog);
                 }
-                *self.position.lock() = Some(position.clone());
-            });
+                self.replicated.store.set_applied(position);
+            })
+        };
+        let is_quick = bytes <= INLINE_BYTES_MAX
+            && commands.iter().all(|(_, command)| command.publishes_events() || command.is_report());
+        let applied = if is_logged && is_quick { apply() } else { block_in_place(apply) };
         let mut responses = vec![Bytes::new(); entries.len()];
         for (offset, applied) in offsets.into_iter().zip(applied) {
             responses[offset] = wire::encode(&applied.map_err(String::from));
@@ -132,24 +129,22 @@ impl ControlMachine {
     fn replace(&self, position: Position, snapshot: std::fs::File) -> io::Result<()> {
         let mut entries = Vec::new();
         read_pairs(BufReader::new(snapshot), |key, value| entries.push((key, value)))?;
-        let (index, batch) = (position.id.index, saved(&position));
-        let replaced =
-            self.replicated.replace(index, entries, batch, || *self.position.lock() = Some(position));
-        replaced.map_err(|error| self.halt(index, &error))
+        let index = position.id.index;
+        self.replicated.replace(index, entries, position).map_err(|error| self.halt(index, &error))
     }
 }
 
 impl Machine for ControlMachine {
     fn position(&self) -> Option<Position> {
-        self.position.lock().clone()
+        self.replicated.store.positions().saved
     }
 
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
-        async move { block_in_place(|| self.apply_all(&entries)) }.boxed()
+        async move { self.apply_all(&entries) }.boxed()
     }
 
     fn saved(&self) -> Option<(Position, Arc<dyn SnapshotSource>)> {
-        let source = CatalogSource { replicated: self.replicated.clone(), position: self.position.clone() };
+        let source = CatalogSource { replicated: self.replicated.clone() };
         Some((self.position()?, Arc::new(source)))
     }
 
@@ -160,14 +155,13 @@ impl Machine for ControlMachine {
 
 struct CatalogSource {
     replicated: Arc<ReplicatedState>,
-    position: Arc<Mutex<Option<Position>>>,
 }
 
 impl SnapshotSource for CatalogSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
         let catalog = self.replicated.catalog.read_recursive();
         let entries = catalog.entries();
-        let position = self.position.lock().clone().unwrap_or_default();
+        let position = self.replicated.store.positions().applied.unwrap_or_default();
         drop(catalog);
         let mut out = BufWriter::new(out);
         for (key, value) in entries {
@@ -195,19 +189,18 @@ mod tests {
         let replicated = ReplicatedState::new(
             1,
             Catalog::new(),
-            state.clone(),
-            data_dir.format(),
+            catalog_store::CatalogStore::open(state, data_dir.format()).unwrap(),
             deliverer,
             Default::default(),
         );
-        ControlMachine::open(Arc::new(replicated), &state).unwrap()
+        ControlMachine::new(Arc::new(replicated))
     }
 
     fn entry(index: u64, command: Vec<u8>) -> Committed {
         Committed { id: EntryId { term: 1, index }, content: Content::Proposal(proposal(command.into())) }
     }
 
-    #[tokio::test]
+    #[tokio::test(flavor = "multi_thread")]
     async fn nothing_is_applied_after_a_command_that_needs_a_newer_build() {
         let next = SUPPORTED + 1;
         let harmless = || Command::DeleteTask { id: "t".into() }.encode();
@@ -228,7 +221,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(flavor = "multi_thread")]
     async fn the_format_of_the_directory_follows_the_cluster_version() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();

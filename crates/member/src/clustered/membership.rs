@@ -1,6 +1,6 @@
 //! Implements [`Membership`] for a member of a cluster.
 
-use super::{Member, join, peers, placement, shards};
+use super::{Member, compaction, join, peers, placement, shards};
 use crate::error::{Error, WriteError};
 use crate::membership::{Commit, Membership, WriteTarget};
 use crate::router::{Lanes, Points};
@@ -12,6 +12,7 @@ use cluster::{Carrier, MemberId, Topic};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use limits::{Failure, transient};
+use model::Entry;
 use status::{ClusterError, ClusterStatus, MemberVersion};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -37,6 +38,7 @@ impl Membership for Member {
         host.spawn(shards::track_addresses(self.clone()));
         host.spawn(placement::place(self.clone()));
         host.spawn(peers::probe_all(self.clone()));
+        host.spawn(compaction::run(self.clone()));
         host.spawn(join::monitor_quorum(self.clone()));
         Ok(())
     }
@@ -55,7 +57,7 @@ impl Membership for Member {
 
     /// Sends the points to the leaders of their shards.
     fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)> {
-        let Points { lanes, directories } = points;
+        let Points { lanes, directories, mut named } = points;
         let (clock, limit) = (self.host.recovery.clock.now(), self.host.options.write_timeout);
         // The other shards keep working, and the client need not wait for one that cannot respond.
         let is_routed = !*self.isolated.borrow();
@@ -64,7 +66,9 @@ impl Membership for Member {
         let sent = lanes.into_iter().map(|(shard, runs)| {
             let directory = directories[shard as usize].clone();
             directory.lock().note_written(&runs, clock);
-            let ack = self.senders[shard as usize].send(clock, directory, runs, identity);
+            let entry =
+                Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
+            let ack = self.senders[shard as usize].send(directory, entry, identity);
             let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
             (shard, async move { ack.await.map_err(stopping)?.map(|()| None) }.boxed().shared())
         });

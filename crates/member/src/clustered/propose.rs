@@ -3,14 +3,17 @@
 
 use super::Member;
 use super::machine::proposal;
+use crate::catalog_store;
 use crate::wire::{self, Applied, Proposed, ReadIndex};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::ProposeError;
 use cluster::{Carrier, CarryError, MemberId, Topic, carrier::kind};
+use futures::FutureExt;
 use limits::{Failure, transient};
 use status::ClusterError;
 use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
 
 /// Time after which a change or a linearizable read fails as unavailable.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -21,6 +24,12 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Short, because a read index request is safe to retry.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A larger report is worth a round of its own.
+const REPORT_BYTES_MAX: usize = 2 << 10;
+
+/// An encoded command, and the caller that waits for it to be proposed.
+pub(super) type Unproposed = (Bytes, oneshot::Sender<crate::journal::Proposed>);
 
 fn control(kind: u32) -> Topic {
     Topic { kind, group: 0 }
@@ -77,10 +86,11 @@ impl Member {
         let Some(leader) = self.control_leader() else {
             return Proposed::Retry("the control group has no leader".into());
         };
+        let encoding = catalog_store::encoding(&self.catalog());
+        let body: Bytes = encoding(command.encode()).into();
         if leader == self.me() {
-            return self.propose_here(command.encode().into()).await;
+            return self.propose_here(body).await;
         }
-        let body: Bytes = command.encode().into();
         match self.carrier.call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
             Ok(response) => wire::decode(&response).unwrap_or_else(|why| Proposed::Unknown(why.into())),
             Err(
@@ -92,7 +102,16 @@ impl Member {
 
     /// Proposes to the local control group. Fails unless this member leads it.
     pub async fn propose_here(&self, command: Bytes) -> Proposed {
-        let proposed = self.control.propose(proposal(command));
+        let is_report = command.len() <= REPORT_BYTES_MAX
+            && Command::decode(&command).is_ok_and(|command| command.is_report());
+        let (submitted, proposed) = oneshot::channel();
+        for (command, submitted) in self.held_reports.batch((command, submitted), is_report).await {
+            // A caller that has given up may have proposed its command elsewhere since.
+            if !submitted.is_closed() {
+                let _ = submitted.send(self.control.propose(proposal(command)).boxed());
+            }
+        }
+        let proposed = async { proposed.await.map_err(|_| ProposeError::Stopped)?.await };
         // A leader without quorum would otherwise block until quorum returns.
         let Ok(proposed) = tokio::time::timeout(RESPONSE_TIMEOUT, proposed).await else {
             return Proposed::Unknown(format!("no quorum has confirmed it within {RESPONSE_TIMEOUT:?}"));

@@ -64,7 +64,9 @@ pub struct Saved {
 #[derive(Default)]
 struct SavedAt {
     position: Position,
-    at: Option<Instant>,
+    /// The last applied entry that is not part of a checkpoint.
+    last_change: u64,
+    outdated_since: Option<Instant>,
     /// The group has a later checkpoint that this member could not apply.
     missed: bool,
 }
@@ -82,14 +84,23 @@ impl Saved {
     }
 
     fn set(&self, position: Position) {
-        *self.at.lock() = SavedAt { position, at: Some(Instant::now()), missed: false };
+        let mut saved = self.at.lock();
+        saved.outdated_since = (saved.last_change > position.id.index).then(Instant::now);
+        (saved.position, saved.missed) = (position, false);
+        drop(saved);
         self.changed.send_modify(|changed| *changed += 1);
     }
 
-    /// The last index covered, and when it was saved (`None` if before startup).
-    pub fn get(&self) -> (u64, Option<Instant>) {
+    fn note_change(&self, index: u64) {
+        let mut saved = self.at.lock();
+        saved.last_change = index;
+        saved.outdated_since.get_or_insert_with(Instant::now);
+    }
+
+    /// The last index covered, and for how long there have been later changes. The checkpoint of an idle shard does not age.
+    pub fn get(&self) -> (u64, Duration) {
         let saved = self.at.lock();
-        (saved.position.id.index, saved.at)
+        (saved.position.id.index, saved.outdated_since.map_or(Duration::ZERO, |since| since.elapsed()))
     }
 
     /// Whether this member missed a checkpoint, and so cannot apply those based on it.
@@ -206,7 +217,11 @@ impl Machine for ShardMachine {
                         let error = format!("it has the unknown kind {}", proposal.kind);
                         return Err(io::Error::other(needs_newer_build(entry.id.index, error)));
                     }
-                    _ => true,
+                    Content::Proposal(proposal) if proposal.kind == kind::CHECKPOINT_PART => true,
+                    _ => {
+                        self.saved.note_change(entry.id.index);
+                        true
+                    }
                 };
                 responses.push(if self.feed.pass(entry) && accepted { Bytes::new() } else { SKIPPED });
             }

@@ -23,7 +23,8 @@ const IN_FLIGHT_MAX: usize = 256;
 
 const LEADER_BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(200));
 
-const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// For the changes that nothing announces: a new replica, or the end of a relay.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Capacity of the outgoing frame queue.
 const FRAMES_MAX: usize = 64;
@@ -167,8 +168,14 @@ impl Sender {
 
     /// Waits until another member leads the shard, or `leader` is down. Without a replica, only the latter shows here.
     async fn replaced(&self, member: &Member, leader: MemberId) -> Option<MemberId> {
+        let mut changes = member.replica(self.shard).map(|replica| replica.group.changes());
+        let mut seen = member.network.changes();
         loop {
-            limits::pulse(LEADER_POLL_INTERVAL).await;
+            tokio::select! {
+                Some(_) = async { changes.as_mut()?.next().await } => {}
+                Ok(()) = seen.changed() => {}
+                () = limits::pulse(LEADER_POLL_INTERVAL) => {}
+            }
             let next = member.replaced(self.shard, leader);
             if next.is_some() || !member.is_seen(leader) {
                 return next;

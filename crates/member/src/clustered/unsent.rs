@@ -2,7 +2,7 @@
 
 use crate::error::WriteError;
 use model::column::Data;
-use model::{Entry, SourceRun, Time, Value};
+use model::{Entry, Value};
 use parking_lot::Mutex;
 use shard::directory::SharedDirectory;
 use std::collections::VecDeque;
@@ -53,13 +53,12 @@ impl Sender {
     /// given `identity` (sender and number), whichever member forwards it.
     pub fn send(
         &self,
-        clock: Time,
         directory: SharedDirectory,
-        runs: Vec<SourceRun>,
+        entry: Entry,
         identity: Option<(u64, u64)>,
     ) -> oneshot::Receiver<Result<(), WriteError>> {
         let (done, wait) = oneshot::channel();
-        let entry = Entry { clock, first_series: 0, new_series: Vec::new(), runs };
+        let entry = Entry { first_series: 0, new_series: Vec::new(), ..entry };
         if let Some(error) = too_large(&entry) {
             // Cannot fail: the receiver is still held here.
             let _ = done.send(Err(error));

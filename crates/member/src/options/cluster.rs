@@ -6,10 +6,6 @@ use cluster::rpc::TlsFiles;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Default shard count of a new cluster: it can grow to as many members. Every shard that a write touches costs a Raft
-/// entry.
-pub const SHARDS: u32 = 16;
-
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {
     /// Host name. Other members know this one by it, even when its address changes.

@@ -1,8 +1,8 @@
 //! Decodes entries. Damaged bytes give an error at worst, and take no more memory than good ones.
 
 use super::pack::{ints, numbers};
-use super::{CodecError, VERSION, column};
-use crate::{Entry, Name, Origin, Series, SourceRun, TagSet};
+use super::{CodecError, VERSION, VERSION_NAMED, column};
+use crate::{Entry, Name, NamedWrite, Origin, Series, SourceRun, TagSet};
 use foldhash::fast::RandomState;
 use hashbrown::HashSet;
 use std::sync::Arc;
@@ -70,7 +70,7 @@ impl Decoder {
         next_series: u32,
     ) -> Result<(Entry, Vec<Arc<Origin>>), CodecError> {
         let version = reader.byte()?;
-        if version != VERSION {
+        if !matches!(version, VERSION | VERSION_NAMED) {
             return Err(CodecError::Version(version));
         }
         let clock = i64::from_le_bytes(reader.array()?);
@@ -84,7 +84,8 @@ impl Decoder {
         if added.and_then(|added| next_series.checked_add(added)).is_none() {
             return Err(CodecError::Invalid("number of series"));
         }
-        Ok((Entry { clock, first_series, new_series, runs: Vec::new() }, origins))
+        let named = if version == VERSION_NAMED { reader.list(16, named_write)? } else { Vec::new() };
+        Ok((Entry { clock, first_series, new_series, named, runs: Vec::new() }, origins))
     }
 
     fn name(&mut self, text: &str) -> Name {
@@ -135,6 +136,14 @@ fn series(reader: &mut Reader<'_>, origins: &[Arc<Origin>]) -> Result<Series, Co
     let len = reader.len()?;
     let tags = TagSet::from_bytes(reader.take(len)?).ok_or(CodecError::Invalid("tag set"))?;
     Ok(Series { origin, tags })
+}
+
+fn named_write(reader: &mut Reader<'_>) -> Result<NamedWrite, CodecError> {
+    let name = u64::from_le_bytes(reader.array()?);
+    Ok(NamedWrite {
+        name,
+        ordinals: u32::from_le_bytes(reader.array()?)..u32::from_le_bytes(reader.array()?),
+    })
 }
 
 /// The bytes not read yet.

@@ -1,7 +1,7 @@
 //! Encodes entries.
 
 use super::pack::{put_ints, put_numbers};
-use super::{VERSION, column};
+use super::{VERSION, VERSION_NAMED, column};
 use crate::{Entry, Origin, SourceRun};
 use foldhash::fast::RandomState;
 use hashbrown::HashMap;
@@ -12,7 +12,7 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
     let mut origins = Origins::default();
     let of_series: Vec<usize> = entry.new_series.iter().map(|s| origins.number(&s.origin)).collect();
     let of_runs: Vec<usize> = entry.runs.iter().map(|run| origins.number(&run.origin)).collect();
-    out.push(VERSION);
+    out.push(if entry.named.is_empty() { VERSION } else { VERSION_NAMED });
     out.extend_from_slice(&entry.clock.to_le_bytes());
     out.extend_from_slice(&entry.first_series.to_le_bytes());
     put_len(origins.list.len(), out);
@@ -25,6 +25,14 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
         let tags = series.tags.as_bytes();
         put_len(tags.len(), out);
         out.extend_from_slice(tags);
+    }
+    if !entry.named.is_empty() {
+        put_len(entry.named.len(), out);
+    }
+    for write in &entry.named {
+        out.extend(write.name.to_le_bytes());
+        out.extend(write.ordinals.start.to_le_bytes());
+        out.extend(write.ordinals.end.to_le_bytes());
     }
     put_len(entry.runs.len(), out);
     for (run, origin) in entry.runs.iter().zip(of_runs) {

@@ -303,7 +303,7 @@ impl Shard {
         let allowance = running.account.open(self.memory, |_| 0);
         source.scan(&states_prefix(&running.task.id), &mut |key, value| {
             let node = number(&key[..key.len().saturating_sub(4)])?;
-            let Some(Some(states)) = running.states.get_mut(node as usize) else { return Ok(()) };
+            let Some(Some(states)) = running.allocate().states.get_mut(node as usize) else { return Ok(()) };
             states.load(number(key)?, value).map_err(|why| broken(key, why))
         })?;
         running.account.close(allowance);

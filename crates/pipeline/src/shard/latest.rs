@@ -17,7 +17,9 @@ impl Shard {
             let Running { task, states, spaces, .. } = &self.tasks[at];
             let zone = task.zone.as_ref().unwrap_or(&self.zone);
             for (at, node) in task.names.iter().enumerate() {
-                let (Some(operator), Some(states)) = (&task.operators[at], &states[at]) else { continue };
+                let (Some(operator), Some(Some(states))) = (&task.operators[at], states.get(at)) else {
+                    continue;
+                };
                 let request = LatestRequest { ids, task: id, node, groups: &self.spaces[spaces[at].0], zone };
                 events.extend(operator.node.latest(&**states, &request));
             }

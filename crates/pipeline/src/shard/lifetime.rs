@@ -14,7 +14,9 @@ impl Running {
     /// Drops all state that nodes have of groups of a space.
     fn forget(&mut self, space: usize, groups: &[u32], shard: u32) {
         for (node, operator) in self.task.operators.iter().enumerate() {
-            let (Some(operator), Some(states)) = (operator, &mut self.states[node]) else { continue };
+            let (Some(operator), Some(Some(states))) = (operator, self.states.get_mut(node)) else {
+                continue;
+            };
             if self.spaces[node].0 != space {
                 continue;
             }

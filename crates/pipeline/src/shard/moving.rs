@@ -51,7 +51,7 @@ impl Shard {
     /// The states of an operator, and the groups of its input.
     fn target(&mut self, task: &str, node: usize) -> (&mut dyn AnyStates, &mut GroupTable) {
         let slot = self.position(task).expect("the task was started");
-        let running = &mut self.tasks[slot];
+        let running = self.tasks[slot].allocate();
         let states = running.states[node].as_deref_mut().expect("an operator has states");
         (states, &mut self.spaces[running.spaces[node].0])
     }

@@ -2,6 +2,7 @@
 
 use crate::group::GroupTable;
 use crate::memory::Account;
+use crate::node::AnyNode;
 use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::task::{Failure, Restored, Task};
@@ -20,6 +21,7 @@ pub(crate) struct Running {
     /// The caller builds the task again from this. The shard only keeps it.
     pub(crate) definition: Arc<[u8]>,
     pub(crate) restored: Restored,
+    /// By operator. Empty until [`Running::allocate`], like `seen` and `traces`.
     pub(crate) states: Vec<Option<Box<dyn AnyStates>>>,
     /// The spaces of each operator's first input and output.
     pub(crate) spaces: Vec<(usize, usize)>,
@@ -42,6 +44,22 @@ pub(crate) struct Running {
 }
 
 impl Running {
+    /// Creates the nodes' states, unless they exist. A task with a narrow filter never needs them in most shards.
+    pub(crate) fn allocate(&mut self) -> &mut Running {
+        if self.states.is_empty() {
+            let Task { operators, graph, .. } = &*self.task;
+            self.states =
+                operators.iter().map(|operator| Some(AnyNode::states(&*operator.as_ref()?.node))).collect();
+            self.seen = operators.iter().map(|_| Seen::default()).collect();
+            let traces = |node: usize| {
+                let budget = self.budget.clone()?;
+                Some(Box::new(Traces::new(graph.nodes.get(node)?.definition.traced()?, budget)))
+            };
+            self.traces = (0..operators.len()).map(traces).collect();
+        }
+        self
+    }
+
     /// Counts what has reached the source of the task: points of a stream, or batches and their points.
     pub(crate) fn count_arrived(
         &mut self,
@@ -92,10 +110,11 @@ impl Tasks {
 
     /// Adds a task that has not failed, and whose id is free.
     pub fn insert(&mut self, mut running: Running) {
-        let (slot, task) = (self.slots.vacant_key(), &running.task);
+        let (slot, task) = (self.slots.vacant_key(), &running.task.clone());
         self.by_id.insert(task.id.clone(), slot);
         if !running.timed.is_empty() {
             self.timed.insert(task.id.clone(), slot);
+            running.allocate();
         }
         self.heavy += usize::from(!task.graph.is_light());
         running.arrivals = self.index.add(task, slot);

@@ -10,7 +10,7 @@ impl Shard {
     pub fn trace(&self, topic: &str, id: &str) -> Option<AlertTrace> {
         self.tasks.iter().find_map(|Running { task, traces, .. }| {
             task.nodes_feeding(topic).find_map(|node| {
-                let traces = traces[node].as_ref()?;
+                let traces = traces.get(node)?.as_ref()?;
                 let trace = traces.of_alert(id)?.clone();
                 Some(AlertTrace { title: traces.title.clone(), trace })
             })

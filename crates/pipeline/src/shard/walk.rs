@@ -346,7 +346,7 @@ impl Shard {
     pub fn drain(&mut self, index: u64, clock: Time, id: &str, nodes: Range<usize>, effects: &mut Effects) {
         if let Some(at) = self.position(id) {
             let ends: Vec<bool> =
-                (0..self.tasks[at].states.len()).map(|node| nodes.contains(&node)).collect();
+                (0..self.tasks[at].task.operators.len()).map(|node| nodes.contains(&node)).collect();
             self.finish_nodes(at, &ends, (index, clock), effects);
         }
     }

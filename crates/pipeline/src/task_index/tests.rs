@@ -149,7 +149,7 @@ fn a_point_runs_only_the_task_that_it_matches_however_many_there_are() {
         let (new_series, run) = ((0..10).map(series).collect(), run_of("m", (0..10).collect(), 1, 0));
         shard.apply(
             1,
-            Entry { clock: 1, first_series: 0, new_series, runs: vec![run] },
+            Entry { clock: 1, first_series: 0, new_series, runs: vec![run], named: Vec::new() },
             &mut Effects::default(),
         );
         assert_eq!(runs.load(Relaxed), 10);
@@ -171,7 +171,7 @@ fn points_that_the_index_skips_show_that_a_filter_works() {
             let tags = TagSet::new(Some(("s", *service)).filter(|_| !service.is_empty()));
             let (new_series, runs) =
                 (vec![Series { origin: origin("m"), tags }], vec![run_of("m", vec![at], 1, 0)]);
-            let entry = Entry { clock: at.into(), first_series: at, new_series, runs };
+            let entry = Entry { clock: at.into(), first_series: at, new_series, runs, named: Vec::new() };
             shard.apply(at.into(), entry, &mut Effects::default());
         }
         task.stats(1).verdict()

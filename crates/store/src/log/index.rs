@@ -168,6 +168,13 @@ impl Index {
         freed.into_keys().collect()
     }
 
+    /// See [`super::Log::pinning_index`].
+    pub(crate) fn pinning_index(&self, id: u64) -> Option<u64> {
+        let (group, recent) = (self.groups.get(&id)?, *self.segments.keys().nth_back(1)?);
+        let old = group.slots.partition_point(|slot| slot.segment < recent) as u64;
+        Some(group.first + old.checked_sub(1)?)
+    }
+
     /// Appends up to `count` slots of the group to `slots`, from `from` on or from its first index
     /// when it starts later. Returns the index of the first of them.
     ///

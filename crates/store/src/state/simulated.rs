@@ -14,6 +14,8 @@ pub struct Simulated {
     flush_delay: AtomicU64,
     /// Every write fails for lack of space.
     pub is_full: AtomicBool,
+    /// The size of all keys and values that were written.
+    pub written_bytes: AtomicU64,
     power: Mutex<Power>,
 }
 
@@ -34,6 +36,7 @@ impl Simulated {
             dir: dir.to_owned(),
             flush_delay: AtomicU64::new(0),
             is_full: false.into(),
+            written_bytes: AtomicU64::new(0),
             power: Mutex::default(),
         }
     }

@@ -107,9 +107,11 @@ fn shards(text: &mut Text, shards: &[ShardView]) {
         ("farad_shard_checkpoint_index", "Log index of the last checkpoint.", |shard| {
             shard.checkpoint_index as f64
         }),
-        ("farad_shard_checkpoint_age_seconds", "Age of the last checkpoint.", |shard| {
-            shard.checkpoint_age_seconds as f64
-        }),
+        (
+            "farad_shard_checkpoint_age_seconds",
+            "Age of the last checkpoint, not counting the time before the first change.",
+            |shard| shard.checkpoint_age_seconds as f64,
+        ),
     ];
     for (name, help, figure) in figures {
         text.family(name, Kind::Gauge, help);

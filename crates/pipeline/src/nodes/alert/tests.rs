@@ -65,7 +65,7 @@ fn entry(points: &[Point], known: &mut Vec<u8>) -> Entry {
         column.push_option(value.map(model::Value::Int));
     }
     run.fields.push(("v".into(), column));
-    Entry { clock: 0, first_series, new_series, runs: vec![run] }
+    Entry { clock: 0, first_series, new_series, runs: vec![run], named: Vec::new() }
 }
 
 /// Runs a script on points in entries of `cut`. Returns the events and the number of errors.

@@ -60,7 +60,7 @@ impl Fixture {
             fields: vec![("v".into(), Column::from(vec![1.0; hosts.len()]))],
         };
         self.index += 1;
-        let entry = Entry { clock: now, first_series, new_series, runs: vec![run] };
+        let entry = Entry { clock: now, first_series, new_series, runs: vec![run], named: Vec::new() };
         self.shard.apply(self.index, entry, &mut Effects::default());
     }
 

@@ -59,7 +59,7 @@ fn entry(points: &[Point], mut time: i64, with_series: bool, layout: Layout) -> 
         fields: fields.into_iter().filter(|(_, column)| column.mask.count() > 0).collect(),
     };
     let new_series = if with_series { (0..GROUPS).map(series).collect() } else { Vec::new() };
-    (Entry { clock: 0, first_series: 0, new_series, runs: vec![run] }, time)
+    (Entry { clock: 0, first_series: 0, new_series, runs: vec![run], named: Vec::new() }, time)
 }
 
 /// Feeds the points to a task. An entry begins with each point that says so.

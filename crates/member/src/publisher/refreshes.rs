@@ -1,0 +1,62 @@
+//! Paces the events that only refresh the values of firing alerts, as a rule without `stateChangesOnly` makes for each point.
+
+use super::queue::Queue;
+use crate::host::Host;
+use effects::outlet::{EVENTS_MAX, Published};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
+
+const DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// Waiting events count in the write queue.
+const BYTES_MAX: u64 = 1 << 20;
+
+/// So many are not delayed, so that a person who tries a rule sees each one immediately.
+const BURST: u32 = 20;
+
+/// After a pause of this length, a new burst begins.
+const PAUSE: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub struct Refreshes {
+    count: u32,
+    last: Option<Instant>,
+}
+
+impl Refreshes {
+    /// Fills an empty queue. Returns as soon as it has anything but refreshes. `None` if all senders are dropped.
+    pub async fn receive(
+        &mut self,
+        host: &Host,
+        messages: &mut mpsc::Receiver<Published>,
+        queue: &mut Queue,
+    ) -> Option<()> {
+        let mut next = Some(messages.recv().await?);
+        let (deadline, mut count, mut bytes) = (Instant::now() + DELAY_MAX, 0, 0);
+        while let Some(message) = next.take() {
+            let may_wait = match &message {
+                Published::Events(more) => {
+                    let (catalog, now) = (host.catalog(), host.recovery.clock.wall());
+                    let are_refreshes = more.events.iter().all(|(event, _)| {
+                        (count, bytes) = (count + 1, bytes + alert::event_bytes(event));
+                        catalog.alerting().is_refresh(event, now)
+                    });
+                    are_refreshes && self.exceeds_burst() && count < EVENTS_MAX && bytes < BYTES_MAX
+                }
+                Published::Checkpoint(_) | Published::Flush(_) => false,
+            };
+            queue.push(message);
+            if may_wait {
+                next = timeout_at(deadline, messages.recv()).await.ok().flatten();
+            }
+        }
+        Some(())
+    }
+
+    fn exceeds_burst(&mut self) -> bool {
+        let continues = self.last.replace(Instant::now()).is_some_and(|last| last.elapsed() < PAUSE);
+        self.count = if continues { self.count.saturating_add(1) } else { 1 };
+        self.count > BURST
+    }
+}
