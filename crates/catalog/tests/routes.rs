@@ -168,6 +168,28 @@ fn a_muted_route_sends_its_recoveries_afterwards() {
 }
 
 #[test]
+fn the_last_recovery_of_a_group_follows_the_time_intervals_of_an_edited_route() {
+    for (before, after, recovery) in [(json!(["night"]), json!([]), 90), (json!([]), json!(["night"]), 450)] {
+        let route = |intervals| json!({ "routes": [{ "mute_time_intervals": intervals }] });
+        let mut story = Story::routed(route(before));
+        story.level("a", Critical).until(40).set_route(route(after)).until(70).level("a", Ok).until(500);
+        assert_eq!(story.got, ["30 webhook0 +a", &format!("{recovery} webhook0 -a")]);
+    }
+}
+
+#[test]
+fn an_alert_that_has_recovered_is_not_listed_while_it_awaits_a_backfill() {
+    let mut story = Story::routed(json!({}));
+    story.level("a", Critical).until(40).level("a", Ok).level("b", Critical);
+    let mut alert = Box::new(story.member.catalog.alerting().topics.latest("cpu", "a").unwrap().clone());
+    std::sync::Arc::make_mut(&mut alert.state).time += SECOND;
+    let report = catalog::rejoin::Report::Alert { topic: "cpu".into(), alert, deadline: None, entries: Vec::new() };
+    story.apply(Command::MergeReports { member: 2, fork: 0, reports: vec![report] }).until(100);
+    story.apply(Command::EndRejoin { member: 2, now: story.now, limits: OutboxLimits::default() });
+    assert_eq!(story.until(200).got, ["30 webhook0 +a", "90 webhook0 +b", "150 webhook0 -a +b"]);
+}
+
+#[test]
 fn a_new_tree_repeats_nothing_and_the_former_receiver_gets_its_recovery() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(40).set_route(json!({ "group_wait": "10s" })).until(100);

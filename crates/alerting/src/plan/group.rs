@@ -10,6 +10,7 @@ use crate::{Alert, Alerting, Hold};
 use alert::RECEIVER_PREFIX;
 use model::{Identity, Level, Name, TagSet, Time};
 use routing::{Integration, Notification, Timing};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -36,7 +37,7 @@ enum Fate<'a> {
 /// The group beside its log entry. Both maps are by fingerprint.
 struct Survey<'a> {
     members: BTreeMap<u64, Member<'a>>,
-    former: BTreeMap<u64, (&'a Listed, Fate<'a>)>,
+    former: BTreeMap<u64, (Cow<'a, Listed>, Fate<'a>)>,
     entry: &'a LogEntry,
     labels: &'a TagSet,
     timing: &'a Timing,
@@ -99,6 +100,15 @@ pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
     Listed { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
 }
 
+/// The recovery of an alert waits for a backfill. If the cluster already has one, the alert is no longer shown as firing.
+fn as_known<'a>(state: &Alerting, listed: &'a Listed) -> Cow<'a, Listed> {
+    let MemberKey { topic, id, task } = &listed.key;
+    let has_recovered = state.awaits_backfill(topic, id)
+        && !state.topics.alert(topic, id, task).is_some_and(Alert::is_firing)
+        && state.topics.latest(topic, id).is_some_and(|latest| latest.state.time > listed.alert.starts);
+    if has_recovered { Cow::Owned(Listed { is_confirmed: false, ..listed.clone() }) } else { Cow::Borrowed(listed) }
+}
+
 fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Time) -> Fate<'a> {
     let key = &listed.key;
     if state.awaits_backfill(&key.topic, &key.id) {
@@ -143,12 +153,13 @@ impl Member<'_> {
 
 impl<'a> Survey<'a> {
     fn of(state: &'a Alerting, topic: &Name, key: &GroupKey, context: Context<'a>) -> Option<Survey<'a>> {
-        let (group, entry) =
-            (state.groups.all().get(&(topic.clone(), key.group.clone())), state.log.get(key));
-        let listing = entry.listing.as_deref();
-        let logged = listing.map(|listing| (&listing.labels, &listing.timing));
-        let (labels, timing) = group.map(|group| (&group.labels, &group.timing)).or(logged)?;
-        let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
+        let name = (topic.clone(), key.group.clone());
+let (group, entry) = (state.groups.all().get(&name), state.log.get(key));
+let listing = entry.listing.as_deref();
+let current = || state.tree.as_ref()?.timing_of(&name, &entry.listed().first()?.1);
+let logged = || listing.map(|listing| (&listing.labels, current().unwrap_or(&listing.timing)));
+let (labels, timing) = group.map(|group| (&group.labels, &group.timing)).or_else(logged)?;
+let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
         for key in group.into_iter().flat_map(|group| &group.members) {
             let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else { continue };
             let labels = alert.routed_labels(state.severities());
@@ -162,7 +173,7 @@ impl<'a> Survey<'a> {
         }
         let former = entry.listed().iter().filter(|(id, _)| !members.contains_key(id));
         let former =
-            former.map(|(id, listed)| (*id, (listed, fate(state, group, listed, context.now)))).collect();
+            former.map(|(id, listed)| (*id, (as_known(state, listed), fate(state, group, listed, context.now)))).collect();
         Some(Survey {
             members,
             former,
@@ -190,7 +201,7 @@ impl<'a> Survey<'a> {
     /// The firing alerts that the receiver has, each with its hold.
     fn still_listed(&self) -> impl Iterator<Item = (&Listed, &Option<Hold>)> {
         let former = self.former.values().filter_map(|(listed, fate)| {
-            if let Fate::Firing(hold) = fate { Some((*listed, hold)) } else { None }
+            if let Fate::Firing(hold) = fate { Some((&**listed, hold)) } else { None }
         });
         self.members.values().filter_map(|member| Some((member.listed?, &member.hold))).chain(former)
     }
