@@ -116,6 +116,20 @@ async fn cast(story: &Story) -> Parts {
     until_async("the placement", cast).await
 }
 
+async fn lead_control_group(member: &Client) {
+    until_async("the new leader of the control group", async || {
+        let to = name(member.id);
+        member.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
+        (status(member).await.control.role == Role::Leader).then_some(())
+    })
+    .await;
+}
+
+async fn propose(story: &Story, from: &Client, leader: &Client, command: Command) {
+    let topic = Topic { kind: kind::PROPOSE, group: 0 };
+    story.cluster.net.carrier(from.id).call(leader.id, topic, command.encode().into(), LIMIT).await.unwrap();
+}
+
 /// The catalog places a shard elsewhere when it has not heard yet that a member has become a voter of its group.
 #[test]
 fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
@@ -126,13 +140,7 @@ fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
         let Parts { shard, leader, voter, follower, next } = cast(&story).await;
         until_async("a write", async || write(&voter, 0, 0).await.ok()).await;
         // The leader does not hear what the catalog says from now on.
-        let to = name(next.id);
-        until_async("the new leader of the control group", async || {
-            let (client, to) = (leader.clone(), to.clone());
-            client.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
-            (status(&next).await.control.role == Role::Leader).then_some(())
-        })
-        .await;
+        lead_control_group(&next).await;
         let net = story.cluster.net.clone();
         net.cut(next.id, leader.id, true);
         // Only the leader and the voter have what is written now.
@@ -147,8 +155,7 @@ fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
         shards[shard as usize] = (replicas, leader.id);
         let voters = vec![leader.id, follower.id];
         for command in [Command::ShardVoters { shard, voters }, Command::Place { epoch, shards }] {
-            let topic = Topic { kind: kind::PROPOSE, group: 0 };
-            net.carrier(voter.id).call(next.id, topic, command.encode().into(), LIMIT).await.unwrap();
+            propose(&story, &voter, &next, command).await;
         }
         until_async("the new placement", async || {
             let (_, places) = places(&voter).await;
@@ -175,6 +182,25 @@ fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
         .await;
         story.write_all();
         end(story).await;
+    });
+}
+
+#[test]
+fn a_leader_that_has_missed_its_removal_loses_its_shard() {
+    super::scene(async || {
+        let mut story = open(3, Sync::Always).await;
+        story.define_tasks().await.unwrap();
+        story.join().await.unwrap();
+        let Parts { shard, leader, voter, next, .. } = cast(&story).await;
+        lead_control_group(&next).await;
+        story.cluster.net.block_groups(0..=0, [leader.id]);
+        propose(&story, &voter, &next, Command::RemoveMember { id: leader.id, now: 0 }).await;
+        until_async("other voters", async || {
+            !places(&next).await.1[shard as usize].voters.contains(&leader.id)
+        })
+        .await;
+        until_async("a write", async || write(&voter, 0, 0).await.ok()).await;
+        story.close().await;
     });
 }
 

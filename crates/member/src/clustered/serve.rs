@@ -34,6 +34,14 @@ impl Service {
         member.check_membership(from, topic)?;
         Ok(member)
     }
+
+    /// Whether the caller was removed from a shard's group. A heartbeat must not wait for the catalog's lock.
+    fn is_barred(&self, from: MemberId, topic: Topic) -> bool {
+        let is_removed = |member: Arc<Member>| {
+            member.replicated().catalog.try_read().is_some_and(|catalog| catalog.removed(from).is_some())
+        };
+        topic.group != 0 && self.0.upgrade().is_some_and(is_removed)
+    }
 }
 
 impl Receiver for Service {
@@ -55,7 +63,10 @@ impl Receiver for Service {
         topic: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
-        let member = self.member(from, topic);
+        let (member, service) = (self.member(from, topic), Service(self.0.clone()));
+        // A leader that has missed its own removal would keep its followers through the streams that are open.
+        let received =
+            received.take_while(move |_| std::future::ready(!service.is_barred(from, topic))).boxed();
         async move {
             let member = member?;
             match topic.kind {
