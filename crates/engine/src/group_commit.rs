@@ -31,8 +31,9 @@ const WRITE_BYTES_MAX: u64 = 32 << 10;
 /// A batch is submitted as soon as its bodies are this large.
 const BATCH_BYTES_MAX: u64 = 256 << 10;
 
-/// A client counts as an agent if it has paused for this many of the longest windows.
-const PAUSE_WINDOWS: u32 = 10;
+/// A client counts as an agent if it has paused for this many of the longest windows. By default, that exceeds a round trip
+/// between continents.
+const PAUSE_WINDOWS: u32 = 6;
 
 /// Uncommitted writes without a window, beyond which the member counts as overloaded.
 const CONCURRENT_MAX: usize = 8;
