@@ -69,10 +69,11 @@ impl Trace {
         self.level != Level::Ok
     }
 
-    /// True if a point at `time` becomes a sample even without a change of the level.
-    #[inline]
-    pub(crate) fn is_due(&self, time: Time) -> bool {
-        self.samples.last().is_none_or(|(at, _)| seconds(time) >= at.saturating_add(self.gap.max(1)))
+    /// From when on a point becomes a sample even without a change of the level.
+    pub(crate) fn next_sample(&self) -> Time {
+        self.samples
+            .last()
+            .map_or(Time::MIN, |(at, _)| Time::from(at.saturating_add(self.gap.max(1))) * SECOND)
     }
 
     /// Returns true if the reading became a sample. `id` is asked when an alert begins.
@@ -88,7 +89,7 @@ impl Trace {
             self.changed = seconds(time);
             self.alert = if was_firing { self.alert.take() } else { id() };
         }
-        if is_late || !is_change && !self.is_due(time) {
+        if is_late || !is_change && time < self.next_sample() {
             return is_change;
         }
         if self.samples.len() >= SAMPLES_MAX {

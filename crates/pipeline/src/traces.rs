@@ -17,9 +17,26 @@ pub struct AlertTrace {
     pub trace: Trace,
 }
 
+/// Small, so that the table stays in the cache for the many points that are no samples.
+struct Slot {
+    /// An earlier point at level OK changes nothing.
+    due: Time,
+    trace: Box<Trace>,
+}
+
+impl Slot {
+    fn new(trace: Trace) -> Slot {
+        Slot { due: due(&trace), trace: Box::new(trace) }
+    }
+}
+
+fn due(trace: &Trace) -> Time {
+    if trace.is_firing() { Time::MIN } else { trace.next_sample() }
+}
+
 pub struct Traces {
     pub(crate) title: String,
-    by_group: HashMap<u32, Trace>,
+    by_group: HashMap<u32, Slot>,
     /// The groups whose traces show an alert, by its id.
     alerts: BTreeMap<Name, u32>,
     /// The groups whose traces must be saved or deleted.
@@ -33,26 +50,28 @@ impl Traces {
     }
 
     pub(crate) fn of_alert(&self, id: &str) -> Option<&Trace> {
-        self.by_group.get(self.alerts.get(id)?)
+        Some(&self.by_group.get(self.alerts.get(id)?)?.trace)
     }
 
     /// True if a point of a group that is now at `level` is worth computing its value.
     #[inline]
     pub(crate) fn wants(&self, group: u32, time: Time, level: Level) -> bool {
         match self.by_group.get(&group) {
-            Some(trace) => level != Level::Ok || trace.is_firing() || trace.is_due(time),
+            Some(slot) => level != Level::Ok || time >= slot.due,
             None => self.budget.has_trace_capacity(level != Level::Ok),
         }
     }
 
     /// Call it only if [`Self::wants`].
     pub(crate) fn add(&mut self, group: u32, reading: Reading, id: impl FnOnce() -> Option<Name>) {
-        let trace = self.by_group.entry(group).or_insert_with(|| {
+        let slot = self.by_group.entry(group).or_insert_with(|| {
             self.budget.count_traces(1);
-            Trace::default()
+            Slot::new(Trace::default())
         });
+        let trace = &mut slot.trace;
         let (before, was_firing) = (trace.alert().cloned(), trace.is_firing());
         let is_sample = trace.add(reading, id);
+        slot.due = due(trace);
         let after = trace.alert().cloned();
         if is_sample && (was_firing || trace.is_firing()) || before != after {
             self.changed.insert(group);
@@ -64,7 +83,7 @@ impl Traces {
     }
 
     pub(crate) fn remove(&mut self, group: u32) {
-        let Some(trace) = self.by_group.remove(&group) else { return };
+        let Some(Slot { trace, .. }) = self.by_group.remove(&group) else { return };
         self.budget.count_traces(-1);
         self.changed.extend(trace.alert().map(|_| group));
         self.unlist(trace.alert(), group);
@@ -81,7 +100,9 @@ impl Traces {
     pub(crate) fn take_changed(&mut self) -> impl Iterator<Item = (u32, Option<&Trace>)> {
         let changed = std::mem::take(&mut self.changed).into_iter();
         let by_group = &self.by_group;
-        changed.map(move |group| (group, by_group.get(&group).filter(|trace| trace.alert().is_some())))
+        changed.map(move |group| {
+            (group, by_group.get(&group).map(|slot| &*slot.trace).filter(|trace| trace.alert().is_some()))
+        })
     }
 
     /// Makes the next save write everything, because the traces have a new place in the checkpoint.
@@ -97,7 +118,7 @@ impl Traces {
         };
         self.budget.count_traces(1);
         self.alerts.extend(trace.alert().map(|id| (id.clone(), group)));
-        self.by_group.insert(group, trace);
+        self.by_group.insert(group, Slot::new(trace));
     }
 }
 

@@ -92,8 +92,7 @@ impl Kept {
     pub fn set(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if let Some(room) = &self.room {
-            room.bytes.fetch_add(bytes, Relaxed);
-            room.bytes.fetch_sub(before, Relaxed);
+            room.bytes.fetch_add(bytes.wrapping_sub(before), Relaxed);
         }
     }
 

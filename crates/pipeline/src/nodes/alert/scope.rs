@@ -11,7 +11,7 @@ pub(super) struct RowScope<'a> {
 }
 
 impl RowScope<'_> {
-    fn field(&self, name: &str) -> Option<Lookup<'_>> {
+    pub fn field(&self, name: &str) -> Option<Lookup<'_>> {
         let column = self.rows.column(name)?;
         if !column.mask.get(self.row) {
             return None;

@@ -4,7 +4,7 @@ use super::scope::RowScope;
 use crate::canonical::canonical;
 use crate::rowwise::compile_lambda;
 use crate::trace::Reading;
-use lambda::Lambda;
+use lambda::{Lambda, Lookup};
 use model::{Level, Time, Value};
 use std::sync::Arc;
 use tick::ast::{BinaryOp, Expr, ExprKind};
@@ -23,9 +23,9 @@ pub struct Thresholds {
 
 pub(super) struct Watched {
     expr: Arc<Expr>,
-    value: Arc<Lambda>,
+    value: Operand,
     /// From INFO to CRITICAL. A threshold can be a field, as with `sideload`.
-    limits: [Option<Arc<Lambda>>; 3],
+    limits: [Option<Operand>; 3],
     fields: Vec<(Level, String)>,
 }
 
@@ -63,8 +63,47 @@ fn first_reference(expr: &Expr) -> Option<&Expr> {
     }
 }
 
-fn stateless(expr: &Expr) -> Option<Arc<Lambda>> {
-    compile_lambda(expr, "").ok().filter(|lambda| !lambda.is_stateful())
+/// One side of a comparison. Most need no evaluation.
+enum Operand {
+    Number(f64),
+    Field(String),
+    Computed(Arc<Lambda>),
+}
+
+fn stateless(expr: &Expr) -> Option<Operand> {
+    let lambda = compile_lambda(expr, "").ok().filter(|lambda| !lambda.is_stateful())?;
+    match &expr.kind {
+        ExprKind::Reference(name) => Some(Operand::Field(name.clone())),
+        ExprKind::Int { .. } | ExprKind::Float(_) => {
+            Operand::Computed(lambda).constant().map(Operand::Number)
+        }
+        _ => Some(Operand::Computed(lambda)),
+    }
+}
+
+impl Operand {
+    fn constant(&self) -> Option<f64> {
+        match self {
+            Operand::Number(number) => Some(*number),
+            Operand::Computed(lambda) if lambda.references().is_empty() => {
+                number(lambda, &Nothing, &lambda::Env::utc(0))
+            }
+            _ => None,
+        }
+    }
+
+    #[inline]
+    fn read(&self, scope: &RowScope<'_>, env: &lambda::Env) -> Option<f64> {
+        match self {
+            Operand::Number(number) => Some(*number),
+            Operand::Field(name) => match scope.field(name)? {
+                Lookup::Float(number) => number.is_finite().then_some(number),
+                Lookup::Int(number) => Some(number as f64),
+                _ => None,
+            },
+            Operand::Computed(lambda) => number(lambda, scope, env),
+        }
+    }
 }
 
 impl Watched {
@@ -110,20 +149,16 @@ impl Watched {
     }
 
     pub fn thresholds(&self) -> Thresholds {
-        let constant = |threshold: &Option<Arc<Lambda>>| {
-            let threshold = threshold.as_ref().filter(|threshold| threshold.references().is_empty())?;
-            number(threshold, &Nothing, &lambda::Env::utc(0))
-        };
         let levels = Level::ALL[1..].iter().zip(&self.limits);
         let constants =
-            levels.filter_map(|(level, threshold)| Some((*level, constant(threshold)?))).collect();
+            levels.filter_map(|(level, threshold)| Some((*level, threshold.as_ref()?.constant()?))).collect();
         Thresholds { value: self.expr.clone(), title: self.title(), constants, fields: self.fields.clone() }
     }
 
     /// `None` if the point has no number for the value.
     pub fn read(&self, scope: &RowScope<'_>, env: &lambda::Env, time: Time, level: Level) -> Option<Reading> {
-        let value = number(&self.value, scope, env)?;
-        let limits = self.limits.each_ref().map(|threshold| number(threshold.as_ref()?, scope, env));
+        let value = self.value.read(scope, env)?;
+        let limits = self.limits.each_ref().map(|threshold| threshold.as_ref()?.read(scope, env));
         Some(Reading { time, value, limits, level })
     }
 }
@@ -140,8 +175,8 @@ fn number(lambda: &Lambda, scope: &dyn lambda::Scope, env: &lambda::Env) -> Opti
 struct Nothing;
 
 impl lambda::Scope for Nothing {
-    fn get(&self, _name: &str) -> lambda::Lookup<'_> {
-        lambda::Lookup::Missing
+    fn get(&self, _name: &str) -> Lookup<'_> {
+        Lookup::Missing
     }
 
     fn time(&self) -> Time {

@@ -5,7 +5,7 @@ use crate::edge::Batch;
 use crate::node::Cx;
 use crate::nodes::alert::scope::RowScope;
 use crate::nodes::alert::templates::Subject;
-use model::{Level, Rows};
+use model::{Level, Rows, Time};
 
 impl Operator {
     /// `level` is that of the group after the point, which may be part of a `batch`.
@@ -21,9 +21,21 @@ impl Operator {
     ) {
         // A point from the future would hide all that follow it.
         let time = rows.times[row].min(cx.now);
-        let Some(traces) = cx.traces.as_deref_mut().filter(|traces| traces.wants(group, time, level)) else {
-            return;
-        };
+        if cx.traces.as_deref().is_some_and(|traces| traces.wants(group, time, level)) {
+            self.sample(cx, group, (rows, row), (time, level), batch);
+        }
+    }
+
+    #[inline(never)]
+    fn sample(
+        &self,
+        cx: &mut Cx<'_>,
+        group: u32,
+        (rows, row): (&Rows, usize),
+        (time, level): (Time, Level),
+        batch: Option<&Batch>,
+    ) {
+        let Some(traces) = cx.traces.as_deref_mut() else { return };
         let scope = RowScope { rows, row, series: cx.series };
         let Some(reading) =
             self.watched.as_ref().and_then(|watched| watched.read(&scope, cx.env, time, level))
