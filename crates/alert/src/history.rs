@@ -3,7 +3,7 @@
 use crate::{DropReason, Table, clip, json};
 use model::{Event, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub const CHANGES_MAX: usize = 10_000;
@@ -116,7 +116,7 @@ pub struct History {
     lost: Table<u64, Vec<Lost>>,
     /// By the number of the change.
     causes: Table<u64, Cause>,
-    of_alert: BTreeMap<Name, BTreeSet<u64>>,
+    of_alert: foldhash::HashMap<Name, BTreeSet<u64>>,
     bytes: usize,
 }
 

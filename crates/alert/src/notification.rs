@@ -3,7 +3,7 @@
 use crate::{AlertKey, RECEIVER_PREFIX};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value as Json, json};
+use serde_json::Value as Json;
 
 /// The annotation that holds the link to the rule of a received alert.
 const GENERATOR_URL: &str = "generatorURL";
@@ -91,15 +91,15 @@ impl Alert {
     }
 
     pub fn json(&self) -> Json {
-        json!({
-            "status": self.status(),
-            "labels": object(self.labels.iter()),
-            "annotations": object(self.own_annotations()),
-            "startsAt": rfc3339(Some(self.starts)),
-            "endsAt": rfc3339(self.ends),
-            "generatorURL": self.generator_url(),
-            "fingerprint": self.fingerprint(),
-        })
+        Json::from_iter([
+            ("status", Json::from(self.status())),
+            ("labels", Json::from_iter(self.labels.iter())),
+            ("annotations", Json::from_iter(self.own_annotations())),
+            ("startsAt", Json::from(rfc3339(Some(self.starts)))),
+            ("endsAt", Json::from(rfc3339(self.ends))),
+            ("generatorURL", Json::from(self.generator_url())),
+            ("fingerprint", Json::from(self.fingerprint())),
+        ])
     }
 }
 
@@ -211,18 +211,19 @@ impl Notification {
 
     /// Version 4 of Alertmanager's webhook payload, with at most `alerts_max` alerts.
     pub fn json(&self, external_url: &str, alerts_max: usize) -> Json {
-        json!({
-            "receiver": &*self.receiver,
-            "status": self.status(),
-            "alerts": self.alerts.iter().take(alerts_max).map(|(_, alert)| alert.json()).collect::<Json>(),
-            "groupLabels": object(self.labels.iter()),
-            "commonLabels": object(self.common_labels().iter()),
-            "commonAnnotations": object(self.common(|alert| &alert.annotations).iter()),
-            "externalURL": external_url,
-            "version": "4",
-            "groupKey": self.key,
-            "truncatedAlerts": self.alerts.len().saturating_sub(alerts_max),
-        })
+        // `json!` would copy all alerts once more.
+        Json::from_iter([
+            ("receiver", Json::from(&*self.receiver)),
+            ("status", Json::from(self.status())),
+            ("alerts", self.alerts.iter().take(alerts_max).map(|(_, alert)| alert.json()).collect::<Json>()),
+            ("groupLabels", Json::from_iter(self.labels.iter())),
+            ("commonLabels", Json::from_iter(self.common_labels().iter())),
+            ("commonAnnotations", Json::from_iter(self.common(|alert| &alert.annotations).iter())),
+            ("externalURL", Json::from(external_url)),
+            ("version", Json::from("4")),
+            ("groupKey", Json::from(self.key.as_str())),
+            ("truncatedAlerts", Json::from(self.alerts.len().saturating_sub(alerts_max))),
+        ])
     }
 }
 
@@ -236,10 +237,6 @@ pub fn texts<'a>(pairs: impl Iterator<Item = (&'a Name, Option<&'a Value>)>) -> 
         (name, Some(Value::Str(text))) => Some((&**name, &**text)),
         _ => None,
     }))
-}
-
-fn object<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Map<String, Json> {
-    pairs.map(|(name, value)| (name.to_owned(), value.into())).collect()
 }
 
 /// An absent time is Go's zero time.

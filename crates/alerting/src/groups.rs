@@ -38,22 +38,24 @@ impl Tree {
     /// What routes and inhibition rules match. The derived label `task` enters no payload or group key.
     fn matched_labels(&self, alert: &Alert) -> TagSet {
         self.with_derived(alert.routed_labels(&self.routes.severities), &alert.source.task)
-}
+    }
 
-fn with_derived(&self, labels: TagSet, task: &str) -> TagSet {
-    let adds_task = self.sees_derived_labels && !task.is_empty() && labels.get("task").is_none();
-    if adds_task { labels.with("task", task) } else { labels }
-}
+    fn with_derived(&self, labels: TagSet, task: &str) -> TagSet {
+        let adds_task = self.sees_derived_labels && !task.is_empty() && labels.get("task").is_none();
+        if adds_task { labels.with("task", task) } else { labels }
+    }
 
-/// The timing of the route that still puts a logged alert in this group.
-pub(crate) fn timing_of(&self, (topic, key): &GroupName, listed: &Listed) -> Option<&Timing> {
-    let labels = &listed.alert.labels;
-    let mut routes = self.routes.root.route(&self.with_derived(labels.clone(), &listed.key.task)).into_iter();
-    let route = routes.find(|route| receiver_topic(&route.receiver) == *topic && route.group(labels).1 == **key)?;
-    Some(&route.timing)
-}
+    /// The timing of the route that still puts a logged alert in this group.
+    pub(crate) fn timing_of(&self, (topic, key): &GroupName, listed: &Listed) -> Option<&Timing> {
+        let labels = &listed.alert.labels;
+        let mut routes =
+            self.routes.root.route(&self.with_derived(labels.clone(), &listed.key.task)).into_iter();
+        let route = routes
+            .find(|route| receiver_topic(&route.receiver) == *topic && route.group(labels).1 == **key)?;
+        Some(&route.timing)
+    }
 
-/// The groups that an alert belongs in, without their members.
+    /// The groups that an alert belongs in, without their members.
     pub fn groups_of(&self, alert: &Alert) -> Vec<(GroupName, Group)> {
         let labels = alert.routed_labels(&self.routes.severities);
         let mut groups: Vec<(GroupName, Group)> = Vec::new();

@@ -9,6 +9,7 @@ pub mod explain;
 pub mod groups;
 pub mod health;
 pub mod hold;
+mod indexed;
 pub mod log;
 pub mod marks;
 pub mod outbox;

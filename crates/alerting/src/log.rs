@@ -1,11 +1,13 @@
 //! The notification log: what each receiver has of each group. For a handler, a group is one alert ID.
 
 use crate::Alert;
+use crate::indexed::{Changed, IndexedMap};
 use alert::Table;
 use model::{Level, Name, TagSet, Time};
 use routing::Timing;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Stays the same when an edit renames a receiver, so that results in flight reach its log.
@@ -21,7 +23,7 @@ pub struct Receiver {
     pub pruned: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupKey {
     pub receiver: ReceiverId,
     /// An alert's ID, or Alertmanager's `groupKey`. Services use it as the key of the incident.
@@ -191,10 +193,11 @@ static EMPTY: LogEntry = LogEntry {
 pub struct Log {
     receivers: Table<ReceiverId, Receiver>,
     by_name: BTreeMap<Name, BTreeMap<Name, ReceiverId>>,
-    entries: Table<GroupKey, LogEntry>,
+    entries: IndexedMap<GroupKey, LogEntry>,
+    changed: Changed<GroupKey>,
     failing: BTreeSet<GroupKey>,
     /// The groups that must be planned again.
-    pub(crate) touched: BTreeSet<GroupKey>,
+    pub(crate) touched: Changed<GroupKey>,
 }
 
 impl Log {
@@ -202,7 +205,7 @@ impl Log {
         &self.receivers
     }
 
-    pub fn entries(&self) -> &BTreeMap<GroupKey, LogEntry> {
+    pub fn entries(&self) -> &IndexedMap<GroupKey, LogEntry> {
         &self.entries
     }
 
@@ -271,15 +274,16 @@ impl Log {
     }
 
     pub fn edit(&mut self, key: &GroupKey, change: impl FnOnce(&mut LogEntry)) {
-        let mut entry = self.entries.remove(key).unwrap_or_default();
+        let mut entry = self.entries.get_mut(key).map(take).unwrap_or_default();
         change(&mut entry);
         if entry.failure.is_some() {
             self.failing.insert(key.clone());
         } else {
             self.failing.remove(key);
         }
-        if entry != EMPTY {
-            self.entries.insert(key.clone(), entry);
+        let is_kept = entry != EMPTY;
+        if self.entries.set(key, is_kept.then_some(entry)).is_some() || is_kept {
+            self.changed.insert(key.clone());
         }
         self.touched.insert(key.clone());
     }
@@ -298,6 +302,6 @@ impl Log {
     }
 
     pub fn take_changed(&mut self) -> (Vec<ReceiverId>, Vec<GroupKey>) {
-        (self.receivers.take_changed().collect(), self.entries.take_changed().collect())
+        (self.receivers.take_changed().collect(), take(&mut self.changed).into_iter().collect())
     }
 }

@@ -1,5 +1,6 @@
 //! The durable queue through which Kapacitor's handlers get every event, in order.
 
+use crate::indexed::Changed;
 use alert::{Delivery, DeliveryId, DropReason, HandlerSpec, Table};
 use model::{Event, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -97,11 +98,13 @@ pub struct Outbox {
     pub variants: Table<u64, u64>,
     /// Topic, handler ID and number of the deliveries that were superseded or moved. The deliverer must forget them.
     pub withdrawn: Vec<(Name, Name, DeliveryId)>,
-    pub changed: BTreeSet<Row>,
+    changed: Changed<Row>,
+    /// The next event and the next delivery at the last [`Self::take_changed`].
+    first_unstored: Option<(u64, u64)>,
 }
 
 /// Something of the outbox that is stored by itself.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Row {
     Event(u64),
     Delivery(u64),
@@ -116,6 +119,17 @@ pub struct New {
 }
 
 impl Outbox {
+    /// The rows that must be stored again or deleted. Most come and go between two calls, and need neither.
+    pub fn take_changed(&mut self) -> impl Iterator<Item = Row> {
+        let next = (self.next_event, self.next_delivery);
+        let (event, delivery) = self.first_unstored.replace(next).unwrap_or(next);
+        std::mem::take(&mut self.changed).into_iter().filter(move |row| match row {
+            Row::Event(number) => *number < event || self.events.contains_key(number),
+            Row::Delivery(number) => *number < delivery || self.deliveries.contains_key(number),
+            Row::Lane(..) => true,
+        })
+    }
+
     /// Adds an event with its deliveries.
     pub fn push(&mut self, event: Arc<Event>, new: Vec<New>, now: Time) -> Vec<DeliveryId> {
         if new.is_empty() {

@@ -45,13 +45,14 @@ impl Deadlines {
     }
 
     pub fn set(&mut self, id: &Name, deadline: Option<Time>) {
-        if let Some(before) = self.by_event.remove(id) {
+        let before = match deadline {
+            Some(deadline) => self.by_event.insert(id.clone(), deadline),
+            None => self.by_event.remove(id),
+        };
+        if let Some(before) = before {
             self.in_order.remove(&(before, id.clone()));
         }
-        if let Some(deadline) = deadline {
-            self.by_event.insert(id.clone(), deadline);
-            self.in_order.insert((deadline, id.clone()));
-        }
+        self.in_order.extend(deadline.map(|deadline| (deadline, id.clone())));
     }
 }
 

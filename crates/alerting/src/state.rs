@@ -2,6 +2,7 @@
 
 use crate::groups::Groups;
 use crate::hold::Holds;
+use crate::indexed::Changed;
 use crate::log::{GroupKey, Has, Log, MemberKey, ReceiverId};
 use crate::marks::Marks;
 use crate::outbox::Outbox;
@@ -42,7 +43,7 @@ pub struct Alerting {
 /// The inputs of `plan` that have changed.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
-    pub(crate) groups: BTreeSet<GroupKey>,
+    pub(crate) groups: Changed<GroupKey>,
     pub(crate) receivers: BTreeSet<ReceiverId>,
     pub(crate) holds: BTreeSet<Hold>,
     /// Alerts that a plan may [await](crate::plan::Plan::awaited).

@@ -2,10 +2,11 @@
 //! that was reported last.
 
 use crate::Alert;
+use crate::indexed::IndexedMap;
 use alert::{Ack, Handler, HandlerSpec};
 use model::{EventState, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Recovered alerts that a topic keeps. An unknown alert counts as OK, so the oldest can be forgotten.
@@ -23,7 +24,7 @@ const ALERT_BYTES: usize = 500;
 #[derive(Clone, Debug, Default)]
 pub struct Topic {
     /// By ID, one for each source. The one that was reported last is at the end.
-    alerts: BTreeMap<Name, Box<[Alert]>>,
+    alerts: IndexedMap<Name, Box<[Alert]>>,
     /// The IDs without a firing alert, the oldest first.
     recovered: BTreeSet<(Time, Name)>,
     /// The number of events at each level.
@@ -114,7 +115,7 @@ impl Topic {
 
     /// The ID as the topic stores it, so that other maps can share its memory.
     pub(crate) fn shared_id(&self, id: &str) -> Name {
-        self.alerts.get_key_value(id).map_or_else(|| id.into(), |(id, _)| id.clone())
+        self.alerts.stored_key(id).map_or_else(|| id.into(), Name::clone)
     }
 
     pub fn handlers(&self) -> &[Handler] {
@@ -157,26 +158,25 @@ impl Topic {
         }
     }
 
-    pub(crate) fn take(&mut self, id: &Name) -> Vec<Alert> {
-        let alerts = self.alerts.remove(id).unwrap_or_default();
-        if let Some(latest) = alerts.last() {
+    /// Replaces the alerts with one ID, and returns the previous ones.
+    pub(crate) fn replace(&mut self, id: &Name, alerts: Vec<Alert>) -> Vec<Alert> {
+        let before = self.alerts.set(id, (!alerts.is_empty()).then(|| alerts.into())).unwrap_or_default();
+        if let Some(latest) = before.last() {
             self.counts[latest.level() as usize] -= 1;
             self.recovered.remove(&(latest.state.time, id.clone()));
-            self.text_bytes -= alerts.iter().map(Alert::text_bytes).sum::<usize>();
-            self.other_bytes -= alerts.len() * (ALERT_BYTES + 2 * id.len());
+            self.text_bytes -= before.iter().map(Alert::text_bytes).sum::<usize>();
+            self.other_bytes -= before.len() * (ALERT_BYTES + 2 * id.len());
         }
-        alerts.into()
-    }
-
-    /// The ID must be new or taken out.
-    pub(crate) fn put(&mut self, id: &Name, alerts: Vec<Alert>) {
-        let Some(latest) = alerts.last() else { return };
-        self.counts[latest.level() as usize] += 1;
-        if !alerts.iter().any(Alert::is_firing) {
-            self.recovered.insert((latest.state.time, id.clone()));
+        if let Some(alerts) = self.alerts.get(id)
+            && let Some(latest) = alerts.last()
+        {
+            self.counts[latest.level() as usize] += 1;
+            if !alerts.iter().any(Alert::is_firing) {
+                self.recovered.insert((latest.state.time, id.clone()));
+            }
+            self.text_bytes += alerts.iter().map(Alert::text_bytes).sum::<usize>();
+            self.other_bytes += alerts.len() * (ALERT_BYTES + 2 * id.len());
         }
-        self.text_bytes += alerts.iter().map(Alert::text_bytes).sum::<usize>();
-        self.other_bytes += alerts.len() * (ALERT_BYTES + 2 * id.len());
-        self.alerts.insert(id.clone(), alerts.into());
+        before.into()
     }
 }

@@ -1,5 +1,6 @@
 //! All topics, and which parts of them must be stored again.
 
+use crate::indexed::Changed;
 use crate::record::Source;
 use crate::{Alert, Topic};
 use alert::{AlertKey, Handler};
@@ -22,7 +23,7 @@ pub struct Topics {
     last_source: Arc<Source>,
     pub changed_definitions: BTreeSet<Name>,
     pub changed_counts: BTreeSet<Name>,
-    pub changed_alerts: BTreeSet<AlertKey>,
+    pub changed_alerts: Changed<AlertKey>,
 }
 
 impl Topics {
@@ -131,9 +132,7 @@ impl Topics {
                 *self.firing.entry(alert.source.task.clone()).or_default() += 1;
             }
         }
-        let topic = self.entry(name);
-        let before = topic.take(id);
-        topic.put(id, alerts);
+        let before = self.entry(name).replace(id, alerts);
         for alert in &before {
             self.sample_bytes -= alert.sample_bytes();
             self.acks -= usize::from(alert.ack.is_some());

@@ -30,6 +30,8 @@ pub struct Catalog {
     pub retired: crate::retired::Retired,
     /// Keys to store in addition to those that the parts report.
     pub(crate) dirty: BTreeSet<Key>,
+    /// The store may have the history in the layout of earlier versions.
+    pub(crate) has_history_rows: bool,
 }
 
 #[derive(Clone, Debug)]

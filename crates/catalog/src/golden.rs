@@ -88,6 +88,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Rejoining => value::<BTreeMap<u64, Option<Time>>>,
         Key::Ahead(_) => value::<BTreeMap<String, Identity>>,
         Key::Locality => value::<bool>,
+        Key::History(_) => value::<crate::load::history::Block>,
         Key::Stalled => value::<BTreeSet<u64>>,
         Key::Renamed => value::<Vec<(u64, String, String)>>,
         Key::Table(_) => value::<String>,

@@ -121,6 +121,8 @@ pub enum Key {
     Unconfirmed(Name, Name),
     /// See [`crate::Catalog::prefers_locality`].
     Locality,
+    /// Consecutive changes of alerts, by the number of their block.
+    History(u64),
 }
 
 impl Key {
@@ -176,6 +178,7 @@ impl Key {
             Key::Renamed => out.push(b'M'),
             Key::Stalled => out.push(b'D'),
             Key::Locality => out.push(b'@'),
+            Key::History(block) => put_number(&mut out, b'#', *block),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
             Key::Table(name) => put(&mut out, b'1', &[name]),
             Key::Routes => out.push(b'Y'),
@@ -301,6 +304,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'M' => Key::Renamed,
         b'D' => Key::Stalled,
         b'@' => Key::Locality,
+        b'#' => Key::History(u64::from_be_bytes(take(&mut rest)?)),
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
         b'Q' => Key::Pruned(text(&mut rest)?),
         b'1' => Key::Table(text(&mut rest)?),
@@ -379,6 +383,7 @@ mod tests {
             Key::Deadline("e".into()),
             Key::Lost(7),
             Key::Cause(7),
+            Key::History(7),
             Key::Heard("t".into(), "e".into()),
             Key::User("a".into()),
             Key::SubscriptionKey,

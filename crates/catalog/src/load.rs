@@ -1,6 +1,7 @@
 //! The catalog in a store: changed keys, loading, and the digest that two members compare.
 
 mod alerts;
+pub(crate) mod history;
 
 use crate::key::Key;
 use crate::version::SUPPORTED;
@@ -15,6 +16,14 @@ pub(crate) struct Meta {
     next_delivery: u64,
 }
 
+/// Encodes a collection, unless it is empty.
+fn filled<'a, T: Serialize + ?Sized>(items: &'a T) -> Option<Vec<u8>>
+where
+    &'a T: IntoIterator,
+{
+    items.into_iter().next().map(|_| codec::encode(&items))
+}
+
 impl Catalog {
     /// Returns what changed since the last call, for the store to write in one batch.
     pub fn take_changes(&mut self) -> Vec<Change> {
@@ -25,12 +34,15 @@ impl Catalog {
 
     /// For a catalog that is not stored: otherwise its changes would pile up.
     pub fn forget_changes(&mut self) {
+        let has_history_rows = self.has_history_rows;
         self.take_changed();
+        self.has_history_rows = has_history_rows;
         self.alerting.outbox.withdrawn.clear();
     }
 
     fn take_changed(&mut self) -> Vec<Key> {
         let mut keys = alerts::take_changed(&mut self.alerting);
+        keys.extend(self.take_changed_history());
         keys.extend(std::mem::take(&mut self.dirty).into_iter().chain(self.retired.records.take_changed()));
         keys.extend(std::mem::take(&mut self.tables.changed).into_iter().map(Key::Table));
         keys.extend(self.definitions.tasks.take_changed().map(Key::Task));
@@ -92,6 +104,7 @@ impl Catalog {
         keys.extend(self.definitions.runs.keys().cloned().map(Key::Run));
         keys.extend(self.definitions.ending.keys().cloned().map(Key::Ending));
         keys.extend(self.retired.records.keys().cloned());
+        keys.extend(self.history_keys());
         keys.extend(alerts::keys(&self.alerting).into_iter().filter(|key| !self.retired.hides(key)));
         keys
     }
@@ -142,6 +155,7 @@ impl Catalog {
                 self.tables.all.get(name).map(|table| codec::encode(&crate::tables::json(table)))
             }
             key if key.is_retired() => self.retired.records.get(key).cloned(),
+            key if key.is_history() => self.history_value(key),
             key => alerts::value(&self.alerting, key),
         }
     }
@@ -239,6 +253,7 @@ impl Catalog {
                     .insert(name, Arc::new(serde_json::from_str(&json).unwrap_or_default()));
             }
             key if key.is_retired() => _ = self.retired.records.insert(key, value.to_vec()),
+            key if key.is_history() => self.load_history(&key, value)?,
             key => alerts::load(&mut self.alerting, key, value)?,
         }
         Ok(())

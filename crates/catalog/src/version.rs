@@ -80,6 +80,33 @@ mod tests {
     }
 
     #[test]
+    fn the_history_moves_from_rows_to_blocks_when_the_version_rises() {
+        let (mut catalog, mut store) = (Catalog::default(), std::collections::BTreeMap::new());
+        let mut add_and_save = |catalog: &mut Catalog| {
+            // Each round also evicts changes.
+            for _ in 0..alert::history::CHANGES_OF_ALERT_MAX - 10 {
+                let history = &mut catalog.alerting.history;
+                let number = *history.push(golden::values::<alert::Change>().remove(0)).last().unwrap();
+                history.put_cause(number, alert::Cause::default());
+                history.put_lost(number, golden::values());
+            }
+            for (key, value) in catalog.take_changes() {
+                store.remove(&key);
+                store.extend(value.map(|value| (key, value)));
+            }
+            assert_eq!(Vec::from_iter(store.clone()), catalog.entries());
+            let loaded = Catalog::load(&store).unwrap();
+            assert_eq!(loaded.digest(), std::mem::replace(catalog, loaded).digest());
+            store.len()
+        };
+        catalog.apply(1, &Command::RaiseVersion { version: 3 }).unwrap();
+        assert!(add_and_save(&mut catalog) > 270);
+        catalog.apply(2, &Command::RaiseVersion { version: 4 }).unwrap();
+        assert!(add_and_save(&mut catalog) < 12);
+        assert!(add_and_save(&mut catalog) < 12);
+    }
+
+    #[test]
     fn advertised_versions_split_into_release_and_cluster_version() {
         assert_eq!(split(&advertise("1.2.0+deb12")), ("1.2.0+deb12", SUPPORTED));
         assert_eq!(split("0.1.0"), ("0.1.0", BASE));

@@ -183,7 +183,8 @@ fn an_alert_that_has_recovered_is_not_listed_while_it_awaits_a_backfill() {
     story.level("a", Critical).until(40).level("a", Ok).level("b", Critical);
     let mut alert = Box::new(story.member.catalog.alerting().topics.latest("cpu", "a").unwrap().clone());
     std::sync::Arc::make_mut(&mut alert.state).time += SECOND;
-    let report = catalog::rejoin::Report::Alert { topic: "cpu".into(), alert, deadline: None, entries: Vec::new() };
+    let report =
+        catalog::rejoin::Report::Alert { topic: "cpu".into(), alert, deadline: None, entries: Vec::new() };
     story.apply(Command::MergeReports { member: 2, fork: 0, reports: vec![report] }).until(100);
     story.apply(Command::EndRejoin { member: 2, now: story.now, limits: OutboxLimits::default() });
     assert_eq!(story.until(200).got, ["30 webhook0 +a", "90 webhook0 +b", "150 webhook0 -a +b"]);

@@ -32,8 +32,8 @@ impl Alerting {
         let is_new = |state: &EventState| {
             state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
         };
-        let new = alerts.iter().filter(|(event, _)| is_new(&event.state)).count();
-        if new > 0 && self.deadlines.ids().len() + new > RECEIVED_MAX {
+        let free = RECEIVED_MAX.saturating_sub(self.deadlines.ids().len());
+        if alerts.len() > free && alerts.iter().filter(|(event, _)| is_new(&event.state)).count() > free {
             return Err(Error::TooManyAlerts(RECEIVED_MAX));
         }
         let current = alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, terms.now));

@@ -106,7 +106,11 @@ fn as_known<'a>(state: &Alerting, listed: &'a Listed) -> Cow<'a, Listed> {
     let has_recovered = state.awaits_backfill(topic, id)
         && !state.topics.alert(topic, id, task).is_some_and(Alert::is_firing)
         && state.topics.latest(topic, id).is_some_and(|latest| latest.state.time > listed.alert.starts);
-    if has_recovered { Cow::Owned(Listed { is_confirmed: false, ..listed.clone() }) } else { Cow::Borrowed(listed) }
+    if has_recovered {
+        Cow::Owned(Listed { is_confirmed: false, ..listed.clone() })
+    } else {
+        Cow::Borrowed(listed)
+    }
 }
 
 fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Time) -> Fate<'a> {
@@ -154,12 +158,12 @@ impl Member<'_> {
 impl<'a> Survey<'a> {
     fn of(state: &'a Alerting, topic: &Name, key: &GroupKey, context: Context<'a>) -> Option<Survey<'a>> {
         let name = (topic.clone(), key.group.clone());
-let (group, entry) = (state.groups.all().get(&name), state.log.get(key));
-let listing = entry.listing.as_deref();
-let current = || state.tree.as_ref()?.timing_of(&name, &entry.listed().first()?.1);
-let logged = || listing.map(|listing| (&listing.labels, current().unwrap_or(&listing.timing)));
-let (labels, timing) = group.map(|group| (&group.labels, &group.timing)).or_else(logged)?;
-let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
+        let (group, entry) = (state.groups.all().get(&name), state.log.get(key));
+        let listing = entry.listing.as_deref();
+        let current = || state.tree.as_ref()?.timing_of(&name, &entry.listed().first()?.1);
+        let logged = || listing.map(|listing| (&listing.labels, current().unwrap_or(&listing.timing)));
+        let (labels, timing) = group.map(|group| (&group.labels, &group.timing)).or_else(logged)?;
+        let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
         for key in group.into_iter().flat_map(|group| &group.members) {
             let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else { continue };
             let labels = alert.routed_labels(state.severities());
@@ -172,8 +176,9 @@ let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
             }
         }
         let former = entry.listed().iter().filter(|(id, _)| !members.contains_key(id));
-        let former =
-            former.map(|(id, listed)| (*id, (as_known(state, listed), fate(state, group, listed, context.now)))).collect();
+        let former = former
+            .map(|(id, listed)| (*id, (as_known(state, listed), fate(state, group, listed, context.now))))
+            .collect();
         Some(Survey {
             members,
             former,

@@ -1,5 +1,6 @@
 //! The keys and values of the alert state. Its parts track their own changes.
 
+use super::filled;
 use crate::key::Key;
 use crate::{Error, codec};
 use alert::silence::Zone;
@@ -30,9 +31,8 @@ fn pair(key: fn(Name, Name) -> Key) -> impl Fn((Name, Name)) -> Key {
 }
 
 pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
-    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
-        state;
-    let ([changes, losses, causes], (receivers, entries)) = (history.take_changed(), log.take_changed());
+    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
+    let (receivers, entries) = log.take_changed();
     let mut keys: Vec<Key> =
         take(&mut topics.changed_definitions).into_iter().map(Key::TopicDefinition).collect();
     keys.extend(take(&mut topics.changed_counts).into_iter().map(Key::TopicCount));
@@ -41,15 +41,13 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
     keys.extend(holds.inhibitors.take_changed().map(of_source));
     keys.extend(holds.fading.take_changed().next().map(|_| Key::Fading));
     keys.extend(receivers.into_iter().map(Key::Receiver).chain(entries.into_iter().map(of_group)));
-    keys.extend(take(&mut outbox.changed).into_iter().map(|row| match row {
+    keys.extend(outbox.take_changed().map(|row| match row {
         Row::Event(number) => Key::OutboxEvent(number),
         Row::Delivery(number) => Key::Delivery(number),
         Row::Lane(topic, handler) => Key::Lane(topic, handler),
     }));
     keys.extend(outbox.closed.take_changed().map(pair(Key::WindowClosed)));
     keys.extend(outbox.variants.take_changed().map(Key::Variant));
-    keys.extend(changes.into_iter().map(Key::Change));
-    keys.extend(losses.into_iter().map(Key::Lost).chain(causes.into_iter().map(Key::Cause)));
     keys.extend(marks.taken.take_changed().map(Key::Taken).chain(marks.ahead.take_changed().map(Key::Ahead)));
     keys.extend(take(&mut resets.changed).into_iter().map(pair(Key::Reset)));
     keys.extend(deadlines.take_changed().map(Key::Deadline));
@@ -64,8 +62,7 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
 
 /// Some have no value.
 pub fn keys(state: &Alerting) -> Vec<Key> {
-    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
-        state;
+    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     let mut keys = vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork];
     for (name, topic) in topics.iter() {
         keys.extend([Key::TopicDefinition(name.clone()), Key::TopicCount(name.clone())]);
@@ -80,8 +77,6 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
     keys.extend(outbox.variants.keys().copied().map(Key::Variant));
     keys.extend(outbox.lanes.keys().cloned().map(pair(Key::Lane)));
     keys.extend(outbox.closed.keys().cloned().map(pair(Key::WindowClosed)));
-    keys.extend(history.iter().flat_map(|(number, _)| [Key::Change(number), Key::Cause(number)]));
-    keys.extend(history.with_losses().map(|(number, ..)| Key::Lost(number)));
     keys.extend(
         marks.taken.keys().copied().map(Key::Taken).chain(marks.ahead.keys().copied().map(Key::Ahead)),
     );
@@ -92,17 +87,8 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
     keys
 }
 
-/// Encodes a collection, unless it is empty.
-fn filled<'a, T: serde::Serialize + ?Sized>(items: &'a T) -> Option<Vec<u8>>
-where
-    &'a T: IntoIterator,
-{
-    items.into_iter().next().map(|_| codec::encode(&items))
-}
-
 pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
-    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
-        state;
+    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     let silence = |id: Name, sees_derived_labels| {
         Some(
             &holds
@@ -137,9 +123,6 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
         Key::Variant(number) => outbox.variants.get(&number).map(codec::encode),
         Key::Lane(topic, handler) => filled(&outbox.lanes.get(&(topic, handler))?.dropped),
         Key::WindowClosed(topic, handler) => outbox.closed.get(&(topic, handler)).map(codec::encode),
-        Key::Change(number) => history.get(number).map(codec::encode),
-        Key::Lost(number) => filled(history.lost(number)),
-        Key::Cause(number) => history.cause(number).map(codec::encode),
         Key::Taken(shard) => marks.taken.get(&shard).map(codec::encode),
         Key::Ahead(shard) => marks.ahead.get(&shard).map(codec::encode),
         Key::Reset(topic, id) => resets.all().get(&(topic, id)).map(codec::encode),
@@ -156,8 +139,7 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
 /// A delivery must follow its event. All other keys may come in any order.
 pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
     use codec::decode;
-    let Alerting { topics, holds, log, outbox, history, marks, resets, deadlines, scripts, rejoins, .. } =
-        state;
+    let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,
         Key::Tree => {
@@ -209,9 +191,6 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
         Key::WindowClosed(topic, handler) => {
             _ = outbox.closed.insert((topic, handler), decode("the time of an aggregate", value)?)
         }
-        Key::Change(number) => history.put(number, decode("a change of an alert", value)?),
-        Key::Lost(number) => history.put_lost(number, decode("lost deliveries", value)?),
-        Key::Cause(number) => history.put_cause(number, decode("the cause of a change", value)?),
         Key::Taken(shard) => _ = marks.taken.insert(shard, decode("an identity", value)?),
         Key::Ahead(shard) => _ = marks.ahead.insert(shard, decode("the identities of tasks", value)?),
         Key::Reset(topic, id) => resets.put(&topic, &id, decode("a reset of an alert", value)?),

@@ -62,23 +62,23 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
         }
     }
     if let Some(url) = member(alert, "generatorURL").and_then(Value::as_str).filter(|url| !url.is_empty()) {
-        annotations.entry("generatorURL".to_owned()).or_insert(url.to_owned());
+        annotations.entry("generatorURL").or_insert(url);
     }
     let start = instant(alert, "startsAt")?;
     let end = instant(alert, "endsAt")?;
     let over = end.filter(|end| *end <= now);
     let start = start.or(over).unwrap_or(now);
-    let severity = labels.get("severity").map_or("", String::as_str);
+    let severity = labels.get("severity").copied().unwrap_or_default();
     let firing = routes.map_or(&Severities::default(), |routes| &routes.severities).level(severity);
     let lasts = routes.and_then(|routes| routes.resolve_timeout).unwrap_or(LASTS);
     let id = short_id(id(&labels));
-    let text = |names: [&str; 3]| names.into_iter().find_map(|name| annotations.get(name));
-    let message = text(["summary", "message", "description"]).unwrap_or(&id).clone();
+    let text = |names: [&str; 3]| names.into_iter().find_map(|name| annotations.get(name).copied());
+    let message = text(["summary", "message", "description"]).unwrap_or(&id).to_owned();
     let state = EventState {
         details: text(["description", "message", "summary"])
-            .filter(|text| **text != message)
-            .cloned()
-            .unwrap_or_default(),
+            .filter(|text| *text != message)
+            .unwrap_or_default()
+            .to_owned(),
         message,
         id,
         time: over.unwrap_or(start),
@@ -93,43 +93,41 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
 }
 
 /// Labels or annotations. Empty ones count as absent.
-fn texts(alert: &Value, name: &str) -> Result<BTreeMap<String, String>, Reply> {
+fn texts<'a>(alert: &'a Value, name: &str) -> Result<BTreeMap<&'a str, &'a str>, Reply> {
     let wrong = || Reply::bad_request(&format!("the {name} of an alert must be an object with strings"));
     match member(alert, name) {
         None | Some(Value::Null) => Ok(BTreeMap::new()),
         Some(Value::Object(given)) => {
-            let pairs = given.iter().map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())));
-            let pairs: Option<BTreeMap<String, String>> = pairs.collect();
-            Ok(pairs.ok_or_else(wrong)?.into_iter().filter(|(_, value)| !value.is_empty()).collect())
+            let filled = given.iter().filter(|(_, value)| *value != "");
+            filled.map(|(name, value)| Ok((name.as_str(), value.as_str().ok_or_else(wrong)?))).collect()
         }
         Some(_) => Err(wrong()),
     }
 }
 
 /// Such as `HostDown:instance=db1,job=node`: different for different labels.
-fn id(labels: &BTreeMap<String, String>) -> String {
-    let name = labels.get("alertname").map_or("", String::as_str);
+fn id(labels: &BTreeMap<&str, &str>) -> String {
+    let name = labels.get("alertname").copied().unwrap_or_default();
+    let mut id = String::with_capacity(labels.iter().map(|(name, value)| name.len() + value.len() + 2).sum());
     // A name such as `job:errors` cannot be taken for one with labels.
-    let name = if name.contains('=') { escaped(name, &[':']) } else { escaped(name, &[]) };
-    let others = labels.iter().filter(|(name, _)| *name != "alertname");
-    let others = others.map(|(name, value)| {
-        let name = escaped(name, &[':', ',', '=']);
-        format!("{name}={}", escaped(value, &[',']))
-    });
-    let others: Vec<String> = others.collect();
-    if others.is_empty() { name } else { format!("{name}:{}", others.join(",")) }
+    push_escaped(&mut id, name, if name.contains('=') { &[':'] } else { &[] });
+    for (at, (name, value)) in labels.iter().filter(|(name, _)| **name != "alertname").enumerate() {
+        id.push(if at == 0 { ':' } else { ',' });
+        push_escaped(&mut id, name, &[':', ',', '=']);
+        id.push('=');
+        push_escaped(&mut id, value, &[',']);
+    }
+    id
 }
 
 /// Writes a backslash before some characters, and before each backslash.
-fn escaped(text: &str, special: &[char]) -> String {
-    let mut out = String::with_capacity(text.len());
+fn push_escaped(out: &mut String, text: &str, special: &[char]) {
     for char in text.chars() {
         if char == '\\' || special.contains(&char) {
             out.push('\\');
         }
         out.push(char);
     }
-    out
 }
 
 #[cfg(test)]

@@ -1,0 +1,93 @@
+//! The keys and values of the alert history. From cluster version 4 on, consecutive changes share one value, which compresses
+//! well. Earlier versions have up to three rows for each change.
+
+use crate::key::Key;
+use crate::{Catalog, Error, codec};
+use alert::{Cause, Change, Lost};
+use std::collections::BTreeSet;
+
+const BLOCKS_VERSION: u32 = 4;
+
+/// Part of the format.
+const BLOCK_CHANGES: u64 = 16;
+
+/// Each change with its number.
+pub(crate) type Block = Vec<(u64, Change, Option<Cause>, Vec<Lost>)>;
+
+fn blocks(numbers: impl Iterator<Item = u64>) -> impl Iterator<Item = Key> {
+    BTreeSet::from_iter(numbers.map(|number| number / BLOCK_CHANGES)).into_iter().map(Key::History)
+}
+
+impl Key {
+    pub(super) fn is_history(&self) -> bool {
+        matches!(self, Key::History(_) | Key::Change(_) | Key::Lost(_) | Key::Cause(_))
+    }
+}
+
+impl Catalog {
+    /// The first call after the version has risen replaces all rows with blocks.
+    pub(super) fn take_changed_history(&mut self) -> Vec<Key> {
+        let [changes, losses, causes] = self.alerting.history.take_changed().map(Vec::into_iter);
+        let uses_rows = self.version() < BLOCKS_VERSION;
+        let had_rows = std::mem::replace(&mut self.has_history_rows, uses_rows);
+        if !uses_rows && !had_rows {
+            return blocks(changes.chain(losses).chain(causes)).collect();
+        }
+        let converted = if uses_rows { Vec::new() } else { self.history_keys() };
+        changes
+            .map(Key::Change)
+            .chain(losses.map(Key::Lost))
+            .chain(causes.map(Key::Cause))
+            .chain(converted)
+            .collect()
+    }
+
+    /// Those of the other layout have no value.
+    pub(super) fn history_keys(&self) -> Vec<Key> {
+        let history = &self.alerting.history;
+        let numbers = || history.iter().map(|(number, _)| number);
+        let rows = numbers().flat_map(|number| [Key::Change(number), Key::Cause(number)]);
+        rows.chain(history.with_losses().map(|(number, ..)| Key::Lost(number)))
+            .chain(blocks(numbers()))
+            .collect()
+    }
+
+    pub(super) fn history_value(&self, key: &Key) -> Option<Vec<u8>> {
+        let (history, uses_rows) = (&self.alerting.history, self.version() < BLOCKS_VERSION);
+        match *key {
+            Key::History(block) if !uses_rows => {
+                let change = |number| {
+                    Some((number, history.get(number)?, history.cause(number), history.lost(number)))
+                };
+                let numbers = block * BLOCK_CHANGES..(block + 1) * BLOCK_CHANGES;
+                super::filled(&Vec::from_iter(numbers.filter_map(change)))
+            }
+            Key::Change(number) if uses_rows => history.get(number).map(codec::encode),
+            Key::Lost(number) if uses_rows => super::filled(history.lost(number)),
+            Key::Cause(number) if uses_rows => history.cause(number).map(codec::encode),
+            _ => None,
+        }
+    }
+
+    pub(super) fn load_history(&mut self, key: &Key, value: &[u8]) -> Result<(), Error> {
+        self.has_history_rows |= !matches!(key, Key::History(_));
+        let history = &mut self.alerting.history;
+        match *key {
+            Key::Change(number) => history.put(number, codec::decode("a change of an alert", value)?),
+            Key::Lost(number) => history.put_lost(number, codec::decode("lost deliveries", value)?),
+            Key::Cause(number) => history.put_cause(number, codec::decode("the cause of a change", value)?),
+            _ => {
+                for (number, change, cause, lost) in codec::decode::<Block>("changes of alerts", value)? {
+                    history.put(number, change);
+                    if let Some(cause) = cause {
+                        history.put_cause(number, cause);
+                    }
+                    if !lost.is_empty() {
+                        history.put_lost(number, lost);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
