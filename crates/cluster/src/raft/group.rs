@@ -38,8 +38,6 @@ const QUEUE_MAX: u64 = 4096;
 
 /// Largest proposal, in bytes. An entry travels in one message, and a message has at most 64 MiB.
 pub const PROPOSAL_BYTES_MAX: usize = 32 << 20;
-/// Entries that stay in the log although they are in the saved state, for followers that lag a little.
-const KEEP_ENTRIES: u64 = 128;
 const MESSAGE_ENTRIES_MAX: u64 = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -447,8 +445,8 @@ fn config(options: &Options) -> Result<Config, Error> {
         election_timeout_max: election.end,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: KEEP_ENTRIES,
-        purge_batch_size: 1,
+        // `pulse` purges instead. openraft's own policy would move the end of a pending `Group::purge` backwards.
+        max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(QUEUE_MAX),
         enable_elect: !options.joins,
         enable_pre_vote: Some(true),
