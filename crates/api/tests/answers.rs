@@ -94,6 +94,8 @@ async fn many_large_answers_take_little_memory() {
         request(address, "POST", "/write?db=d&rp=r", &points).await;
         engine.settle().await;
     }
+    // A definition saves the catalog, which would otherwise allocate during the measurement.
+    request(address, "POST", "/kapacitor/v1/templates", r#"{"id": "t", "script": "stream|from()"}"#).await;
     for path in ["/kapacitor/v1/tasks/t/o", "/kapacitor/v1/alerts/topics/tp/events"] {
         let before = allocator::reset_peak();
         let clients = (0..CLIENTS).map(|_| request(address, "GET", path, ""));

@@ -56,7 +56,7 @@ impl Engine {
     pub async fn receive_alerts(&self, alerts: Vec<(Arc<Event>, Time)>) -> Result<(), TaskError> {
         let isolated = self.alone().filter(|_| self.membership.lost().is_some());
         let engine = isolated.as_deref().unwrap_or(self);
-        if member::leases::renew(&engine.host, &*engine.membership, &alerts).await {
+        if member::renewal::renew(&engine.host, &*engine.membership, &alerts).await {
             return Ok(());
         }
         let receive = async |alerts| {

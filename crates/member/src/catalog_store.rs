@@ -12,6 +12,9 @@ use store::{Batch, Family, Format, State};
 /// Interval between checkpoints of alert traffic. Other changes are saved immediately.
 pub const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// So many changed alerts are saved early. A checkpoint locks the catalog, and needs about 2 KB of memory for each.
+pub const UNSAVED_ALERTS_MAX: usize = 1 << 14;
+
 /// Key of the checkpoint's position in the control group's log.
 const POSITION: &[u8] = b"position/control";
 

@@ -62,7 +62,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
     call::<crate::interruption::Backfilling>(samples, "Backfilling");
-    call::<crate::leases::Renew>(samples, "Renew");
+    call::<crate::renewal::Renew>(samples, "Renew");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");

@@ -2,18 +2,12 @@
 //! logged together when the logged deadlines are reached. A member that has missed some expires nothing for
 //! [`RENEWAL_GRACE_PERIOD`].
 
-use crate::calls::{Call, Envelope};
-use crate::host::Host;
-use crate::membership::Membership;
 use crate::timers::RENEWAL_GRACE_PERIOD;
 use catalog::{Catalog, Command};
-use cluster::carrier::kind;
 use model::{Event, Name, Time};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 const SECOND: Time = 1_000_000_000;
 
@@ -22,9 +16,6 @@ const MARGIN: Time = 15 * SECOND;
 
 /// A lost lease ends within the grace period. Longer renewals are logged.
 const TERM_MAX: Time = RENEWAL_GRACE_PERIOD.as_nanos() as Time;
-
-/// Short, because the sender's next alerts wait, and logging needs only a majority.
-const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The leases of alerts whose logged deadlines are this near are logged together.
 const LOOKAHEAD: Time = 60 * SECOND;
@@ -38,37 +29,6 @@ pub type Report = (Arc<Event>, Time);
 #[derive(Default)]
 pub struct Leases(Mutex<BTreeMap<Name, Time>>);
 
-#[derive(Serialize, Deserialize)]
-pub struct Renew(Vec<(Name, Time)>);
-
-impl Call for Renew {
-    type Response = ();
-    const ENVELOPE: Envelope = Envelope::Own(kind::RENEW);
-}
-
-pub(crate) fn serve(host: &Arc<Host>) {
-    host.calls
-        .serve(host, |host, Renew(leases)| async move { host.replicated.leases.0.lock().extend(leases) });
-}
-
-/// Grants leases if no report changes anything else. Returns false if the reports must be logged.
-pub async fn renew(host: &Host, membership: &dyn Membership, reports: &[Report]) -> bool {
-    let (leases, now) = (&host.replicated.leases, host.recovery.clock.wall());
-    let are_renewals = || reports.iter().all(|report| leases.suffices_for(&host.catalog(), report, now));
-    let grant = async {
-        // The sender may have just resolved an alert through another member.
-        if membership.linearizable().await.is_err() || !are_renewals() {
-            return false;
-        }
-        let call =
-            Renew(reports.iter().map(|(event, until)| (event.state.id.as_str().into(), *until)).collect());
-        let responses = membership.call_all(&call).await;
-        leases.0.lock().extend(call.0);
-        responses.missing.is_empty()
-    };
-    are_renewals() && tokio::time::timeout(PEER_TIMEOUT, grant).await == Ok(true)
-}
-
 impl Leases {
     /// When a received alert expires. `None` unless it is firing.
     pub fn deadline(&self, catalog: &Catalog, id: &str) -> Option<Time> {
@@ -76,7 +36,11 @@ impl Leases {
         Some(self.0.lock().get(id).map_or(logged, |lease| logged.max(*lease)))
     }
 
-    fn suffices_for(&self, catalog: &Catalog, (event, until): &Report, now: Time) -> bool {
+    pub(crate) fn grant(&self, leases: Vec<(Name, Time)>) {
+        self.0.lock().extend(leases);
+    }
+
+    pub(crate) fn suffices_for(&self, catalog: &Catalog, (event, until): &Report, now: Time) -> bool {
         let id = &event.state.id;
         let Some((logged, current)) = catalog.deadline(id).zip(self.deadline(catalog, id)) else {
             return false;

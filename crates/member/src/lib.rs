@@ -30,6 +30,7 @@ pub mod open;
 pub mod options;
 mod orphans;
 mod publisher;
+pub mod renewal;
 mod replica;
 pub mod replicated;
 mod reports;

@@ -172,7 +172,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     });
     queries::serve(&host);
     crate::interruption::serve(&host);
-    crate::leases::serve(&host);
+    crate::renewal::serve(&host);
     let stopped = |_: &Error| {
         host.close();
         host.end_workers();
@@ -311,7 +311,7 @@ async fn checkpoint_regularly(host: Arc<Host>) {
 async fn save_catalog_regularly(replicated: Arc<ReplicatedState>) {
     let mut applied = replicated.applied.subscribe();
     loop {
-        tokio::time::sleep(SAVE_INTERVAL).await;
+        let _ = tokio::time::timeout(SAVE_INTERVAL, replicated.save_due.notified()).await;
         applied.mark_unchanged();
         match replicated.checkpoint().await {
             Ok(()) => drop(applied.changed().await),

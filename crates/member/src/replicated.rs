@@ -1,6 +1,6 @@
 //! The local copy of the catalog, and the side effects of changing it: deliveries, handler updates and handler warnings.
 
-use crate::catalog_store::CatalogStore;
+use crate::catalog_store::{CatalogStore, UNSAVED_ALERTS_MAX};
 use crate::commits::{ChangedHandlers, HandlerWarnings, inhibited};
 use crate::leases::Leases;
 use crate::notifier::Notifier;
@@ -54,6 +54,8 @@ pub struct ReplicatedState {
     pub timers_changed: Notify,
     /// Notified when runs of Flux tasks may have to begin or end.
     pub flux_changed: Notify,
+    /// Notified when the next checkpoint must not wait for its interval.
+    pub(crate) save_due: Notify,
 }
 
 /// Work that is left after commands were applied to the catalog.
@@ -102,6 +104,7 @@ impl ReplicatedState {
             expires_since: Mutex::default(),
             timers_changed: Notify::new(),
             flux_changed: Notify::new(),
+            save_due: Notify::new(),
         }
     }
 
@@ -136,6 +139,9 @@ impl ReplicatedState {
         self.notifier.collect(&mut catalog);
         locked(&mut catalog);
         self.note_runs(&catalog);
+        if catalog.alerting().topics.changed_alerts.len() >= UNSAVED_ALERTS_MAX {
+            self.save_due.notify_waiters();
+        }
         drop(catalog);
         if !is_logged {
             self.retry(|| self.store.save(&self.catalog));

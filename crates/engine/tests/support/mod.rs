@@ -18,7 +18,7 @@ use jobs::{Comparison, TrialData};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use store::{Batch, DataDir, Family, State};
+use store::{DataDir, State};
 use test_support::{blocking, until_async};
 
 pub use test_support::{LIMIT, until};
@@ -196,21 +196,12 @@ pub async fn formed(members: &[Member]) {
 pub fn change_catalog(dir: &Path, commands: impl FnOnce(&Catalog) -> Vec<Command>) {
     let data_dir = DataDir::open(dir).expect("the folder");
     let state = State::open(data_dir.state_dir()).expect("the state");
-    let mut entries = Vec::new();
-    let scanned = state.scan(Family::Control, b"", |key, value| entries.push((key.to_vec(), value.to_vec())));
-    scanned.expect("a scan");
-    let mut catalog = Catalog::load(entries).expect("the catalog");
+    let mut catalog = member::catalog_store::load_catalog(&state).expect("the catalog");
     for command in commands(&catalog) {
         let index = catalog.applied() + 1;
         catalog.apply(index, &command).expect("the change");
     }
-    let mut batch = Batch::new();
-    for (key, value) in catalog.take_changes() {
-        match value {
-            Some(value) => batch.put(Family::Control, key, value),
-            None => batch.delete(Family::Control, key),
-        }
-    }
+    let batch = member::catalog_store::changes(&mut catalog);
     state.write(&batch, true).expect("written");
 }
 
