@@ -123,6 +123,10 @@ fn still_applies(seen: &Selected, isolated: &Catalog, cluster: &Catalog) -> bool
     let [mut here, mut there] = [isolated, cluster].map(|side| {
         side.alerting().topics.with_id(&seen.topic, &seen.id).iter().filter(|alert| seen.is(alert))
     });
-    let acknowledged = here.find_map(|alert| Some(alert.ack.as_ref()?.time.max(alert.phase.event_time)));
+    // In the time of the events, which can be far behind the clock.
+    let acknowledged = here.find_map(|alert| {
+        let delay = alert.ack.as_ref()?.time.saturating_sub(alert.phase.since).max(0);
+        Some(alert.phase.event_time.saturating_add(delay))
+    });
     there.any(|alert| Some(alert.phase.event_time) <= acknowledged)
 }

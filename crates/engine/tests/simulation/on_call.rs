@@ -100,3 +100,23 @@ fn a_silenced_alert_whose_sender_crashes_before_recording_it_gets_its_recovery()
         scene.story.close().await;
     });
 }
+
+#[test]
+fn an_acknowledgement_does_not_hold_a_later_occurrence_whose_points_lag_behind_the_clock() {
+    super::scene(async || {
+        let mut scene = with_timers().await;
+        fire(&scene, 1, &["a"]).await;
+        scene.story.isolate(3).await;
+        acknowledge(&scene, "a").await;
+        // Each point is a second later.
+        for level in [OK; 60].into_iter().chain([CRITICAL]) {
+            scene.write(1, &["a"], level).await;
+        }
+        scene.rejoin().await;
+        sleep(DELAY).await;
+        let catalog = scene.on(1, async |engine| engine.catalog().clone()).await;
+        let alert = catalog.alerting().topics.latest(TOPIC, "a").unwrap();
+        assert_eq!((alert.level(), &alert.ack), (Level::Critical, &None));
+        scene.story.close().await;
+    });
+}
