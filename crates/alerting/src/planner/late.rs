@@ -4,7 +4,7 @@ use super::takeover::groups_of;
 use crate::Alerting;
 use crate::log::GroupKey;
 use crate::plan::{Action, Context, Latest, plan};
-use crate::results::{Content, Outcome, PlanResult};
+use crate::results::Content;
 use model::Time;
 use std::collections::BTreeMap;
 
@@ -34,22 +34,15 @@ impl Alerting {
         found
     }
 
-    /// Doubts those of [`Self::possibly_in_flight`] whose receivers got another level before the attempts had `ended`.
-    pub fn doubt_superseded(
-        &self,
-        in_flight: BTreeMap<GroupKey, Content>,
-        ended: Time,
-        now: Time,
-    ) -> Vec<PlanResult> {
-        let superseded = in_flight.into_iter().filter(|(key, content)| {
-            let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
-            level != content.level && at <= ended && self.queued(key).next().is_none()
-        });
-        let doubt = |(key, content)| PlanResult {
-            key,
-            at: now,
-            outcome: Outcome::Uncertain(Content { revision: self.revision, ..content }),
-        };
-        superseded.map(doubt).collect()
+    /// Whether the receiver of a notification that was in flight got another level before its attempt had `ended`.
+    pub fn is_superseded(&self, key: &GroupKey, content: &Content, ended: Time) -> bool {
+        let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
+        level != content.level && at <= ended && self.queued(key).next().is_none()
+    }
+
+    /// Whether the cluster has sent another level since a member was isolated. The backfill does not correct that: it repeats
+    /// the member's notification under a key that the receiver may have seen.
+    pub fn is_contradicted(&self, key: &GroupKey, content: &Content, fork: u64) -> bool {
+        self.log.get(key).sent.is_some_and(|sent| sent.index > fork && sent.level != content.level)
     }
 }

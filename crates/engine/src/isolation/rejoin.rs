@@ -64,32 +64,35 @@ impl Engine {
                 round.await;
             }
         };
+        let fork = isolated.catalog().alerting().rejoins.fork;
+        let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
+        // A member that has restarted does not know what became of its last attempts.
+        let has_restarted = isolated.options().is_quiet() && !frozen::is_active(&self.catalog());
+        let in_flight = || isolated.catalog().alerting().possibly_in_flight(self.now(), |_| has_restarted);
+        let mut doubted = in_flight();
+        doubted.retain(|key, content| self.catalog().alerting().is_contradicted(key, content, fork));
         let points = tokio::select! {
-            points = self.backfill_all(isolated) => points?,
+            points = self.backfill_all(isolated, fork) => points?,
             never = announcing => never,
         };
         self.membership.set_write_target(WriteTarget::Cluster);
         tokio::join!(announce(), self.wait_for_events());
         self.merge_on_call(isolated, Phase::Complete).await?;
-        if isolated.options().is_quiet() && !frozen::is_active(&self.catalog()) {
-            // The member has restarted, and does not know what became of its last attempts.
-            let in_flight = isolated.catalog().alerting().possibly_in_flight(self.now(), |_| true);
-            let started = self.now() - self.started.elapsed().as_nanos() as i64;
-            cluster.doubt_deliveries(self.host.replicated.me, in_flight, started).await;
-        }
+        let started = self.now() - self.started.elapsed().as_nanos() as i64;
+        doubted.extend(
+            in_flight()
+                .into_iter()
+                .filter(|(key, content)| self.catalog().alerting().is_superseded(key, content, started)),
+        );
+        cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
         Ok(Rejoined { points, differing: self.correct().await? })
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.
-    async fn backfill_all(&self, isolated: &Engine) -> Result<u64, Failure> {
+    async fn backfill_all(&self, isolated: &Engine, fork: u64) -> Result<u64, Failure> {
         let cluster = self.cluster().map_err(Failure::permanent)?;
         let mut next = Begin::load(&isolated.host.recovery.state)?.first;
-        let fork = isolated
-            .catalog()
-            .alerting()
-            .rejoins
-            .fork
-            .ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
+
         let (mut points, mut is_last) = (0, isolated.options().is_quiet());
         let (mut merged, mut left_before) = (0, u64::MAX);
         let pause = || {

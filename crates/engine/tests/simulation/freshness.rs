@@ -236,3 +236,25 @@ fn a_former_leader_that_is_cut_off_does_not_doubt_the_deliveries_of_a_member_tha
         scene.story.close().await;
     });
 }
+
+#[test]
+fn a_reminder_is_corrected_after_an_isolated_member_crashed_while_it_sent_the_recovery() {
+    super::scene(async || {
+        let mut scene = with_timers().await;
+        fire(&scene, 1, &["a"]).await;
+        scene.story.isolate(3).await;
+        scene.story.receivers.set_delay(Duration::from_secs(2));
+        scene.write(3, &["a"], OK).await;
+        scene.story.receivers.wait_for("reminded", "a", OK).await;
+        scene.kill(3).await;
+        scene.story.receivers.set_delay(Duration::ZERO);
+        sleep(DELAY).await;
+        assert_eq!(scene.story.receivers.changes("reminded", "a"), [CRITICAL, OK, CRITICAL]);
+        scene.settle().await;
+        let (mut accepted, mut keys) =
+            (scene.story.receivers.accepted("reminded"), std::collections::BTreeSet::new());
+        accepted.retain(|one| keys.insert(one.key.clone()));
+        assert_eq!(accepted.last().unwrap().level, OK);
+        scene.story.close().await;
+    });
+}

@@ -5,7 +5,7 @@ use super::Member;
 use crate::batches::sized_parts;
 use crate::publisher::retry_until_applied;
 use alerting::log::GroupKey;
-use alerting::results::{Content, PlanResult};
+use alerting::results::{Content, Outcome, PlanResult};
 use catalog::{Command, Duty};
 use cluster::MemberId;
 use model::Time;
@@ -26,7 +26,7 @@ impl Member {
             return;
         };
         let owned = |topic: &str| catalog.is_owner(id, Duty::Topic(topic));
-        let in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
+        let mut in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
         let member = self.clone();
         self.host.spawn(async move {
             let mut changes = member.network.changes();
@@ -37,21 +37,24 @@ impl Member {
             // Without quorum, this member cannot tell who is gone, nor what receivers have.
             if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()
             {
-                member.doubt_deliveries(id, in_flight, Time::MAX).await;
+                in_flight.retain(|key, content| {
+                    member.catalog().alerting().is_superseded(key, content, Time::MAX)
+                });
+                member.doubt_deliveries(id, in_flight).await;
             }
         });
     }
 
-    /// Repeats the current state where one of the notifications that a member had `in_flight` would have replaced it.
-    /// A notification that was delivered after its attempts had `ended` is not in doubt.
-    pub async fn doubt_deliveries(
-        &self,
-        member: MemberId,
-        in_flight: BTreeMap<GroupKey, Content>,
-        ended: Time,
-    ) {
+    /// Repeats the current state, because the notifications that a member had `in_flight` may have replaced it.
+    pub async fn doubt_deliveries(&self, member: MemberId, in_flight: BTreeMap<GroupKey, Content>) {
         let (now, limits) = (self.host.recovery.clock.wall(), self.replicated().outbox_limits());
-        let doubts = self.catalog().alerting().doubt_superseded(in_flight, ended, now);
+        let revision = self.catalog().alerting().revision;
+        let doubt = |(key, content)| PlanResult {
+            key,
+            at: now,
+            outcome: Outcome::Uncertain(Content { revision, ..content }),
+        };
+        let doubts = in_flight.into_iter().map(doubt).collect();
         for results in sized_parts(doubts, PlanResult::bytes) {
             let command = Command::RecordPlans { member, results, now, limits };
             retry_until_applied(self.membership(), command, "doubts about deliveries").await;
