@@ -204,8 +204,7 @@ impl Reference {
             let is_possible =
                 |(id, _, level): &EventKey| *id == key.0 && (previous == level || previous == unknown);
             // What a member sent just before its isolation is not provisional, and shows only in that another repeats it.
-            let has_both_sides = provisional.iter().any(is_possible)
-                || !provisional.is_empty() && repeated.iter().any(is_possible);
+            let has_both_sides = provisional.iter().chain(&repeated).any(is_possible);
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
             }
