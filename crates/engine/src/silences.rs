@@ -77,9 +77,10 @@ impl Engine {
         result
     }
 
-    /// When a received alert expires unless it is renewed.
+    /// When a received alert expires unless it is renewed. A restart loses the latest renewals, and suspends the expiry.
     pub fn expiry_of(&self, catalog: &catalog::Catalog, id: &str) -> Option<Time> {
-        self.host.replicated.leases.deadline(catalog, id)
+        let (deadline, now) = (self.host.replicated.leases.deadline(catalog, id)?, self.now());
+        Some(if deadline > now { deadline } else { now + member::leases::TERM_MAX })
     }
 
     /// Withdraws acknowledgements: topic and event id.

@@ -15,7 +15,7 @@ const SECOND: Time = 1_000_000_000;
 const MARGIN: Time = 15 * SECOND;
 
 /// A lost lease ends within the grace period. Longer renewals are logged.
-const TERM_MAX: Time = RENEWAL_GRACE_PERIOD.as_nanos() as Time;
+pub const TERM_MAX: Time = RENEWAL_GRACE_PERIOD.as_nanos() as Time;
 
 /// The leases of alerts whose logged deadlines are this near are logged together.
 const LOOKAHEAD: Time = 60 * SECOND;

@@ -81,6 +81,9 @@ fn a_restart_expires_no_alert_whatever_the_interval_of_its_sender() {
             story.restart_all().await.unwrap();
             sleep(Duration::from_secs(4 * seconds - 10)).await;
             assert_eq!(level_changes(&story.members[0].client().unwrap()).await, ALERTS, "every {seconds} s");
+            let client = story.members[0].client().unwrap();
+            let expiry = client.ask(async |engine| engine.expiry_of(&engine.catalog(), "0")).await.unwrap();
+            assert!(expiry > Some(engine::clock::wall()));
             story.close().await;
         }
     });
