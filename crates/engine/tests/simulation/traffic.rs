@@ -20,11 +20,11 @@ const PLACEMENT_TIME: Duration = Duration::from_secs(60);
 
 const SCRIPT: &str = "stream|from().measurement('cpu').groupBy('host', 'cpu')|alert().crit(lambda: \"user\" > 100.0).topic('t')";
 
-/// The default timing and number of shards, or one shard for each member if that is more.
+/// The default timing and number of shards.
 fn tune(options: &mut Options) {
     let cluster = options.cluster.as_mut().expect("a cluster");
     cluster.raft = cluster::raft::Timing::default();
-    options.shards = (cluster.bootstrap_expect as u32).max(16);
+    options.shards = cluster.bootstrap_expect as u32;
 }
 
 async fn write_for_a_while(story: &Story) {
