@@ -13,7 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use rocksdb::checkpoint::Checkpoint;
-use rocksdb::{ColumnFamily, DB, DBRawIterator, ErrorKind, ReadOptions, WriteBatch, WriteOptions};
+use rocksdb::{
+    ColumnFamily, DB, DBRawIterator, ErrorKind, FlushOptions, ReadOptions, WriteBatch, WriteOptions,
+};
 
 use self::batch::Change;
 pub use self::batch::{Batch, Family};
@@ -35,6 +37,9 @@ pub struct State {
 
 /// Free bytes below which reopening RocksDB would only fail again.
 const FREE_MIN: u64 = 8 << 20;
+
+/// Free bytes that other writers are unlikely to use up during a flush.
+const UNLOGGED_FREE_MIN: u64 = 256 << 20;
 
 impl State {
     /// Opens the state in the folder `dir`, creating it when missing.
@@ -102,6 +107,7 @@ impl State {
         if self.full.load(Ordering::SeqCst) {
             self.recover(bytes)?;
         }
+        let skips_log = durable && self.may_skip_log(bytes);
         let db = self.db()?;
         // Growing would take up to three times as much, and a checkpoint is large. Keys and lengths need some room.
         let mut writes = WriteBatch::with_capacity_bytes((bytes + bytes / 8 + 256) as usize);
@@ -118,9 +124,8 @@ impl State {
         if durable {
             self.simulated.flushing();
         }
-        let mut options = WriteOptions::default();
-        options.set_sync(durable);
-        let written = db.write_opt(writes, &options).map_err(|error| self.failed("write to", bytes, error));
+        let written = if skips_log { write_tables(&db, writes) } else { write_logged(&db, writes, durable) };
+        let written = written.map_err(|error| self.failed("write to", bytes, error));
         drop(db);
         match written {
             Err(Error::DiskFull { .. }) => self.full.store(true, Ordering::SeqCst),
@@ -137,6 +142,15 @@ impl State {
             self.simulated.flushed();
         }
         Ok(())
+    }
+
+    /// Whether a batch is large, and its flush can neither wait for compactions nor fill the disk. After a failed flush, it
+    /// would be readable without being durable.
+    fn may_skip_log(&self, bytes: u64) -> bool {
+        let files = |family| self.property(Some(family), "rocksdb.num-files-at-level0");
+        bytes >= options::UNLOGGED_BYTES_MIN
+            && Family::ALL.into_iter().all(|family| files(family) < options::SORTED_RUNS as u64)
+            && files::free_bytes(&self.path).is_ok_and(|free| free >= UNLOGGED_FREE_MIN + 2 * bytes)
     }
 
     /// Whether the last write failed for lack of disk space.
@@ -282,6 +296,21 @@ impl Drop for State {
     }
 }
 
+fn write_logged(db: &DB, writes: WriteBatch, durable: bool) -> std::result::Result<(), rocksdb::Error> {
+    let mut options = WriteOptions::default();
+    options.set_sync(durable);
+    db.write_opt(writes, &options)
+}
+
+/// Makes a batch and all earlier ones durable by flushing the memtables.
+fn write_tables(db: &DB, writes: WriteBatch) -> std::result::Result<(), rocksdb::Error> {
+    let mut options = WriteOptions::default();
+    options.disable_wal(true);
+    db.write_opt(writes, &options)?;
+    let families: Vec<_> = Family::ALL.iter().filter_map(|family| db.cf_handle(family.name())).collect();
+    db.flush_cfs_opt(&families, &FlushOptions::default())
+}
+
 fn open_db(path: &Path, is_damaged: bool) -> Result<DB> {
     let families = Family::ALL.map(|family| {
         let mut options = options::family(family);
@@ -373,6 +402,31 @@ mod tests {
         batch.put(Family::Raft, "key", "value");
         state.write(&batch, true).unwrap();
         assert_eq!(state.get(Family::Raft, b"key").unwrap().as_deref(), Some(&b"value"[..]));
+    }
+
+    #[test]
+    fn a_large_batch_is_written_once_and_survives_a_crash() {
+        let dir = tempfile::tempdir().unwrap();
+        let (running, crashed) = (dir.path().join("running"), dir.path().join("crashed"));
+        let state = State::open(&running).unwrap();
+        put(&state, "replaced").unwrap();
+        put(&state, "earlier").unwrap();
+        let mut batch = Batch::new();
+        batch.put(Family::Checkpoints, "large", vec![7; options::UNLOGGED_BYTES_MIN as usize]);
+        batch.put(Family::Control, "replaced", "new");
+        batch.put(Family::Raft, "position", "new");
+        state.write(&batch, true).unwrap();
+        put(&state, "later").unwrap();
+        // Closing the state would flush it.
+        std::fs::create_dir(&crashed).unwrap();
+        let copy = |file: std::fs::DirEntry| std::fs::copy(file.path(), crashed.join(file.file_name())).ok();
+        let bytes: u64 = std::fs::read_dir(&running).unwrap().flatten().filter_map(copy).sum();
+        assert!(bytes < batch.bytes() as u64 / 4, "{bytes}");
+        let state = State::open(&crashed).unwrap();
+        let get = |family, key: &str| state.get(family, key.as_bytes()).unwrap().unwrap();
+        assert_eq!(get(Family::Checkpoints, "large").len() as u64, options::UNLOGGED_BYTES_MIN);
+        assert_eq!([get(Family::Control, "replaced"), get(Family::Raft, "position")], [b"new"; 2]);
+        assert_eq!([get(Family::Control, "earlier"), get(Family::Control, "later")], [b"value"; 2]);
     }
 
     #[test]

@@ -9,6 +9,8 @@ use rocksdb::{
 use super::Family;
 
 const MEMTABLE_BYTES: usize = 4 << 20;
+/// A durable batch of this size skips the write-ahead log. It would soon be flushed anyway, and table files are compressed.
+pub(super) const UNLOGGED_BYTES_MIN: u64 = MEMTABLE_BYTES as u64 / 2;
 const MEMTABLES_BYTES: usize = 8 << 20;
 const CACHE_BYTES: usize = 16 << 20;
 const BLOCK_BYTES: usize = 16 << 10;
@@ -16,7 +18,7 @@ const WAL_BYTES: u64 = 32 << 20;
 const MANIFEST_BYTES: usize = 4 << 20;
 const OPEN_FILES: c_int = 256;
 /// Sorted runs of the catalog at which they are merged. It is read only at startup, so many do no harm.
-const SORTED_RUNS: c_int = 12;
+pub(super) const SORTED_RUNS: c_int = 12;
 /// One flush and one compaction at a time.
 const JOBS: c_int = 2;
 
@@ -24,6 +26,8 @@ pub(crate) fn database() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
+    // A batch that skips the write-ahead log must still reach all its families or none.
+    options.set_atomic_flush(true);
     options.set_db_write_buffer_size(MEMTABLES_BYTES);
     options.set_max_total_wal_size(WAL_BYTES);
     options.set_max_manifest_file_size(MANIFEST_BYTES);
