@@ -66,6 +66,8 @@ pub struct Planner {
     committing: BTreeMap<GroupKey, usize>,
     results: Vec<PlanResult>,
     owned: BTreeSet<ReceiverId>,
+    /// The receivers that were taken over since the last run.
+    gained: BTreeSet<ReceiverId>,
     submitted: u64,
 }
 
@@ -81,9 +83,7 @@ impl Planner {
         for key in self.owned.iter().flat_map(|id| takeover::groups_of(state, *id)) {
             self.agenda.wake(&key, IMMEDIATELY).is_inherited |= gained.contains(&key.receiver);
         }
-        for PlanResult { key, outcome, .. } in takeover::doubts(state, &gained, now) {
-            self.record(&key, outcome, now);
-        }
+        self.gained.extend(gained);
         self.withdraw_misdirected(state, now, sender);
     }
 
@@ -144,7 +144,7 @@ impl Planner {
 
     /// When [`Self::run`] has something to do.
     pub fn next(&self) -> Option<Time> {
-        self.agenda.next()
+        if self.gained.is_empty() { self.agenda.next() } else { Some(IMMEDIATELY) }
     }
 
     /// The alerts of tasks whose latest values the next run should get: those of reminders, and old ones of routed groups.
@@ -167,6 +167,11 @@ impl Planner {
 
     /// Plans groups that are due.
     pub fn run(&mut self, state: &Alerting, now: Time, latest: &Latest, sender: &mut impl Sender) {
+        // With the state that is planned below. An alert that has ended since the takeover would otherwise escape both.
+        let gained = &std::mem::take(&mut self.gained) & &self.owned;
+        for PlanResult { key, outcome, .. } in takeover::doubts(state, &gained, now) {
+            self.record(&key, outcome, now);
+        }
         for key in self.agenda.due(now).take(PLANNED_MAX).cloned().collect::<Vec<_>>() {
             let before = self.agenda.take(&key);
             if !self.owned.contains(&key.receiver) {

@@ -1,5 +1,6 @@
 //! The replicated facts, and the operations that keep their parts consistent with each other.
 
+use crate::displaced::Displaced;
 use crate::groups::Groups;
 use crate::hold::Holds;
 use crate::indexed::Changed;
@@ -37,6 +38,7 @@ pub struct Alerting {
     pub rejoins: Rejoins,
     pub tree: Option<Tree>,
     pub groups: Groups,
+    pub(crate) displaced: Displaced,
     pub(crate) changes: Changes,
 }
 
@@ -220,6 +222,7 @@ impl Alerting {
         }
         let Some(tree) = &self.tree else { return };
         let (after, is_routed) = (self.topics.with_id(topic, id), self.is_routed(topic));
+        self.displaced.note(topic, &before, after, self.clock);
         for alert in routed_changes(&before, after) {
             self.groups.remove(tree, &member_key(topic, id, alert), alert);
             self.changes.alerts.insert((topic.clone(), id.clone()));

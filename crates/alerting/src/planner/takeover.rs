@@ -1,6 +1,7 @@
 //! What a member must assume when it becomes the owner of receivers. The previous owner may have sent notifications without
 //! recording them.
 
+use crate::displaced::HANDOVER_MAX;
 use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
 use crate::plan::group::{hold, lasting_hold, listed};
 use crate::results::{Content, Outcome, PlanResult};
@@ -8,9 +9,6 @@ use crate::state::member_key;
 use crate::{Alert, Alerting, Hold};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The longest time that receivers are assumed to be without a working owner while alerts change.
-const HANDOVER_MAX: Time = 60_000_000_000;
 
 /// The groups of a receiver that may need something.
 pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
@@ -33,46 +31,37 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
 pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
     let Some(tree) = state.tree.as_ref().filter(|_| !receivers.is_empty()) else { return Vec::new() };
     let mut listings: BTreeMap<GroupKey, Listing> = BTreeMap::new();
-    let topics = state.topics.iter().filter(|(name, _)| state.is_routed(name));
-    for (topic, (id, next)) in topics.flat_map(|(name, topic)| topic.alerts().map(move |alert| (name, alert)))
-    {
-        let member = member_key(topic, id, next);
-        let candidates = just_ended(state, next)
-            .map(|alert| (alert, Some(next)))
-            .into_iter()
-            .chain(just_held(state, &member, next, now).map(|alert| (alert, None)));
-        for (alert, end) in candidates {
-            let labels = alert.routed_labels(state.severities());
-            let id = fingerprint(id, &labels);
-            for ((receiver, name), group) in tree.groups_of(&alert) {
-                let (due, until) = (
-                    alert.phase.first_since.saturating_add(group.timing.wait),
-                    end.map_or(now, |end| end.phase.since),
-                );
-                let was_free =
-                    |at| tree.muted(&group.timing, at).is_none() && !was_held(state, &member, &alert, at);
-                let was_due = due <= until
-                    && (was_free(until) || is_recent(state, due) && was_free(due.max(alert.phase.since)));
-                let is_unrecorded = |key: &GroupKey| {
-                    end.is_none_or(|end| state.log.receivers()[&key.receiver].pruned < end.revision)
-                        && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
-                        && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
+    for Candidate { member, alert, end } in candidates(state, now) {
+        let labels = alert.routed_labels(state.severities());
+        let id = fingerprint(&member.id, &labels);
+        for ((receiver, name), group) in tree.groups_of(&alert) {
+            let (due, until) = (
+                alert.phase.first_since.saturating_add(group.timing.wait),
+                end.map_or(now, |end| end.phase.since),
+            );
+            let was_free =
+                |at| tree.muted(&group.timing, at).is_none() && !was_held(state, &member, &alert, at);
+            // Another member's clock, or one that was set back, does not tell how long the alert has waited.
+            let has_waited = due <= until || until < alert.phase.since;
+            let was_due = has_waited
+                && (was_free(until) || is_recent(state, due) && was_free(due.max(alert.phase.since)));
+            let is_unrecorded = |key: &GroupKey| {
+                end.is_none_or(|end| state.log.receivers()[&key.receiver].pruned < end.revision)
+                    && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
+                    && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
+            };
+            let keys = state.log.keys(&receiver, &name).into_iter();
+            for key in keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key)) {
+                let empty = || Listing {
+                    labels: group.labels.clone(),
+                    timing: group.timing.clone(),
+                    alerts: Vec::new(),
                 };
-                let keys = state.log.keys(&receiver, &name).into_iter();
-                for key in
-                    keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key))
-                {
-                    let empty = || Listing {
-                        labels: group.labels.clone(),
-                        timing: group.timing.clone(),
-                        alerts: Vec::new(),
-                    };
-                    listings
-                        .entry(key)
-                        .or_insert_with(empty)
-                        .alerts
-                        .push((id, listed(&member, &alert, labels.clone())));
-                }
+                listings
+                    .entry(key)
+                    .or_insert_with(empty)
+                    .alerts
+                    .push((id, listed(&member, &alert, labels.clone())));
             }
         }
     }
@@ -82,6 +71,30 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
         outcome: Outcome::Uncertain(Content::of_group(state.revision, listing)),
     };
     listings.into_iter().map(doubt).collect()
+}
+
+/// A routed alert that the plan will not send again.
+struct Candidate<'a> {
+    member: MemberKey,
+    alert: Alert,
+    /// The record of its next phase.
+    end: Option<&'a Alert>,
+}
+
+fn candidates(state: &Alerting, now: Time) -> Vec<Candidate<'_>> {
+    let topics = state.topics.iter().filter(|(name, _)| state.is_routed(name));
+    let mut found = Vec::new();
+    for (topic, (id, record)) in topics.flat_map(|(name, topic)| topic.alerts().map(move |one| (name, one))) {
+        let member = member_key(topic, id, record);
+        let held = just_held(state, &member, record, now).map(|alert| (alert, None));
+        let both = just_ended(state, record).map(|alert| (alert, Some(record))).into_iter().chain(held);
+        found.extend(both.map(|(alert, end)| Candidate { member: member.clone(), alert, end }));
+    }
+    for (topic, record) in state.displaced.iter().filter(|(topic, _)| state.is_routed(topic)) {
+        let member = member_key(topic, &record.state.id.as_str().into(), record);
+        found.extend(just_ended(state, record).map(|alert| Candidate { member, alert, end: Some(record) }));
+    }
+    found
 }
 
 /// The alert in its previous phase, if that was routed and has ended recently.
