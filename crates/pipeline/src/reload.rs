@@ -158,6 +158,8 @@ impl Shard {
     ) {
         let Some(at) = self.position(&task.id) else { return self.start(task, definition, restored) };
         let kept = kept_nodes(&self.tasks[at].task, &task);
+        // Finishing the nodes allocates their states.
+        let has_state = self.tasks[at].is_allocated();
         let mut ends = vec![true; self.tasks[at].task.operators.len()];
         kept.iter().flatten().for_each(|&from| ends[from] = false);
         self.finish_nodes(at, &ends, (index, clock), effects);
@@ -168,11 +170,15 @@ impl Shard {
         let mut old = self.tasks.remove(at);
         self.start(task, definition, restored);
         let at = self.position(&old.task.id).expect("the task was just started");
-        let new = self.tasks[at].allocate();
+        let new = &mut self.tasks[at];
         for (node, from) in kept.into_iter().enumerate() {
-            if let Some(from) = from {
-                new.take_over(node, &mut old, from, self.number);
+            let Some(from) = from else { continue };
+            if has_state {
+                new.allocate().take_state(node, &mut old, from);
             }
+            new.task.stats(node).take_over(old.task.stats(from), self.number);
+            // An alert knows its groups better than its topics do.
+            new.restored.take_over(&new.task.names[node], &mut old.restored, &old.task.names[from]);
         }
         new.account = take(&mut old.account).unmeasured();
         self.saved.task_changed(&new.task.id);
@@ -183,7 +189,7 @@ impl Shard {
 
 impl Running {
     /// Continues with a node where the node `from` of another task has stopped.
-    fn take_over(&mut self, node: usize, old: &mut Running, from: usize, shard: u32) {
+    fn take_state(&mut self, node: usize, old: &mut Running, from: usize) {
         self.states[node] = old.states[from].take();
         if let Some(states) = &mut self.states[node] {
             states.transfer();
@@ -195,9 +201,6 @@ impl Running {
             std::mem::swap(new, old);
             new.save_all();
         }
-        self.task.stats(node).take_over(old.task.stats(from), shard);
-        // An alert knows its groups better than its topics do.
-        self.restored.take_over(&self.task.names[node], &mut old.restored, &old.task.names[from]);
     }
 }
 
@@ -231,6 +234,16 @@ mod tests {
         let (old, all) = (task(EdgeKind::Stream), [0, 1, 2, 3].map(Some));
         assert_eq!(kept_nodes(&old, &task(EdgeKind::Stream)), all);
         assert_eq!(kept_nodes(&old, &task(EdgeKind::Batch)), [Some(0), Some(1), None, None]);
+    }
+
+    #[test]
+    fn a_task_without_points_has_no_state_after_a_reload() {
+        let task =
+            || Arc::new(build("stream|from()|stateCount(lambda: TRUE)|httpOut('n')", EdgeKind::Stream));
+        let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
+        shard.start(task(), Arc::default(), Restored::default());
+        shard.reload((1, 0), task(), Arc::default(), Restored::default(), &mut Effects::default());
+        assert!(!shard.tasks[shard.position("t").expect("it runs")].is_allocated());
     }
 
     #[test]

@@ -44,9 +44,13 @@ pub(crate) struct Running {
 }
 
 impl Running {
+    pub(crate) fn is_allocated(&self) -> bool {
+        !self.states.is_empty()
+    }
+
     /// Creates the nodes' states, unless they exist. A task with a narrow filter never needs them in most shards.
     pub(crate) fn allocate(&mut self) -> &mut Running {
-        if self.states.is_empty() {
+        if !self.is_allocated() {
             let Task { operators, graph, .. } = &*self.task;
             self.states =
                 operators.iter().map(|operator| Some(AnyNode::states(&*operator.as_ref()?.node))).collect();
