@@ -22,6 +22,9 @@ use store::DataDir;
 
 const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// While there is quorum. Other periodic work wakes at the same time.
+const QUIET_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Timeout for opening the shard replicas. One that cannot be opened must not block the others.
 const REPLICA_OPEN_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -32,12 +35,17 @@ const SEGMENT_BYTES_MIN: u64 = 1 << 20;
 
 /// Isolates a member when it loses quorum, and rejoins the cluster when quorum returns.
 pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
+    // A loss of quorum is noticed before its isolation is due.
+    let quiet = settings.after.unwrap_or(Duration::MAX).clamp(QUORUM_POLL_INTERVAL, QUIET_POLL_INTERVAL);
+    let mut interval = QUORUM_POLL_INTERVAL;
     loop {
-        limits::pulse(QUORUM_POLL_INTERVAL).await;
+        limits::pulse(interval).await;
         let Some(running) = engine.upgrade() else { return };
         if running.host.is_stopping() {
             return;
         }
+        let is_quiet = running.membership.lost().is_none() && !fork::exists(&running.data_dir.alone_dir());
+        interval = if is_quiet { quiet } else { QUORUM_POLL_INTERVAL };
         if let Err(why) = running.step(&settings).await {
             drop(running);
             tracing::error!(%why, "an operation during or after the loss of quorum failed; retrying");

@@ -158,7 +158,7 @@ async fn topology_changed(
     known: &Topology,
 ) {
     loop {
-        tokio::time::sleep(MEMBERS_POLL_INTERVAL).await;
+        limits::pulse(MEMBERS_POLL_INTERVAL).await;
         let Some(running) = listeners.upgrade() else { return };
         if running.engine.host.is_stopping()
             || running.topology(call, settings, known.responded.clone()).await != *known

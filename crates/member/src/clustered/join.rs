@@ -114,7 +114,8 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             member.host.spawn(resume_deliveries(member.clone()));
         }
         let slept = Instant::now();
-        limits::pulse(STATUS_POLL_INTERVAL / 2).await;
+        // A member that is up to date wakes only with the heartbeats.
+        limits::pulse(if current && leader { STATUS_POLL_INTERVAL } else { STATUS_POLL_INTERVAL / 2 }).await;
         was_frozen = slept.elapsed() >= LEADERLESS_TIMEOUT;
     }
 }
