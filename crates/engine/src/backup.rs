@@ -9,6 +9,7 @@ use crate::engine::Engine;
 use bytes::Bytes;
 use catalog::key::Key;
 use member::clustered::replica::write_pair;
+use member::replicated::ReplicatedState;
 use member::shard_count;
 use std::io::{self, Write};
 use std::mem::take;
@@ -55,53 +56,70 @@ impl Engine {
         let (state, shards) = (host.recovery.state.clone(), host.options.shards);
         let replicated = host.replicated.clone();
         let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: only };
-        tokio::task::spawn_blocking(move || write(&state, shards, || replicated.save(), out));
+        tokio::task::spawn_blocking(move || write(&state, shards, &replicated, out));
         Some(Backup { chunks, missing })
     }
 }
 
-fn write(state: &State, shards: u32, save_catalog: impl Fn() -> store::Result<()>, mut out: Chunks) {
-    if let Err(error) = write_all(state, shards, save_catalog, &mut out) {
+fn write(state: &State, shards: u32, replicated: &ReplicatedState, mut out: Chunks) {
+    if let Err(error) = write_all(state, shards, || save_or_copy(replicated), &mut out) {
         tracing::warn!(%error, "a backup did not complete");
         let _ = out.send(Err(error));
     }
 }
 
+type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// Saves the catalog. If that fails, as on a full disk, returns what the store should have.
+fn save_or_copy(replicated: &ReplicatedState) -> Option<Pairs> {
+    let error = replicated.save().err()?;
+    tracing::warn!(%error, "the disk accepts no writes; the backup has all alerts, but the tasks' state of their last checkpoint");
+    Some(replicated.catalog.read_recursive().entries())
+}
+
 fn write_all(
     state: &State,
     shards: u32,
-    save_catalog: impl Fn() -> store::Result<()>,
+    save_or_copy: impl FnOnce() -> Option<Pairs>,
     out: &mut Chunks,
 ) -> io::Result<()> {
     out.write_all(HEAD)?;
     let mut sum = Checksum::default();
-    // The catalog is read last, because no shard may run a task that it does not know.
-    for (family, mark) in [(Family::Checkpoints, CHECKPOINTS), (Family::Control, CATALOG)] {
-        if family == Family::Control
-            && let Err(error) = save_catalog()
-        {
-            tracing::warn!(%error, "a backup lacks the alerts since the control state could last be written");
+    let mut add = |mark: u8, key: &[u8], value: &[u8]| {
+        if !belongs(mark, shards, key) {
+            return Ok(());
         }
-        let mut written = Ok(());
-        let scanned = state.scan_from(family, b"", b"", |key, value| {
-            if !belongs(family, shards, key) {
-                return ControlFlow::Continue(());
-            }
-            let key = [&[mark], key].concat();
-            sum.add(&key, value);
-            written = write_pair(out, &key, value);
-            if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-        });
-        scanned.map_err(io::Error::other)?;
-        written?;
+        let key = [&[mark], key].concat();
+        sum.add(&key, value);
+        write_pair(out, &key, value)
+    };
+    scan(state, Family::Checkpoints, |key, value| add(CHECKPOINTS, key, value))?;
+    // The catalog is read last, because no shard may run a task that it does not know.
+    match save_or_copy() {
+        None => scan(state, Family::Control, |key, value| add(CATALOG, key, value))?,
+        Some(copy) => copy.into_iter().try_for_each(|(key, value)| add(CATALOG, &key, &value))?,
     }
     write_pair(out, END, &sum.bytes())?;
     out.flush()
 }
 
-fn belongs(family: Family, shards: u32, key: &[u8]) -> bool {
-    match family {
-        Family::Control => Key::decode(key).is_ok_and(|key| key.outlives_cluster()),
+fn scan(
+    state: &State,
+    family: Family,
+    mut each: impl FnMut(&[u8], &[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut written = Ok(());
+    let scanned = state.scan_from(family, b"", b"", |key, value| {
+        written = each(key, value);
+        if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    });
+    scanned.map_err(io::Error::other)?;
+    written
+}
+
+fn belongs(mark: u8, shards: u32, key: &[u8]) -> bool {
+    match mark {
+        CATALOG => Key::decode(key).is_ok_and(|key| key.outlives_cluster()),
         _ => key == shard_count::KEY || shard_of(key).is_some_and(|shard| shard < shards),
     }
 }

@@ -31,12 +31,19 @@ pub struct CatalogStore {
 
 #[derive(Default)]
 struct Writer {
-    /// Changes that were taken from the catalog. They remain after a failed write.
-    unwritten: Batch,
+    /// It remains after a failed write.
+    unwritten: Option<Checkpoint>,
     /// The indexes of the commands that the next checkpoint deletes.
     logged: Vec<u64>,
     /// The data directory is known to have at least this format.
     format: u32,
+}
+
+/// The changes of the catalog up to a position.
+struct Checkpoint {
+    changes: Batch,
+    position: Option<Position>,
+    version: u32,
 }
 
 /// In the control group's log. A single server has none.
@@ -131,29 +138,64 @@ impl CatalogStore {
     /// Makes a checkpoint if anything has changed. Blocks until it is durable.
     pub fn save(&self, catalog: &RwLock<Catalog>) -> store::Result<()> {
         let mut writer = self.writer.lock();
-        let Writer { unwritten, logged, format } = &mut *writer;
+        // While writes fail, further changes stay in the catalog, which has each key only once.
+        self.write(&mut writer)?;
+        writer.unwritten = self.take_checkpoint(catalog, &mut writer.logged);
+        self.write(&mut writer)
+    }
+
+    fn take_checkpoint(&self, catalog: &RwLock<Catalog>, logged: &mut Vec<u64>) -> Option<Checkpoint> {
         let mut catalog = catalog.write();
         let (changes, encoding) = (catalog.take_changes(), encoding(&catalog));
-        for index in logged.extract_if(.., |index| *index <= catalog.applied()) {
-            unwritten.delete(Family::Raft, command_key(index));
-        }
-        let (Positions { applied, saved }, version) = (self.positions(), catalog.version());
+        let (Positions { applied, saved }, index, version) =
+            (self.positions(), catalog.applied(), catalog.version());
         drop(catalog);
-        unwritten.append(batch_of(changes, encoding));
+        let mut changes = batch_of(changes, encoding);
+        for command in logged.extract_if(.., |command| *command <= index) {
+            changes.delete(Family::Raft, command_key(command));
+        }
         if let Some(position) = applied.as_ref().filter(|_| applied != saved) {
-            unwritten.put(Family::Raft, POSITION, position.encode());
+            changes.put(Family::Raft, POSITION, position.encode());
         }
-        if unwritten.is_empty() {
-            return Ok(());
-        }
-        if *format < version {
+        (!changes.is_empty()).then_some(Checkpoint { changes, position: applied, version })
+    }
+
+    fn write(&self, writer: &mut Writer) -> store::Result<()> {
+        let Some(checkpoint) = &writer.unwritten else { return Ok(()) };
+        if writer.format < checkpoint.version {
             // Older builds must refuse the directory from here on.
-            self.format.raise(version)?;
-            *format = version;
+            self.format.raise(checkpoint.version)?;
+            writer.format = checkpoint.version;
         }
-        self.state.write(unwritten, true)?;
-        *unwritten = Batch::new();
-        self.positions.lock().saved = applied;
+        self.state.write(&checkpoint.changes, true)?;
+        self.positions.lock().saved = checkpoint.position.clone();
+        writer.unwritten = None;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::Ordering::Relaxed;
+
+    #[test]
+    fn failed_checkpoints_do_not_pile_up() {
+        let dir = tempfile::tempdir().unwrap();
+        let data_dir = store::DataDir::open(dir.path()).unwrap();
+        let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
+        let store = CatalogStore::open(state.clone(), data_dir.format()).unwrap();
+        let catalog = RwLock::new(Catalog::new());
+        state.simulated().is_full.store(true, Relaxed);
+        for index in 1..=100 {
+            frozen::apply(&mut catalog.write(), index, &Command::DeleteTask { id: "t".into() }).unwrap();
+            store.save(&catalog).unwrap_err();
+        }
+        let first = store.writer.lock().unwritten.as_ref().unwrap().changes.bytes() as u64;
+        state.simulated().is_full.store(false, Relaxed);
+        store.save(&catalog).unwrap();
+        let written = state.simulated().written_bytes.load(Relaxed);
+        assert!((first + 1..=2 * first).contains(&written), "{written} bytes, of which {first} failed");
+        assert_eq!(load_catalog(&state).unwrap().applied(), 100);
     }
 }

@@ -315,7 +315,10 @@ async fn save_catalog_regularly(replicated: Arc<ReplicatedState>) {
         applied.mark_unchanged();
         match replicated.checkpoint().await {
             Ok(()) => drop(applied.changed().await),
-            Err(why) => tracing::warn!(%why, "cannot write the control state; its log is kept"),
+            Err(why) => {
+                tracing::warn!(%why, "cannot write the control state; its log is kept");
+                tokio::time::sleep(SAVE_INTERVAL).await;
+            }
         }
     }
 }

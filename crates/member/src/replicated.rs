@@ -109,12 +109,12 @@ impl ReplicatedState {
     }
 
     /// Applies `commands`, with their indexes, up to entry `upto`, then runs the side effects. `locked` is called before the
-    /// changes become visible. With `is_logged`, the changes are left to the next checkpoint.
+    /// changes become visible. With `saves_later`, the changes are left to the next checkpoint.
     pub fn apply(
         &self,
         upto: u64,
         commands: &[(u64, Command)],
-        is_logged: bool,
+        saves_later: bool,
         locked: impl FnOnce(&mut Catalog),
     ) -> Vec<Result<Applied, Failure>> {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
@@ -143,7 +143,7 @@ impl ReplicatedState {
             self.save_due.notify_waiters();
         }
         drop(catalog);
-        if !is_logged {
+        if !saves_later {
             self.retry(|| self.store.save(&self.catalog));
         }
         self.execute(follow_ups);

@@ -198,7 +198,7 @@ fn check_size(sequenced: &Sequenced, entry: &Entry) -> Result<(), WriteError> {
     WriteError::too_large(sequenced.bytes.len().saturating_sub(series)).map_or(Ok(()), Err)
 }
 
-/// Applies changes until all senders are dropped. Each batch is flushed once before its responses are sent.
+/// Applies changes until all senders are dropped. Each batch is durable before its responses are sent.
 fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Receiver<Vec<Change>>) {
     while let Some(mut batch) = waiting.blocking_recv() {
         while batch.len() < BATCH_MAX
@@ -213,12 +213,12 @@ fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Rec
         let (commands, replies): (Vec<_>, Vec<_>) =
             (next..).zip(batch).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
-        let is_logged =
-            is_alert_traffic(&commands) && !frozen::is_active(&replicated.catalog.read_recursive());
+        // The planner acts on a change as soon as it is applied, so it must be durable before.
+        let is_logged = !frozen::is_active(&replicated.catalog.read_recursive());
         if is_logged {
             replicated.retry(|| replicated.store.log(&commands));
         }
-        let responses = replicated.apply(last, &commands, is_logged, |_| ());
+        let responses = replicated.apply(last, &commands, is_logged && is_alert_traffic(&commands), |_| ());
         for (reply, response) in replies.into_iter().zip(responses) {
             let _ = reply.send(response);
         }
@@ -379,7 +379,14 @@ impl Membership for Standalone {
     }
 
     fn save_all(&self) -> BoxFuture<'_, ()> {
-        self.host.checkpoint().boxed()
+        // On a full disk, a checkpoint waits until there is space.
+        let is_full = async {
+            tokio::time::sleep(RETRY_DELAY).await;
+            while !self.host.recovery.state.is_full() {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        };
+        futures::future::select(self.host.checkpoint().boxed(), is_full.boxed()).map(drop).boxed()
     }
 
     fn check_disk_space(&self) -> store::Result<()> {

@@ -46,6 +46,6 @@ fn backup(state: &State) -> Vec<u8> {
     let (sender, mut chunks) = mpsc::channel(1);
     let only = Arc::new(Mutex::new(())).try_lock_owned().unwrap();
     let mut out = Chunks { sender, runtime: runtime.handle().clone(), chunk: Vec::new(), _guard: only };
-    write_all(state, 2, || Ok(()), &mut out).unwrap();
+    write_all(state, 2, || None, &mut out).unwrap();
     chunks.try_recv().unwrap().unwrap().to_vec()
 }

@@ -47,6 +47,7 @@
 //! [`scenes`] has faults in a fixed order, which seeds rarely meet. [`isolation`] has those that concern notifications,
 //! and [`health`] those that concern availability.
 
+mod backup;
 mod batching;
 mod cost;
 mod coverage;
@@ -156,7 +157,13 @@ fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
     let (reference, next) = (block_on(Reference::new()).encode(), AtomicUsize::new(0));
     let work = || {
         let seeds = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)));
-        seeds.map(|seed| (*seed, test.run(*seed, &reference))).collect::<Vec<_>>()
+        // A long run can be interrupted, and its failures can be examined while it continues.
+        let announce = |(seed, outcome): &(u64, Outcome)| {
+            if !outcome.has_passed {
+                print(&format!("seed {seed} has failed"));
+            }
+        };
+        seeds.map(|seed| (*seed, test.run(*seed, &reference))).inspect(announce).collect::<Vec<_>>()
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut outcomes: Vec<_> = std::thread::scope(|scope| {

@@ -7,6 +7,7 @@ use super::oracle::Reference;
 use super::points::VISITORS;
 use super::story::Story;
 use super::writers::write;
+use crate::support::receivers::silence;
 use catalog::{Command, ShardPlace};
 use cluster::carrier::kind;
 use cluster::{MemberId, Topic};
@@ -68,6 +69,27 @@ fn no_points_are_missing_in_tasks_whose_start_was_lost_in_a_power_failure() {
             story.black_out().await.unwrap();
             end(story).await;
         }
+    });
+}
+
+/// Otherwise a notification could be planned for a change that a power failure takes back.
+#[test]
+fn a_single_server_applies_no_change_before_it_is_durable() {
+    super::scene(async || {
+        let story = open(1, Sync::Always).await;
+        let client = story.members[0].client().unwrap();
+        let is_applied =
+            async || client.ask(async |engine| engine.catalog().silences().get("s").is_some()).await;
+        client.set_disk_full(true);
+        let silenced = client.ask(async |engine| engine.put_silence(silence("s"), None).await);
+        let (silenced, ()) = tokio::join!(silenced, async {
+            tokio::time::sleep(WATCH_TIME).await;
+            assert_eq!(is_applied().await, Some(false));
+            client.set_disk_full(false);
+        });
+        silenced.unwrap().unwrap();
+        assert_eq!(is_applied().await, Some(true));
+        story.close().await;
     });
 }
 

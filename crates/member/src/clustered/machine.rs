@@ -98,9 +98,9 @@ impl ControlMachine {
         // After a power failure the log is replayed only once a leader says what is committed. A member that restarts in
         // isolation has no leader, and would drop the points of a task that it lacks.
         let is_migration = entries.first().is_some_and(is_migrated);
-        let is_logged = is_alert_traffic(&commands) && !is_migration;
+        let saves_later = is_alert_traffic(&commands) && !is_migration;
         let apply = || {
-            self.replicated.apply(position.id.index, &commands, is_logged, |catalog| {
+            self.replicated.apply(position.id.index, &commands, saves_later, |catalog| {
                 if is_migration {
                     migrate::format1::restrict(catalog);
                 }
@@ -109,7 +109,7 @@ impl ControlMachine {
         };
         let is_quick = bytes <= INLINE_BYTES_MAX
             && commands.iter().all(|(_, command)| command.publishes_events() || command.is_report());
-        let applied = if is_logged && is_quick { apply() } else { block_in_place(apply) };
+        let applied = if saves_later && is_quick { apply() } else { block_in_place(apply) };
         let mut responses = vec![Bytes::new(); entries.len()];
         for (offset, applied) in offsets.into_iter().zip(applied) {
             responses[offset] = wire::encode(&applied.map_err(String::from));
