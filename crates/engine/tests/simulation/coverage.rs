@@ -120,6 +120,8 @@ counted! {
         OutOfOrder,
         /// A run whose points lost their order, so that windows and the times of events are not compared.
         UnorderedRun,
+        /// A change of level made no event, because late points had put the alert node at that level. The next point makes it.
+        ChangeHiddenByLatePoints,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
         /// A run whose clocks were set forward at the end, so that skewed timers end.

@@ -3,7 +3,7 @@
 use super::coverage::Excuse;
 use super::member::{Client, name};
 use super::oracle::{Reference, Rows, Verdict, levels, sorted};
-use super::points::{ENDPOINTS, probe};
+use super::points::{ENDPOINTS, next_point, probe};
 use super::story::Story;
 use super::writers::write_lines;
 use std::collections::BTreeSet;
@@ -30,9 +30,9 @@ impl Story {
         }
         let begun = Instant::now();
         let mut changed = begun;
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut reference) = (BTreeSet::new(), reference.clone());
         loop {
-            let mut wrong = self.look(reference).await;
+            let mut wrong = self.look(&reference).await;
             if seen.insert(wrong.clone()) {
                 changed = Instant::now();
                 // Printed at once, so that a run that is killed has the reason in its output.
@@ -53,6 +53,9 @@ impl Story {
             }
             if begun.elapsed() >= CORRECTION_TIMEOUT && Excuse::LateDuplicateErased.applies() {
                 self.erase_late_duplicates();
+            }
+            if begun.elapsed() >= CORRECTION_TIMEOUT && self.is_unordered() {
+                self.reveal_hidden_changes(&mut reference).await;
             }
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
         }
@@ -163,7 +166,7 @@ impl Story {
             Err(why) => return vec![why],
         };
         let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
-        let mut verdict = match self.is_scattered || self.is_reordered {
+        let mut verdict = match self.is_unordered() {
             true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed)),
             false => reference.compare(&rows, &self.sink.accepted()),
         };
@@ -197,6 +200,24 @@ impl Story {
         let catalog = catalog::Catalog::load(entries).map_err(|error| error.to_string())?;
         let violations = self.receivers.violations(&catalog);
         if violations.is_empty() { Ok(()) } else { Err(violations.join("; ")) }
+    }
+
+    fn is_unordered(&self) -> bool {
+        self.is_scattered || self.is_reordered
+    }
+
+    /// Writes one more point of each host whose last change late points have hidden. Its alert must then have the right level.
+    async fn reveal_hidden_changes(&self, reference: &mut Reference) {
+        let Some(client) = self.client() else { return };
+        let Ok(entries) = catalog(&client).await else { return };
+        for host in reference.hidden_changes(&catalog::Catalog::load(entries).expect("a catalog")) {
+            // The key makes it count once.
+            if write_lines(&client, format!("next point of {host}"), next_point(&host)).await.is_ok() {
+                self.log.note(format!("{host} writes its next point"));
+                Excuse::ChangeHiddenByLatePoints.count();
+                reference.count_point(&host);
+            }
+        }
     }
 
     /// Forgets the old notifications that a former owner of a topic sent just before it crashed.

@@ -24,6 +24,9 @@ impl Excuse {
             }
             Excuse::OutOfOrder => (GUARANTEES, "unless two deliveries overlap"),
             Excuse::UnorderedRun => (AVAILABILITY, "the backfilled ones are [late]"),
+            Excuse::ChangeHiddenByLatePoints => {
+                (AVAILABILITY, "can keep its previous level until its next point")
+            }
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
@@ -53,6 +56,7 @@ impl Excuse {
             | Excuse::OnlyLastLevel
             | Excuse::MissingBeforeProvisional
             | Excuse::UnorderedRun
+            | Excuse::ChangeHiddenByLatePoints
             | Excuse::StaleAlertInGroup
             | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,

@@ -13,7 +13,7 @@ const SHOWN_MAX: usize = 4;
 /// Id, time and level of an event.
 type EventKey = (String, String, String);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Reference {
     rows: Rows,
     /// As JSON.
@@ -120,6 +120,35 @@ impl Reference {
         Reference { rows, events: events.into_iter().collect(), levels }
     }
 
+    /// The hosts whose alerts have a wrong level, because their last change has never been an event in the catalog.
+    pub fn hidden_changes(&self, catalog: &catalog::Catalog) -> Vec<String> {
+        let found = levels(catalog);
+        let changed_at: BTreeMap<&String, &String> =
+            self.events.keys().map(|(id, time, _)| (id, time)).collect();
+        let is_hidden = |(id, time): &(&String, &String)| {
+            let time = time.parse::<jiff::Timestamp>().expect("a time").as_nanosecond() as i64;
+            let has_event =
+                catalog.history().iter().any(|(_, change)| *change.id == ***id && change.time >= time);
+            found.get(*id) != self.levels.get(*id) && !has_event
+        };
+        changed_at
+            .into_iter()
+            .filter(is_hidden)
+            .filter_map(|(id, _)| Some(id.strip_prefix("levels/")?.into()))
+            .collect()
+    }
+
+    /// Expects one more point of a host.
+    pub fn count_point(&mut self, host: &str) {
+        for row in self.rows.get_mut("count").expect("an endpoint") {
+            let mut parsed: Value = row.parse().expect("JSON");
+            if parsed["tags"]["host"] == host {
+                parsed["values"][0][1] = (BODIES + 1).into();
+                *row = parsed.to_string();
+            }
+        }
+    }
+
     /// Returns the differences. None means that all points were counted once and all events have come. A member that went on
     /// alone without some points may have told otherwise of an alert; then receivers must know its last level.
     pub fn compare(&self, rows: &Rows, deliveries: &[(String, String)]) -> Verdict {
@@ -197,6 +226,15 @@ impl Reference {
                 verdict.accept(Excuse::PreviousLevelOfProvisional, &["previousLevel"], &event, expected);
                 expected["provisional"] = true.into();
             }
+            if let Some(expected) =
+                expected.as_mut().filter(|_| found.contains_key(&key) || is_correction(idempotency_key))
+            {
+                // After a late delivery of a former owner the current level is repeated. Its data may be gone by then.
+                verdict.accept(Excuse::PreviousLevelOfRepeat, &["previousLevel"], &event, expected);
+                if event["data"]["series"].is_null() {
+                    verdict.accept(Excuse::RepeatWithoutData, &["data", "details"], &event, expected);
+                }
+            }
             // During a rejoin the previous level is one that the receiver may have from an isolated member. If that is
             // unknown, the notification is presented as a change from or to OK.
             let previous = &event["previousLevel"];
@@ -207,15 +245,6 @@ impl Reference {
             let has_both_sides = provisional.iter().chain(&repeated).any(is_possible);
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
-            }
-            if let Some(expected) =
-                expected.as_mut().filter(|_| found.contains_key(&key) || is_correction(idempotency_key))
-            {
-                // After a late delivery of a former owner the current level is repeated. Its data may be gone by then.
-                verdict.accept(Excuse::PreviousLevelOfRepeat, &["previousLevel"], &event, expected);
-                if event["data"]["series"].is_null() {
-                    verdict.accept(Excuse::RepeatWithoutData, &["data", "details"], &event, expected);
-                }
             }
             let (id, time, level) = &key;
             if found.contains_key(&key) {

@@ -102,6 +102,13 @@ pub fn probe() -> String {
     (0..16).map(|host| format!("visits,host=probe{host} value=1i {START}")).collect::<Vec<_>>().join("\n")
 }
 
+/// The last point of a host again, one second later.
+pub fn next_point(host: &str) -> String {
+    let bodies: String = (0..WRITERS).map(|writer| body(writer, BODIES - 1)).collect();
+    let last = bodies.lines().find(|line| line.contains(&format!(",host={host} "))).expect("a host");
+    format!("{} {}", last.rsplit_once(' ').expect("a time").0, START + BODIES)
+}
+
 /// Line protocol with a point of each host of the writer and of some visitors, times in seconds.
 pub fn body(writer: u64, number: u64) -> String {
     let (mut lines, time) = (String::new(), START + number);
