@@ -50,6 +50,7 @@ pages! {
     routing_tree
     rule_tests
     sizing
+    task_templates
     tickscript
     vet
 }
