@@ -160,10 +160,7 @@ impl Write<'_> {
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
         let submission = (!lanes.is_empty()).then(|| {
             let key = match self.key {
-                // An earlier cluster version cannot read an entry with several names.
-                Some(key @ Key::Name(_)) if frozen::is_active(&host.catalog()) => {
-                    Some(Key::Sequence(key.identity()))
-                }
+                Some(Key::Name(name)) if frozen::is_active(&host.catalog()) => Some(Key::UnmergedName(name)),
                 key => key,
             };
             let points = Points {

@@ -14,6 +14,7 @@ use pipeline::task::Task;
 use serde::{Deserialize, Serialize};
 use shard::directory::Directory;
 use shard::entry::{Chain, HEADER, Header, clock_of, group, kind};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Size limit for the lines in a piece. The last line may exceed it.
@@ -166,8 +167,11 @@ impl Reading {
         let known = self.directory.lock().len();
         let mut entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()?;
         // A retry that was merged with other writes is in the log again.
+        let mut names = BTreeSet::new();
         for write in std::mem::take(&mut entry.named) {
-            if self.taken.clock_of(write.name).is_some_and(|first| first < entry.clock) {
+            let is_in_earlier_entry =
+                self.taken.clock_of(write.name).is_some_and(|first| first < entry.clock);
+            if is_in_earlier_entry || !names.insert(write.name) {
                 entry.remove_lines(&write.ordinals);
             }
         }
