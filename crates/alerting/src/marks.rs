@@ -2,10 +2,11 @@
 
 use alert::{NO_SHARD, Table};
 use model::{Event, Identity, Name};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Which earlier events of its shard an event follows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
     /// All of them.
     Shard,

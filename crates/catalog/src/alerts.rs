@@ -33,6 +33,11 @@ impl Catalog {
             Command::PublishEventsAhead { events, now, limits } => {
                 self.publish_of_runs(Order::Task, events, terms(now, limits))
             }
+            Command::PublishCountedEvents { order, events, superseded, now, limits } => {
+                let published = self.publish_of_runs(*order, events, terms(now, limits));
+                self.alerting.count_superseded(&published.decisions, superseded);
+                published
+            }
             Command::RecordPlans { member, results, now, limits } => {
                 state.record(*member, results, terms(now, limits))
             }

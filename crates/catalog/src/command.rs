@@ -8,10 +8,10 @@ use crate::{
     UserPatch, Var, codec,
 };
 use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
-use alerting::Orphan;
 use alerting::record::Selected;
 use alerting::rejoin::Report;
 use alerting::results::PlanResult;
+use alerting::{Order, Orphan};
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -487,6 +487,16 @@ pub enum Command {
     RenewReceived {
         deadlines: Vec<(Name, Time)>,
     },
+    /// Like [`Command::PublishEventsOfRuns`] and [`Command::PublishEventsAhead`], where events stand for earlier ones that
+    /// only refreshed the same alert.
+    PublishCountedEvents {
+        order: Order,
+        events: Vec<(Arc<Event>, u64)>,
+        /// For each event, the number of those that it has superseded.
+        superseded: Vec<u32>,
+        now: Time,
+        limits: OutboxLimits,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.
@@ -506,7 +516,13 @@ impl Command {
     /// True if it carries events of the shards.
     pub fn publishes_events(&self) -> bool {
         use Command::*;
-        matches!(self, PublishEvents { .. } | PublishEventsOfRuns { .. } | PublishEventsAhead { .. })
+        matches!(
+            self,
+            PublishEvents { .. }
+                | PublishEventsOfRuns { .. }
+                | PublishEventsAhead { .. }
+                | PublishCountedEvents { .. }
+        )
     }
 
     /// True if it records the results of notifications.

@@ -63,25 +63,32 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     {
         // After a restart the log is replayed from the last checkpoint, and most of its events are known.
         let catalog = host.catalog();
-        events.retain(|(event, _)| !catalog.alerting().marks.is_taken(event));
+        events.retain(|one| !catalog.alerting().marks.is_taken(&one.event));
     }
-    let alerts = events.iter().filter(|(event, _)| event.purpose == Purpose::Alert);
-    alerts.for_each(|(event, _)| log_triggered(event));
-    for events in command_parts(events, |(event, _)| event) {
-        let limits = host.replicated.outbox_limits();
-        let now = host.recovery.clock.wall();
-        let command = match order {
-            Order::Task => Command::PublishEventsAhead { events: events.clone(), now, limits },
-            Order::Shard => Command::PublishEventsOfRuns { events: events.clone(), now, limits },
-        };
-        let applied = retry_until_applied(membership, command, "alert events").await;
+    let alerts = events.iter().filter(|one| one.event.purpose == Purpose::Alert);
+    alerts.for_each(|one| log_triggered(&one.event));
+    for events in command_parts(events, |one| &one.event) {
+        let applied = retry_until_applied(membership, command(host, order, &events), "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
         // few inhibited alerts as triggered.
         let held = applied.map(|applied| applied.inhibited).unwrap_or_default();
-        for (event, _) in held.iter().filter_map(|at| events.get(*at as usize)) {
+        for RunEvent { event, superseded, .. } in held.iter().filter_map(|at| events.get(*at as usize)) {
             let task = host.router.task(&event.task);
-            count_inhibited(task.as_deref(), &event.node, event.state.level);
+            (0..=*superseded).for_each(|_| count_inhibited(task.as_deref(), &event.node, event.state.level));
         }
+    }
+}
+
+fn command(host: &Host, order: Order, events: &[RunEvent]) -> Command {
+    let (now, limits) = (host.recovery.clock.wall(), host.replicated.outbox_limits());
+    let superseded: Vec<u32> = events.iter().map(|one| one.superseded).collect();
+    let events = events.iter().map(|one| (one.event.clone(), one.revision)).collect();
+    if superseded.iter().any(|count| *count > 0) {
+        return Command::PublishCountedEvents { order, events, superseded, now, limits };
+    }
+    match order {
+        Order::Task => Command::PublishEventsAhead { events, now, limits },
+        Order::Shard => Command::PublishEventsOfRuns { events, now, limits },
     }
 }
 

@@ -66,6 +66,19 @@ impl Alerting {
             && event.topics.iter().all(is_unaffected)
     }
 
+    /// Counts the refreshes that published events have superseded, in the topics that counted those events.
+    pub fn count_superseded(&mut self, decisions: &[Decision], superseded: &[u32]) {
+        let taken = decisions.iter().zip(superseded).filter(|(decision, _)| decision.reason == Reason::Taken);
+        for (decision, count) in taken {
+            decision.topics.iter().for_each(|one| self.collect(&one.topic, (*count).into()));
+        }
+    }
+
+    fn collect(&mut self, topic: &Name, events: u64) {
+        let collected = self.topics.get(topic).map_or(0, |topic| topic.collected());
+        self.topics.set_collected(topic, collected.saturating_add(events));
+    }
+
     /// Publishes an event that no shard made. `adjust` completes its record.
     pub(super) fn publish_own(
         &mut self,
@@ -147,8 +160,7 @@ impl Alerting {
                 self.rejoins.mark(&topic, &id).ignored = None;
             }
             if reason == Reason::Taken {
-                let collected = self.topics.get(&topic).map_or(0, |topic| topic.collected());
-                self.topics.set_collected(&topic, collected.saturating_add(1));
+                self.collect(&topic, 1);
             }
             self.resets.take(&topic, &id);
             decisions.push(self.update_topic(publication, topic, &id));

@@ -189,6 +189,30 @@ fn events_that_change_nothing_take_one_entry_a_second_and_delay_no_change() {
 }
 
 #[test]
+fn frequent_events_of_one_alert_are_logged_as_a_count() {
+    super::scene(async || {
+        let (story, members) = open(3, whole_turns).await;
+        story.define_task("repeats", ALERT).await.unwrap();
+        let firing = |write, second| format!("m,host=h0 v={} {}", 91 + write, second * HOSTS + write);
+        fleet(&members[..1], 0..1, firing).await;
+        let cost = Cost::of(&members, fleet(&members[..1], 1..4, firing)).await;
+        until_delivered(&members[0], 4 * HOSTS).await;
+        assert!(cost.control_entries <= 4, "{cost:?}");
+        members[0].with_disk(|log, _| {
+            let last = log.last_index(0).unwrap();
+            let sizes: Vec<_> =
+                log.read(0, last - 2..last + 1).map(|entry| entry.unwrap().bytes.len()).collect();
+            assert!(sizes.len() == 3 && sizes.iter().all(|bytes| *bytes < 1000), "{sizes:?}");
+        });
+        let time = async |engine: std::sync::Arc<engine::Engine>| {
+            Some(engine.catalog().alerting().topics.latest("cost", "m:host=h0")?.state.time)
+        };
+        assert_eq!(members[0].ask(time).await.flatten(), Some(399_000_000_000));
+        story.close().await;
+    });
+}
+
+#[test]
 fn writes_with_an_identity_are_merged_and_count_once() {
     super::scene(async || {
         for size in [1, 3] {
@@ -213,6 +237,27 @@ fn writes_with_an_identity_are_merged_and_count_once() {
             assert_eq!(oracle::counts(&oracle::sorted(rows.map(|row| &**row)))["all"], 50 + 3 * 50 + 1);
             story.close().await;
         }
+    });
+}
+
+#[test]
+fn a_recording_has_a_write_once_that_shares_an_entry_with_its_retry() {
+    super::scene(async || {
+        let (story, members) = open(1, |_| ()).await;
+        story.define_task(unkeyed::TASK, unkeyed::SCRIPT).await.unwrap();
+        let lines = |host, second| format!("unkeyed,host=all value={} {second}", host / 2);
+        fleet(&members, 0..3, lines).await;
+        let recorded = members[0].ask(async |engine| {
+            let jobs = jobs::Jobs::start(&engine).await;
+            jobs.record_past("r".into(), unkeyed::TASK, 3600 * SECOND).await.unwrap();
+            sleep(10 * SECOND).await;
+        });
+        recorded.await.unwrap();
+        let mut reader = recording::StreamReader::open(story.members[0].dir().join("replay/r.srpl")).unwrap();
+        let points = std::iter::from_fn(|| reader.next_point().unwrap().map(drop));
+        assert_eq!(points.count() as u32, 3 * HOSTS / 2);
+        drop(reader);
+        story.close().await;
     });
 }
 

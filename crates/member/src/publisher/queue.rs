@@ -1,7 +1,7 @@
 //! The order in which the output of shards is committed. Events leave in the order of arrival, but while they are many, those
 //! of other tasks get turns in between, so that one task's storm does not delay them.
 
-use effects::outlet::{Published, Reservation};
+use effects::outlet::{Events, Published, Reservation};
 use model::{Event, Name};
 use shard::world::Checkpoint;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -9,8 +9,24 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// An event, and the revision of its task's run.
-pub type RunEvent = (Arc<Event>, u64);
+pub struct RunEvent {
+    pub event: Arc<Event>,
+    /// Of its task's run.
+    pub revision: u64,
+    /// The number of earlier refreshes of its alert that it replaces.
+    pub superseded: u32,
+}
+
+impl RunEvent {
+    /// Whether it is a later state of the same alert. Backfilled points can make an older event follow a newer one.
+    fn repeats(&self, earlier: &RunEvent) -> bool {
+        let (one, other) = (&self.event, &earlier.event);
+        self.revision == earlier.revision
+            && one.state.time >= other.state.time
+            && (&one.task, &one.node, &one.topics) == (&other.task, &other.node, &other.topics)
+            && (&one.state.id, &one.group, &one.tags) == (&other.state.id, &other.group, &other.tags)
+    }
+}
 
 /// Takes effect once all events that arrived before it are committed.
 pub enum Follower {
@@ -43,7 +59,9 @@ impl Queue {
     pub fn push(&mut self, message: Published) {
         let follower = match message {
             Published::Events(more) => {
-                more.events.into_iter().for_each(|event| self.push_event(event));
+                for (event, revision) in more.events {
+                    self.push_event(RunEvent { event, revision, superseded: 0 });
+                }
                 Follower::Reservation(more.reservation)
             }
             Published::Checkpoint(checkpoint) => Follower::Checkpoint(checkpoint),
@@ -52,11 +70,39 @@ impl Queue {
         self.followers.push_back((self.next, follower));
     }
 
-    fn push_event(&mut self, event: RunEvent) {
-        self.by_task.entry(event.0.task.clone()).or_default().push_back(self.next);
-        self.by_alert.extend(alerts(&event.0).map(|alert| (alert, self.next)));
-        self.events.insert(self.next, event);
+    /// Adds refreshes to a queue that has only refreshes. Each replaces the one that it repeats.
+    pub fn push_refreshes(&mut self, more: Events) {
+        for (event, revision) in more.events {
+            self.push_refresh(RunEvent { event, revision, superseded: 0 });
+        }
+        self.followers.push_back((self.next, Follower::Reservation(more.reservation)));
+    }
+
+    fn push_refresh(&mut self, mut refresh: RunEvent) {
+        let previous = self.previous(&refresh.event, self.next).next();
+        let repeated = previous.filter(|number| refresh.repeats(&self.events[number]));
+        if let Some(earlier) = repeated.and_then(|number| self.remove(number)) {
+            super::log_triggered(&earlier.event);
+            refresh.superseded = earlier.superseded + 1;
+        }
+        self.push_event(refresh);
+    }
+
+    fn push_event(&mut self, queued: RunEvent) {
+        self.by_task.entry(queued.event.task.clone()).or_default().push_back(self.next);
+        self.by_alert.extend(alerts(&queued.event).map(|alert| (alert, self.next)));
+        self.events.insert(self.next, queued);
         self.next += 1;
+    }
+
+    /// For each topic of an event, the last event of the same alert before `number`.
+    fn previous(&self, event: &Event, number: u64) -> impl Iterator<Item = u64> {
+        let last = move |alert| self.by_alert.range((alert, 0)..(alert, number)).next_back();
+        alerts(event).filter_map(last).map(|(_, previous)| *previous)
+    }
+
+    pub fn event_count(&self) -> usize {
+        self.events.len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -82,30 +128,28 @@ impl Queue {
 
     /// The order of different tasks' events decides what is inhibited, and the level of an alert that they share.
     fn may_overtake(&self, number: u64) -> bool {
-        let (event, _) = &self.events[&number];
-        let mut previous =
-            alerts(event).filter_map(|alert| self.by_alert.range((alert, 0)..(alert, number)).next_back());
+        let event = &self.events[&number].event;
         event.category.is_empty()
             && event.inhibits.is_none()
-            && previous.all(|(_, previous)| self.events[previous].0.task == event.task)
+            && self.previous(event, number).all(|previous| self.events[&previous].event.task == event.task)
     }
 
-    /// Each of `numbers` must be the oldest that is left of its task.
     fn take(&mut self, numbers: Vec<u64>) -> Vec<RunEvent> {
         numbers.into_iter().filter_map(|number| self.remove(number)).collect()
     }
 
     fn remove(&mut self, number: u64) -> Option<RunEvent> {
-        let (event, revision) = self.events.remove(&number)?;
-        for alert in alerts(&event) {
+        let queued = self.events.remove(&number)?;
+        let event = &queued.event;
+        for alert in alerts(event) {
             self.by_alert.remove(&(alert, number));
         }
         let numbers = self.by_task.get_mut(&event.task)?;
-        numbers.pop_front();
+        numbers.remove(numbers.binary_search(&number).ok()?);
         if numbers.is_empty() {
             self.by_task.remove(&event.task);
         }
-        Some((event, revision))
+        Some(queued)
     }
 
     /// Removes the next follower that no event precedes.
@@ -130,13 +174,14 @@ mod tests {
             let event = catalog::received::event(state, Level::Ok, TagSet::empty(), Vec::new());
             let topics = vec![if task == 'y' { 'x' } else { task }.to_string().into()];
             let (task, category) = (task.to_string().into(), if task == 'i' { "c" } else { "" }.into());
-            queue.push_event((Arc::new(Event { task, category, topics, ..event }), at));
+            let event = Arc::new(Event { task, category, topics, ..event });
+            queue.push_event(RunEvent { event, revision: at, superseded: 0 });
         }
         queue
     }
 
     fn positions(events: Vec<RunEvent>) -> Vec<u64> {
-        events.into_iter().map(|(_, at)| at).collect()
+        events.into_iter().map(|one| one.revision).collect()
     }
 
     #[test]
@@ -156,6 +201,29 @@ mod tests {
                 "{case}"
             );
         }
+    }
+
+    #[test]
+    fn a_refresh_replaces_the_one_that_it_repeats() {
+        let mut refreshes = Queue::default();
+        // `x` and `y` report the same alert, so neither repeats the other.
+        for refresh in queue("abaaxyxb").take_oldest(8) {
+            refreshes.push_refresh(RunEvent { revision: 1, ..refresh });
+        }
+        let left = refreshes.take_oldest(8);
+        let left: Vec<_> = left.iter().map(|one| (&*one.event.task, one.superseded)).collect();
+        assert_eq!(left, [("a", 2), ("x", 0), ("y", 0), ("x", 0), ("b", 1)]);
+        assert!(refreshes.by_task.is_empty() && refreshes.by_alert.is_empty());
+    }
+
+    #[test]
+    fn an_older_refresh_replaces_no_newer_one() {
+        let mut refreshes = Queue::default();
+        for (mut refresh, time) in queue("aa").take_oldest(2).into_iter().zip([200, 150]) {
+            Arc::make_mut(&mut refresh.event).state.time = time;
+            refreshes.push_refresh(RunEvent { revision: 1, ..refresh });
+        }
+        assert_eq!(refreshes.event_count(), 2);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::queue::Queue;
 use crate::host::Host;
-use effects::outlet::{EVENTS_MAX, Published};
+use effects::outlet::{EVENTS_MAX, Events, Published};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
@@ -33,22 +33,17 @@ impl Refreshes {
         queue: &mut Queue,
     ) -> Option<()> {
         let mut next = Some(messages.recv().await?);
-        let (deadline, mut count, mut bytes) = (Instant::now() + DELAY_MAX, 0, 0);
+        let (deadline, mut bytes) = (Instant::now() + DELAY_MAX, 0);
         while let Some(message) = next.take() {
-            let may_wait = match &message {
-                Published::Events(more) => {
-                    let (catalog, now) = (host.catalog(), host.recovery.clock.wall());
-                    let are_refreshes = more.events.iter().all(|(event, _)| {
-                        (count, bytes) = (count + 1, bytes + alert::event_bytes(event));
-                        catalog.alerting().is_refresh(event, now)
-                    });
-                    are_refreshes && self.exceeds_burst() && count < EVENTS_MAX && bytes < BYTES_MAX
+            match message {
+                Published::Events(more) if may_wait(host, &more) && self.exceeds_burst() => {
+                    bytes += more.events.iter().map(|(event, _)| alert::event_bytes(event)).sum::<u64>();
+                    queue.push_refreshes(more);
+                    if queue.event_count() < EVENTS_MAX && bytes < BYTES_MAX {
+                        next = timeout_at(deadline, messages.recv()).await.ok().flatten();
+                    }
                 }
-                Published::Checkpoint(_) | Published::Flush(_) => false,
-            };
-            queue.push(message);
-            if may_wait {
-                next = timeout_at(deadline, messages.recv()).await.ok().flatten();
+                urgent => queue.push(urgent),
             }
         }
         Some(())
@@ -59,4 +54,12 @@ impl Refreshes {
         self.count = if continues { self.count.saturating_add(1) } else { 1 };
         self.count > BURST
     }
+}
+
+fn may_wait(host: &Host, more: &Events) -> bool {
+    let (catalog, now) = (host.catalog(), host.recovery.clock.wall());
+    let alerting = catalog.alerting();
+    // A replayed event has been counted, and earlier cluster versions cannot count superseded ones.
+    let is_new_refresh = |event| alerting.is_refresh(event, now) && !alerting.marks.is_taken(event);
+    !frozen::is_active(&catalog) && more.events.iter().all(|(event, _)| is_new_refresh(event))
 }
