@@ -54,7 +54,7 @@ impl Story {
             if begun.elapsed() >= CORRECTION_TIMEOUT && Excuse::LateDuplicateErased.applies() {
                 self.erase_late_duplicates();
             }
-            if begun.elapsed() >= CORRECTION_TIMEOUT && self.is_unordered() {
+            if begun.elapsed() >= CORRECTION_TIMEOUT && self.is_scattered {
                 self.reveal_hidden_changes(&mut reference).await;
             }
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
@@ -207,6 +207,7 @@ impl Story {
     }
 
     /// Writes one more point of each host whose last change late points have hidden. Its alert must then have the right level.
+    /// Only for writers that choose their members at random: the limit needs several members with the points of one host.
     async fn reveal_hidden_changes(&self, reference: &mut Reference) {
         let Some(client) = self.client() else { return };
         let Ok(entries) = catalog(&client).await else { return };
