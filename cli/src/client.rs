@@ -16,8 +16,8 @@ use crate::shapes::Changed;
 use crate::surroundings::Surroundings;
 
 pub use routes::{
-    FLUX_PAGE, FLUX_TASKS, routes_path, table_path, task_path, template_path, topic_handler_path,
-    topic_handlers_path, topic_path,
+    FLUX_PAGE, FLUX_TASKS, routes_path, silence_path, table_path, task_path, template_path,
+    topic_handler_path, topic_handlers_path, topic_path,
 };
 
 pub const BASE: &str = "/kapacitor/v1";

@@ -1,15 +1,17 @@
-//! Templates, tasks, handlers, Flux tasks and the routing tree in one form, whether they come from a file or from a server. Two of them are the same
+//! What a load directory can define, in one form, whether it comes from a file or from a server. Two definitions are the same
 //! when their texts are.
 
 pub mod files;
 pub mod flux;
 pub mod server;
+pub mod silence;
 
 use crate::dbrp;
 use crate::vars::{self, Format};
 use api_types::Dbrp;
 use config::load_dir::{self, File, Kind};
 use config::task_file::KEYS as TASK_KEYS;
+use handler::Secrets;
 use handler::definition::KEYS as HANDLER_KEYS;
 use routing::secrets::{self, HIDDEN};
 use serde_json::{Map, Value, json};
@@ -25,6 +27,8 @@ pub struct Definition {
     pub text: String,
     /// The body of the request that defines it, without the ID.
     pub request: Map<String, Value>,
+    /// For a handler, the request without the secrets that its file refers to, and without those that the server hides.
+    shown: Option<Box<Value>>,
     /// Why a task does not run.
     pub failure: String,
 }
@@ -46,13 +50,29 @@ impl Definition {
                 let document = handler::receivers::read(&file.text, Path::new(&file.path), warnings)?;
                 (server::TREE.to_owned(), document.as_object().cloned().unwrap_or_default())
             }
-            (Kind::Handler, _) => read_handler(&file.text, warnings)?,
+            (Kind::Handler, _) => {
+                let (id, request) =
+                    read_handler(&file.text, Secrets::ReadFor(Path::new(&file.path)), warnings)?;
+                let (_, shown) = read_handler(&file.text, Secrets::Hidden, &mut Vec::new())?;
+                let shown = Definition::new(file.kind, String::new(), String::new(), shown).shown;
+                return Ok(Definition {
+                    shown,
+                    ..Definition::new(file.kind, id, file.path.clone(), request)
+                });
+            }
+            (Kind::Table, _) => {
+                let rows = offline::rows::read(Path::new(&file.path), &file.text, warnings)?;
+                (file.stem.clone(), Map::from_iter([("rows".to_owned(), rows.into())]))
+            }
+            (Kind::Silence, _) => {
+                (file.stem.clone(), silence::of_file(config::silence_file::read(&file.text, warnings)?)?)
+            }
             (Kind::Flux, _) | (_, load_dir::Format::Flux) => {
                 let options = ::flux::Options::read(&file.text);
                 let options = options.map_err(|why| format!("invalid options: {why}"))?;
                 (options.name, Map::from_iter([("flux".to_owned(), json!(file.text))]))
             }
-            (_, load_dir::Format::Yaml) => {
+            (_, load_dir::Format::Yaml | load_dir::Format::Csv) => {
                 let task = vars::read_task_file(&file.text, Format::Yaml)?;
                 check_keys(&file.text, &TASK_KEYS)?;
                 warnings.extend(task.warnings);
@@ -70,18 +90,30 @@ impl Definition {
     /// Empty members of the request count as missing.
     fn new(kind: Kind, id: String, path: String, mut request: Map<String, Value>) -> Definition {
         request.retain(|_, value| {
-            kind == Kind::Routes || ![json!(null), json!(""), json!([]), json!({})].contains(value)
+            matches!(kind, Kind::Routes | Kind::Table)
+                || ![json!(null), json!(""), json!([]), json!({})].contains(value)
         });
-        Definition { kind, id, path, text: text(kind, &request), request, failure: String::new() }
+        let shown = (kind == Kind::Handler).then(|| Box::new(request.clone().into()));
+        Definition { kind, id, path, text: text(kind, &request), request, shown, failure: String::new() }
     }
 
-    /// Takes secrets out of the text where the server hides them, because nobody can compare them.
-    pub fn hide_secrets(&mut self, on_server: &Definition) {
-        let mut request = Value::Object(self.request.clone());
-        hide(&mut request, &Value::Object(on_server.request.clone()));
-        if let Value::Object(request) = request {
-            self.text = text(self.kind, &request);
-        }
+    /// Its text for a terminal or the log of a build.
+    pub fn shown_text(&self) -> String {
+        self.shown
+            .as_deref()
+            .and_then(Value::as_object)
+            .map_or_else(|| self.text.clone(), |shown| text(self.kind, shown))
+    }
+
+    /// Takes secrets out of the text where the server hides them. Returns true if there were any: only the server can compare them.
+    pub fn hide_secrets(&mut self, on_server: &Definition) -> bool {
+        let (mut request, on_server) =
+            (Value::Object(self.request.clone()), on_server.request.clone().into());
+        hide(&mut request, &on_server);
+        self.shown.iter_mut().for_each(|shown| hide(shown, &on_server));
+        let Value::Object(request) = request else { return false };
+        self.text = text(self.kind, &request);
+        request != self.request
     }
 
     /// The file was exported from a server that does not tell its secrets.
@@ -104,9 +136,14 @@ impl Definition {
     }
 }
 
-fn read_handler(text: &str, warnings: &mut Vec<String>) -> Result<(String, Map<String, Value>), String> {
+fn read_handler(
+    text: &str,
+    secrets: Secrets<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<(String, Map<String, Value>), String> {
     check_keys(text, &HANDLER_KEYS)?;
-    let file = handler::definition::read(vars::read_document(text, Format::Yaml)?);
+    let mut file = handler::definition::read(vars::read_document(text, Format::Yaml)?);
+    handler::definition::resolve_secrets(&mut file, secrets)?;
     warnings.extend(file.warnings.iter().cloned());
     let (topic, spec) = handler::definition::spec(&file)?;
     // As in Go, the case of the names does not matter.
@@ -165,6 +202,8 @@ fn text(kind: Kind, request: &Map<String, Value>) -> String {
         }
         Kind::Handler => yaml(&HANDLER_KEYS, request),
         Kind::Routes => write_yaml(&secrets::hidden(&Value::Object(request.clone()))),
+        Kind::Table => write_yaml(request.get("rows").unwrap_or(&json!({}))),
+        Kind::Silence => yaml(&config::silence_file::KEYS, request),
         Kind::Flux => {
             let script = request.get("flux").and_then(Value::as_str).unwrap_or_default();
             format!("{}\n", script.trim_end())

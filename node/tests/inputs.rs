@@ -403,7 +403,7 @@ fn scraped_targets() {
     let (port, down) = (site.port(), free_port());
     let label = "x".repeat(70_000);
     let odd = serve_metrics(format!(
-        "good{{job=\"batch\"}} 1\nlong{{label=\"{label}\"}} 1\nendless +Inf\nlast 1\n"
+        "\u{feff}good{{job=\"batch\"}} 1\r\nlong{{label=\"{label}\"}} 1\nendless +Inf\nlast 1\n"
     ));
     let filtered = serve_metrics("go_threads 1\nnameless 1\nold_jobs{pid=\"7\",queue=\"q\"} 5\n".to_owned());
     let report = |name: &str, value: u8| {

@@ -1,11 +1,14 @@
 //! The integration tests of this package, in one binary.
 
 mod api_fuzz;
+mod as_code;
 mod console;
+mod diagnoses;
 mod end_to_end;
 mod guides;
 mod inputs;
 mod interface;
+mod library;
 mod links;
 mod migration;
 mod module_cycles;

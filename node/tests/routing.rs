@@ -7,15 +7,6 @@ use crate::support::{Site, until};
 use serde_json::{Value, json};
 use test_support::http::{Response, Server};
 
-/// Writes a file of the site, and returns its path.
-fn save(site: &Site, name: &str, text: &str) -> String {
-    let path = site.path(name);
-    std::fs::create_dir_all(path.parent().expect("a folder"))
-        .and_then(|()| std::fs::write(&path, text))
-        .expect("written");
-    path.display().to_string()
-}
-
 fn bodies(receiver: &Server, target: &str) -> Vec<Value> {
     receiver.requests().iter().filter(|one| one.target() == target).map(|one| one.json()).collect()
 }
@@ -44,11 +35,11 @@ fn a_wrong_file_is_refused_with_lines_and_the_tree_stays() {
     site.kapacitor(&[
         "routes",
         "apply",
-        &save(&site, "good.yml", &format!("\u{feff}{}", good.replace('\n', "\r\n"))),
+        &site.save("good.yml", &format!("\u{feff}{}", good.replace('\n', "\r\n"))),
     ]);
     let bad =
         good.replace("receiver: db", "receiver: dba") + "        colour: red\n    wechat_configs: [{}]\n";
-    let ran = site.try_kapacitor(&["routes", "apply", &save(&site, "bad.yml", &bad)]);
+    let ran = site.try_kapacitor(&["routes", "apply", &site.save("bad.yml", &bad)]);
     assert!(!ran.success);
     for part in [
         "line 8: route.routes.0.receiver: \"dba\"",
@@ -66,7 +57,7 @@ fn a_wrong_file_is_refused_with_lines_and_the_tree_stays() {
 fn an_export_has_no_secrets_and_applies_without_a_change() {
     let site = Site::new();
     let _server = site.start();
-    save(&site, "in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
+    site.save("in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
     let [source, exported] = ["in", "out"].map(|name| site.path(name).display().to_string());
     site.kapacitor(&["apply", "-yes", "-f", &source]);
     site.kapacitor(&["export", &exported]);
@@ -80,8 +71,8 @@ fn an_export_has_no_secrets_and_applies_without_a_change() {
 #[test]
 fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
     let (site, receiver) = (Site::new(), Server::start(|_| Response::status(200)));
-    save(&site, "load/routes/alertmanager.yml", &TREE.replace("URL", &receiver.url()));
-    save(&site, "load/handlers/tree.yaml", "{id: tree, topic: alerts, kind: route}");
+    site.save("load/routes/alertmanager.yml", &TREE.replace("URL", &receiver.url()));
+    site.save("load/handlers/tree.yaml", "{id: tree, topic: alerts, kind: route}");
     site.configure(&format!("[load]\nenabled = true\ndir = {:?}\n", site.path("load")));
     let server = site.start();
     site.kapacitor(&["library", "install", "-yes", "telegraf"]);
@@ -107,10 +98,9 @@ fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
 #[test]
 fn a_rule_test_names_the_routed_receiver() {
     let site = Site::new();
-    save(&site, "tree.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
-    save(&site, "tree.yaml", "{id: tree, topic: t, kind: route}");
-    save(
-        &site,
+    site.save("tree.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
+    site.save("tree.yaml", "{id: tree, topic: t, kind: route}");
+    site.save(
         "a.tick",
         "dbrp \"d\".\"r\"\nstream|from().groupBy('host')|alert().crit(lambda: TRUE).topic('t')",
     );
@@ -119,7 +109,7 @@ fn a_rule_test_names_the_routed_receiver() {
             "{{name: n, input: 'm,host=db1 v=1 0s', until: 1m, expect: {{deliveries: [{{to: {to}}}]}}}}"
         );
         let text = format!("script: a.tick\nhandlers: tree.yaml\nroutes: tree.yml\ntests: [{test}]\n");
-        site.try_kapacitor(&["test", &save(&site, "a_test.yaml", &text)])
+        site.try_kapacitor(&["test", &site.save("a_test.yaml", &text)])
     };
     let (right, wrong) = (passes("db"), passes("rest"));
     assert!(right.success && !wrong.success, "{right:?} {wrong:?}");

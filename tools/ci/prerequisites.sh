@@ -103,6 +103,7 @@ if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     command -v node >/dev/null 2>&1 || wanted="$wanted nodejs"
     command -v npm >/dev/null 2>&1 || wanted="$wanted npm"
     command -v prometheus >/dev/null 2>&1 || wanted="$wanted prometheus"
+    command -v prometheus-node-exporter >/dev/null 2>&1 || wanted="$wanted prometheus-node-exporter"
 fi
 if [ "$mode" = test-all ]; then
     # A client that reaches an engine needs no daemon here. Otherwise deploy/docker/engine.sh starts one.
@@ -189,7 +190,7 @@ for package in $wanted; do
         echo "Tests that need $package are skipped." >&2
     # Debian starts these as services. The tests start their own.
     case "$package" in
-        influxdb | mosquitto | prometheus | prometheus-alertmanager) $sudo systemctl disable --now "$package" 2>/dev/null || true ;;
+        influxdb | mosquitto | prometheus | prometheus-alertmanager | prometheus-node-exporter) $sudo systemctl disable --now "$package" 2>/dev/null || true ;;
         collectd-core) $sudo systemctl disable --now collectd 2>/dev/null || true ;;
         snmptrapd) $sudo systemctl disable --now snmptrapd.socket snmptrapd 2>/dev/null || true ;;
     esac

@@ -69,12 +69,11 @@ impl Client {
     }
 
     /// One task, in the context of a replay if one is named.
-    pub fn task(&self, id: &str, replay: &str) -> Result<Task, ClientError> {
-        let mut query = vec![("dot-view", "attributes"), ("script-format", "formatted")];
-        if !replay.is_empty() {
-            query.push(("replay-id", replay));
-        }
-        self.get(&task_path(id), &query)
+    pub fn task(&self, id: &str, more: &[(&str, &str)]) -> Result<Task, ClientError> {
+        self.get(
+            &task_path(id),
+            &[&[("dot-view", "attributes"), ("script-format", "formatted")], more].concat(),
+        )
     }
 
     /// Returns warnings.
@@ -361,7 +360,7 @@ fn user_path(name: &str) -> String {
     format!("{BASE}/users/{}", escape(name))
 }
 
-fn silence_path(id: &str) -> String {
+pub fn silence_path(id: &str) -> String {
     format!("{BASE}/alerts/silences/{}", escape(id))
 }
 

@@ -12,7 +12,7 @@ use super::Command;
 use super::define::excerpt;
 use super::switch::{tell_new, tell_warnings};
 use crate::client::ClientError;
-use crate::definition::{Definition, files, server};
+use crate::definition::{Definition, files, server, silence};
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
@@ -25,7 +25,7 @@ const FILES: Flag = Flag {
 const PRUNE: Flag = Flag {
     name: "prune",
     kind: Kind::Many,
-    doc: "Delete what matches this pattern and is in no file, such as 'tasks/team-a.*' or 'handlers/cpu/*'. The flag can be specified multiple times.",
+    doc: "Delete what matches this pattern and is in no file, such as 'tasks/team-a.*', 'handlers/cpu/*' or 'tables/*'. The flag can be specified multiple times.",
 };
 pub(super) const DRY_RUN: Flag =
     Flag { name: "dry-run", kind: Kind::Switch, doc: "Only show the differences, as kapacitor diff does." };
@@ -49,7 +49,7 @@ pub(super) const APPLY: Command = Command {
 	if it has changed, and its unchanged nodes keep their state. A disabled task stays disabled.
 ",
     flags: &[FILES, PRUNE, DRY_RUN, YES],
-    run: |session, args| run(session, &flags::parse_anywhere(APPLY.flags, args)?, false),
+    run: |session, args| run(session, &flags::parse_anywhere(APPLY.flags, args)?, Mode::Apply),
 };
 
 pub(super) const DIFF: Command = Command {
@@ -62,15 +62,23 @@ pub(super) const DIFF: Command = Command {
 	Exit codes: 0 no differences, 1 differences found, above 1 the comparison failed.
 ",
     flags: &[FILES, PRUNE],
-    run: |session, args| run(session, &flags::parse_anywhere(DIFF.flags, args)?, true),
+    run: |session, args| run(session, &flags::parse_anywhere(DIFF.flags, args)?, Mode::Diff),
 };
 
-fn run(session: &mut Session<'_>, given: &Parsed, is_diff: bool) -> Result<(), Failure> {
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Mode {
+    Apply,
+    Diff,
+    /// Like `Apply`, but names new definitions instead of printing them.
+    Install,
+}
+
+fn run(session: &mut Session<'_>, given: &Parsed, mode: Mode) -> Result<(), Failure> {
     if let Some(extra) = given.rest.first() {
         return Err(Failure::Arguments(format!("unexpected argument {extra}; specify files with -f")));
     }
     let files = find(session, given)?;
-    apply(session, &files, given, is_diff)
+    apply(session, &files, given, mode)
 }
 
 /// Makes the server match the files. `given` may have the flags `prune`, `dry-run` and `yes`.
@@ -78,26 +86,38 @@ pub(super) fn apply(
     session: &mut Session<'_>,
     files: &[File],
     given: &Parsed,
-    is_diff: bool,
+    mode: Mode,
 ) -> Result<(), Failure> {
     let definitions = read(session, files)?;
     let changes = compare(session, definitions, given)?;
     if changes.is_empty() {
-        if !is_diff {
+        if mode != Mode::Diff {
             writeln!(session.out, "nothing to change")?;
         }
         return Ok(());
     }
+    let is_dry_run = mode == Mode::Diff || given.on("dry-run");
+    let asks = !given.on("yes") && session.surroundings.is_interactive();
     for change in &changes {
+        if let Change::Create(new) = change
+            && mode == Mode::Install
+            && !is_dry_run
+        {
+            // Without a question, the lines that follow each change say the same.
+            if asks {
+                writeln!(session.out, "new {} {}", change::name(new.kind), new.id)?;
+            }
+            continue;
+        }
         let difference = change.difference(session.surroundings.colored_output);
         session.out.write_all(difference.as_bytes())?;
     }
     session.out.flush()?;
     check(session, &changes)?;
-    if is_diff || given.on("dry-run") {
+    if is_dry_run {
         return Err(Failure::Differs);
     }
-    if !given.on("yes") && session.surroundings.is_interactive() {
+    if asks {
         write!(session.err, "Make these changes? [y/N] ")?;
         session.err.flush()?;
         if !matches!(session.surroundings.read_line()?.trim(), "y" | "Y" | "yes") {
@@ -144,8 +164,8 @@ fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Fa
             }
         }
     }
-    // A new task may alert at once, so its handlers come first.
-    definitions.sort_by_key(|new| (!matches!(new.kind, What::Handler | What::Routes), new.kind));
+    // A new task may alert at once, so its handlers, thresholds and silences come first.
+    definitions.sort_by_key(|new| (matches!(new.kind, What::Template | What::Task | What::Flux), new.kind));
     match wrong {
         0 => Ok(definitions),
         wrong => Err(Failure::Failed(format!("files that cannot be used: {wrong}; nothing was changed"))),
@@ -172,14 +192,18 @@ fn compare(
     let mut changes = Vec::new();
     for mut new in definitions {
         let old = server::find(&session.client, new.kind, &new.id)?;
+        if new.kind == What::Silence && silence::is_over(&new.request) {
+            changes.extend(old.map(Change::Delete));
+            continue;
+        }
         // Only the server can tell whether a secret differs.
         if new.kind == What::Routes {
             if !session.client.set_routes(&new.request.clone().into(), true)? {
                 continue;
             }
         } else if let Some(old) = &old {
-            new.hide_secrets(old);
-            if old.text == new.text {
+            let has_secrets = new.hide_secrets(old);
+            if old.text == new.text && !(has_secrets && has_other_secrets(session, &new)?) {
                 if !old.failure.is_empty() {
                     writeln!(
                         session.err,
@@ -202,7 +226,15 @@ fn compare(
         });
     }
     let mut deleted = Vec::new();
+    let in_files: BTreeSet<What> = known.iter().map(|(kind, _)| *kind).collect();
     for pattern in given.all("prune") {
+        if let Some(directory) = unmanaged(pattern, &in_files, given) {
+            writeln!(
+                session.err,
+                "warning: {pattern} is not pruned, because the files have no directory {directory}"
+            )?;
+            continue;
+        }
         for (kind, id) in server::list(&session.client, pattern)? {
             if known.insert((kind, id.clone())) {
                 deleted.extend(server::find(&session.client, kind, &id)?);
@@ -213,6 +245,22 @@ fn compare(
     deleted.sort_by_key(|old| old.kind != What::Task);
     changes.extend(deleted.into_iter().map(Change::Delete));
     Ok(changes)
+}
+
+/// Earlier releases cannot tell, and say no.
+fn has_other_secrets(session: &Session<'_>, handler: &Definition) -> Result<bool, Failure> {
+    Ok(!session.client.check(&json!({ "handlers": [handler.request] }))?.changed_handlers.is_empty())
+}
+
+/// The directory of the tables or silences that a pattern names, if the files do not manage them. They are then maintained
+/// in the console or by commands.
+fn unmanaged(pattern: &str, in_files: &BTreeSet<What>, given: &Parsed) -> Option<&'static str> {
+    let named = pattern.split('/').next()?;
+    let (directory, kind) = [("tables", What::Table), ("silences", What::Silence)]
+        .into_iter()
+        .find(|(name, _)| *name == named)?;
+    let exists = given.all("f").any(|root| std::path::Path::new(root).join(directory).is_dir());
+    (!exists && !in_files.contains(&kind)).then_some(directory)
 }
 
 /// Has the server check all that is new before anything is changed.

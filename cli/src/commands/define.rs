@@ -83,7 +83,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             file_settings(session, file, id)?
         }
     };
-    let existing = match session.client.task(id, "") {
+    let existing = match session.client.task(id, &[]) {
         Ok(task) => Some(task),
         Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => None,
         Err(error) => return Err(error.into()),

@@ -39,7 +39,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let file = vars::read_document(&read(path)?, format).map_err(|why| {
         Failure::Failed(format!("failed to unmarshal {} handler file {path:?}: {why}", format.name()))
     })?;
-    let file = handler::definition::read(file);
+    let mut file = handler::definition::read(file);
+    handler::definition::resolve_secrets(&mut file, handler::Secrets::ReadFor(std::path::Path::new(path)))
+        .map_err(|why| Failure::Failed(format!("{path}: {why}")))?;
     tell_warnings(session, path, &file.warnings)?;
     let (topic, spec) =
         handler::definition::spec(&file).map_err(|why| Failure::Failed(format!("{path}: {why}")))?;

@@ -18,7 +18,8 @@ pub(super) const EXPORT: Command = Command {
     summary: "Write tasks, templates and handlers to files for apply.",
     usage: "Usage: kapacitor export [directory]
 
-	Write all tasks, templates, handlers and the routing tree to files in a new directory, or print them as one document. apply reads both:
+	Write all tasks, templates, handlers, tables, recurring silences and the routing tree to files in a new directory, or print
+	them as one document. apply reads both:
 
 		$ kapacitor export kapacitor
 		$ kapacitor -url http://old:9092 export | kapacitor -url http://new:9092 apply -f -
@@ -61,7 +62,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 /// The texts of all files by path, and how many definitions have none.
 fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failure> {
     let (mut files, mut left_out) = (Map::new(), 0);
-    for pattern in ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux", "routes/*"] {
+    for pattern in
+        ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux", "routes/*", "tables/*", "silences/*"]
+    {
         for (kind, id) in server::list(&session.client, pattern)? {
             let found = match server::find(&session.client, kind, &id) {
                 // Several have this name.
@@ -96,6 +99,9 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
 }
 
 fn write(folder: &Path, files: &Map<String, Value>) -> std::io::Result<()> {
+    if let Some(path) = files.keys().find(|path| folder.join(path).exists()) {
+        return Err(std::io::Error::other(format!("{path} exists already: specify a new directory")));
+    }
     for name in FOLDERS {
         fs::create_dir_all(folder.join(name))?;
     }

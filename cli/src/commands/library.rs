@@ -1,12 +1,15 @@
-//! `kapacitor library`: lists, shows and installs the built-in templates.
+//! `kapacitor library`: lists, shows and installs the built-in templates and sets of tasks.
+
+mod sets;
 
 use super::Command;
-use super::apply::{self, DRY_RUN, YES};
+use super::apply::{self, DRY_RUN, Mode, YES};
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use config::load_dir::File;
-use offline::library::{TABLE, TELEGRAF, TEMPLATES};
+use offline::library::{self, SETS, TABLE};
 use serde_json::json;
+use std::collections::BTreeSet;
 
 pub(super) const LIBRARY: Command = Command {
     name: "library",
@@ -14,12 +17,14 @@ pub(super) const LIBRARY: Command = Command {
     usage: "Usage: kapacitor library list
        kapacitor library show TEMPLATE
        kapacitor library install [options] TEMPLATE...
-       kapacitor library install [options] telegraf
+       kapacitor library install [options] telegraf|node-exporter|containers
 
-	install defines templates as apply does. With telegraf, it also enables tasks for Telegraf's default host
-	metrics. Their alerts go to the topic alerts:
+	install defines templates as apply does. With the name of a set, it also enables tasks for that agent's metrics.
+	Their alerts go to the topic alerts:
 
 		$ kapacitor library install -dbrp telegraf.autogen telegraf
+
+	Installing again shows the differences, and keeps the variables that you have changed.
 ",
     flags: FLAGS,
     run,
@@ -29,7 +34,7 @@ const FLAGS: &[Flag] = &[
     Flag {
         name: "dbrp",
         kind: Kind::Text,
-        doc: "With telegraf, its database and retention policy (default telegraf.autogen).",
+        doc: "With a set, its database and retention policy (default that of the installed tasks, or else telegraf.autogen; for node-exporter, prometheus.autogen).",
     },
     DRY_RUN,
     YES,
@@ -38,7 +43,7 @@ const FLAGS: &[Flag] = &[
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     match &given.rest.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["list"] => TEMPLATES.iter().try_for_each(|(name, script)| {
+        ["list"] => library::templates().into_iter().try_for_each(|(name, script)| {
             let about = script.lines().next().unwrap_or_default().trim_start_matches("// ");
             Ok(writeln!(session.out, "{name:<16}{about}")?)
         }),
@@ -49,28 +54,39 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 }
 
 fn template(name: &str) -> Result<File, Failure> {
-    let found = TEMPLATES.iter().find(|(known, _)| *known == name);
-    let file =
-        found.and_then(|(_, script)| File::new(&format!("templates/{name}.tick"), (*script).to_owned()));
+    let script = library::template(name);
+    let file = script.and_then(|script| File::new(&format!("templates/{name}.tick"), script.to_owned()));
     file.ok_or_else(|| {
         Failure::Failed(format!("the library has no template {name:?}: see kapacitor library list"))
     })
 }
 
 fn install(session: &mut Session<'_>, given: &Parsed, names: &[&str]) -> Result<(), Failure> {
-    let (mut files, mut templates) =
-        (Vec::new(), std::collections::BTreeSet::from_iter(names.iter().copied()));
-    if templates.remove("telegraf") {
-        let dbrp = Some(given.text("dbrp")).filter(|text| !text.is_empty()).unwrap_or("telegraf.autogen");
-        let dbrp = json!([crate::dbrp::parse(dbrp).map_err(|why| Failure::Arguments(why.to_string()))?]);
-        for (name, text) in TELEGRAF {
-            templates.extend(text.lines().filter_map(|line| line.strip_prefix("template-id: ")));
-            files.extend(File::new(&format!("tasks/{name}.yaml"), format!("{text}dbrps: {dbrp}\n")));
+    let (mut files, mut templates) = (Vec::new(), BTreeSet::from_iter(names.iter().copied()));
+    for set in SETS {
+        if templates.remove(set.name) {
+            let lines = set.tasks.iter().flat_map(|(_, text)| text.lines());
+            templates.extend(lines.filter_map(|line| line.strip_prefix("template-id: ")));
+            files.extend(sets::tasks(session, set, given.text("dbrp"))?);
         }
     }
+    let tasks = files.len();
     files.extend(templates.iter().map(|name| template(name)).collect::<Result<Vec<_>, _>>()?);
-    if templates.contains("threshold") && !given.on("dry-run") {
+    if files.iter().any(|file| library::reads_table(&file.text)) && !given.on("dry-run") {
         session.client.change_table(TABLE, &json!({}), false)?;
     }
-    apply::apply(session, &files, given, false)
+    apply::apply(session, &files, given, Mode::Install)?;
+    if given.on("dry-run") {
+        return Ok(());
+    }
+    let next = match tasks {
+        0 => {
+            "Next, define a task with kapacitor define ID -file FILE. kapacitor library show TEMPLATE lists its variables."
+        }
+        _ => {
+            "Their alerts go to the topic alerts. Next, give it a handler with kapacitor define-topic-handler, and check each\n\
+              task with kapacitor show ID, which says if it cannot notify anyone."
+        }
+    };
+    Ok(writeln!(session.err, "Installed templates: {}, tasks: {tasks}.\n{next}", templates.len())?)
 }

@@ -16,7 +16,10 @@ pub(super) const RESOLVE: Command = Command {
 		$ kapacitor resolve 'cpu db1'
 		$ kapacitor resolve -comment 'db1 is switched off' -match host=db1
 
-	If the task's condition is still true, the alert fires again with the next point.
+	If the task's condition is still true, the alert fires again with the next point, and so does that of a deadman. To retire
+	a host, stop its agent and add -forget:
+
+		$ kapacitor resolve -forget -match host=db1
 ",
     flags: FLAGS,
     run,
@@ -30,12 +33,24 @@ const FLAGS: &[Flag] = &[
     },
     Flag { name: "comment", kind: Kind::Text, doc: "A comment, which is included in the notification." },
     Flag { name: "author", kind: Kind::Text, doc: "Who resolves the alert (default your user name)." },
+    Flag {
+        name: "forget",
+        kind: Kind::Switch,
+        doc: "Forget the groups of these alerts, and all groups with the tags of -match, until they report again.",
+    },
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
-    for request in requests(session, &given)? {
-        for alert in session.client.resolve(&request)?.alerts {
+    for mut request in requests(session, &given)? {
+        if given.on("forget") {
+            request["forget"] = true.into();
+        }
+        let resolved = session.client.resolve(&request)?.alerts;
+        if resolved.is_empty() {
+            writeln!(session.err, "no alert matches; any groups with these tags were forgotten")?;
+        }
+        for alert in resolved {
             writeln!(session.out, "resolved: {} {}", alert.level, alert.id)?;
         }
     }

@@ -210,16 +210,24 @@ pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> R
         })?;
         Ok((pair.database, pair.retention_policy))
     });
-    script.dbrps = pairs.collect::<Result<_, Failure>>()?;
+    let pairs: Vec<_> = pairs.collect::<Result<_, Failure>>()?;
+    if !pairs.is_empty() {
+        script.dbrps = pairs;
+    }
     let file = given.text("vars");
     if !file.is_empty() {
         // JSON is YAML as well.
-        let vars = vars::read_document(&read(file)?, Format::Yaml)
+        let mut vars = vars::read_document(&read(file)?, Format::Yaml)
             .map_err(|why| Failure::Failed(format!("cannot use {file}: {why}")))?;
+        if vars.values.contains_key("template-id") {
+            vars.values =
+                vars.values.get("vars").and_then(|vars| vars.as_object()).cloned().unwrap_or_default();
+            vars.spelling = vars.spelling["vars"].take();
+        }
         let mut values = vars.values.into_iter().collect();
         let warnings = [vars.warnings, script.read_vars(&mut values, &vars.spelling)].concat();
         tell_warnings(session, file, &warnings)?;
-        script.vars = values;
+        script.vars.extend(values);
     }
     let config = given.text("config");
     if !config.is_empty() {

@@ -14,7 +14,7 @@ const FLAGS: &[Flag] =
 pub(super) const SHOW: Command = Command {
     name: "show",
     summary: "Display detailed information about a task.",
-    usage: "Usage: kapacitor show [-replay ID] [task ID]\n\n\tShow the definition, state and statistics of one task.\n",
+    usage: "Usage: kapacitor show [-replay ID] [task ID]\n\n\tShow the definition, state and statistics of one task, and warn if it cannot notify anyone.\n",
     flags: FLAGS,
     run,
 };
@@ -24,12 +24,15 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [id] = parsed.rest.as_slice() else {
         return Err(Failure::Arguments("Must specify one task ID".to_owned()));
     };
-    let replay = parsed.text("replay");
+    let query = match parsed.text("replay") {
+        "" => [("diagnose", "true")],
+        replay => [("replay-id", replay)],
+    };
     if session.json {
-        let task = session.client.json(&task_path(id), &[("replay-id", replay)])?;
+        let task = session.client.json(&task_path(id), &query)?;
         return session.print(&task);
     }
-    let task = session.client.task(id, replay)?;
+    let task = session.client.task(id, &query)?;
     let out = &mut session.out;
     writeln!(out, "ID: {}", task.id)?;
     writeln!(out, "Error: {}", task.error)?;

@@ -5,8 +5,7 @@ use crate::client::{BASE, table_path};
 use crate::definition::write_yaml;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
-use crate::vars::{self, Format};
-use api_types::Tables;
+use api_types::{Table, Tables};
 use serde_json::{Map, Value, json};
 
 pub(super) const TABLE: Command = Command {
@@ -23,7 +22,8 @@ pub(super) const TABLE: Command = Command {
 
 		$ kapacitor table set thresholds cpu/db1 warn=95 crit=99
 
-	unset without keys deletes the row. load replaces the table with a YAML or JSON file such as show prints.
+	unset without keys deletes the row. load replaces the table with a YAML or JSON file such as show prints, or with
+	a CSV file whose first column names the rows.
 ",
     flags: &[JSON],
     run,
@@ -48,10 +48,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
         ["load", name, path] => {
             let text = files::read_given(path).map_err(|error| error.to_string());
-            let file = text.and_then(|text| vars::read_document(&text, Format::Yaml));
-            let file = file.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?;
-            super::switch::tell_warnings(session, path, &file.warnings)?;
-            (*name, file.into_written(), true)
+            let mut warnings = Vec::new();
+            let rows =
+                text.and_then(|text| offline::rows::read(std::path::Path::new(path), &text, &mut warnings));
+            let rows = rows.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?;
+            super::switch::tell_warnings(session, path, &warnings)?;
+            (*name, rows.into(), true)
         }
         _ => {
             return Err(Failure::Arguments(
@@ -65,7 +67,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             writeln!(session.err, "warning: {key:?} is the string {text:?}, which cannot be a threshold")?;
         }
     }
-    Ok(session.client.change_table(name, &rows, replaces)?)
+    session.client.change_table(name, &rows, replaces)?;
+    // The change is made, whether or not this user may read the table.
+    let table: Table = session.client.get(&table_path(name), &[]).unwrap_or_default();
+    table.warnings.iter().try_for_each(|warning| Ok(writeln!(session.err, "warning: {warning}")?))
 }
 
 /// A value that JSON would write differently stays a string, such as `007`. `sideload` converts it where it needs a number.

@@ -40,7 +40,7 @@ pub(super) const VET: Command = Command {
 
 	Report what the server would reject in the scripts, and warn about code that is valid but probably wrong.
 	No server is needed. Directories are searched recursively for *.tick files; - is standard input.
-	YAML and JSON files that define handlers or tasks are checked too.
+	YAML and JSON files that define handlers, tasks, the routing tree, tables or silences are checked too.
 
 		$ kapacitor vet cpu.tick
 		$ kapacitor vet -strict tasks/
@@ -68,8 +68,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         for (name, text) in read(session, path)? {
             if Format::of(&name).is_some() {
                 let is_named = name == *path;
-                for (severity, message) in definitions::findings(&text, is_named) {
-                    has_mistake |= fails(severity, is_named);
+                for definitions::Finding { severity, message, is_strict } in
+                    definitions::findings(&name, &text, is_named)
+                {
+                    has_mistake |= fails(severity, is_strict);
                     match session.json {
                         true => rows.push(file_row(&name, severity, &message)),
                         false => writeln!(

@@ -29,20 +29,22 @@ pub fn read(
         return Ok(contents.files.into_iter().map(below).collect());
     }
     let text = load_dir::text(place)?.ok_or("it is neither a file nor a directory")?;
-    // The folder of a file says what it defines.
-    let whole = path::absolute(place).unwrap_or_else(|_| place.to_owned());
-    let folder = whole.parent().and_then(Path::file_name).unwrap_or_default();
-    let name = whole.file_name().unwrap_or_default();
-    match File::new(&format!("{}/{}", folder.display(), name.display()), String::new()) {
-        Some(file) => Ok(Vec::from_iter(
-            Some(File { text, path: given.to_owned(), ..file }).filter(|file| !file.is_rule_test()),
-        )),
+    match by_directory(given, &text) {
+        Some(file) => Ok(Vec::from_iter(Some(file).filter(|file| !file.is_rule_test()))),
         None if files::extension(given) == "flux" => Err("it must be in a tasks directory".to_owned()),
         None if files::extension(given) == "tick" => {
             Err("it must be in a tasks or templates directory".to_owned())
         }
         None => printed(&text),
     }
+}
+
+/// A file whose directory says what it defines. `None` if a load directory has no such file.
+pub fn by_directory(path: &str, text: &str) -> Option<File> {
+    let whole = path::absolute(path).ok()?;
+    let (directory, name) = (whole.parent()?.file_name()?, whole.file_name()?);
+    let file = File::new(&format!("{}/{}", directory.display(), name.display()), text.to_owned())?;
+    Some(File { path: path.to_owned(), ..file })
 }
 
 /// Reads an object with the text of each file under its path.

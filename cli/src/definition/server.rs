@@ -1,7 +1,10 @@
 //! The definitions that a server has.
 
-use super::{Definition, HANDLER_KEYS, flux};
-use crate::client::{Client, ClientError, routes_path, task_path, template_path, topic_handler_path};
+use super::{Definition, HANDLER_KEYS, flux, silence};
+use crate::client::{
+    BASE, Client, ClientError, routes_path, silence_path, table_path, task_path, template_path,
+    topic_handler_path,
+};
 use crate::session::Failure;
 use config::load_dir::Kind;
 use glob::Pattern;
@@ -18,6 +21,9 @@ pub fn find(client: &Client, kind: Kind, id: &str) -> Result<Option<Definition>,
         None => flux::shown(client, id).map(Option::unwrap_or_default),
     };
     match shown {
+        Ok(Value::Object(shown)) if kind == Kind::Silence => {
+            Ok(silence::of_server(shown).map(|request| definition(kind, id, request)))
+        }
         Ok(Value::Object(shown)) => Ok(Some(definition(kind, id, shown))),
         Ok(_) | Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(None),
         Err(error) => Err(error),
@@ -41,6 +47,8 @@ fn path(kind: Kind, id: &str) -> Option<String> {
             topic_handler_path(topic, id)
         }
         Kind::Routes => routes_path(),
+        Kind::Table => table_path(id),
+        Kind::Silence => silence_path(id),
         Kind::Flux => return None,
     })
 }
@@ -65,6 +73,8 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Handler => &HANDLER_KEYS,
         Kind::Flux => &["flux", "status"],
         Kind::Routes => &["config"],
+        Kind::Table => &["rows"],
+        Kind::Silence => &config::silence_file::KEYS,
     };
     shown.retain(|name, _| names.contains(&name.as_str()));
     if let Some(Value::Object(config)) = shown.remove("config") {
@@ -77,26 +87,42 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Task => format!("tasks/{id}.yaml"),
         Kind::Handler => format!("handlers/{}.yaml", id.replace('/', ".")),
         Kind::Routes => "routes/alertmanager.yml".to_owned(),
+        Kind::Table => format!("tables/{id}.yaml"),
+        Kind::Silence => format!("silences/{id}.yaml"),
         Kind::Flux => format!("tasks/{}.flux", id.replace('/', ".")),
     };
     Definition { path, failure: if is_stopped { error } else { String::new() }, ..found }
 }
 
-/// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN` or `handlers/TOPIC/PATTERN`. For
-/// `routes/*` it is the routing tree, whether there is one or not.
+/// The definitions that match `tasks/PATTERN`, `tasks/PATTERN.flux`, `templates/PATTERN`, `handlers/TOPIC/PATTERN`,
+/// `tables/PATTERN` or `silences/PATTERN`. For `routes/*` it is the routing tree, whether there is one or not.
 pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failure> {
     let parts: Vec<&str> = pattern.split('/').collect();
     // The server takes an empty pattern for all.
     let parts = if parts.contains(&"") { Vec::new() } else { parts };
+    let glob = |names: &str| {
+        Pattern::new(names)
+            .map_err(|error| Failure::Arguments(format!("{pattern} is not a valid pattern: {error}")))
+    };
     Ok(match *parts {
+        ["tables", names] => {
+            let (names, all) = (glob(names)?, listed(client, "tables", "tables")?);
+            let all = all.iter().filter_map(Value::as_str).filter(|name| names.matches(name));
+            all.map(|name| (Kind::Table, name.to_owned())).collect()
+        }
+        ["silences", ids] => {
+            let (ids, all) = (glob(ids)?, listed(client, "alerts/silences", "silences")?);
+            let recurring = all.iter().filter(|silence| silence.get("every").is_some());
+            let all = recurring.filter_map(|silence| silence["id"].as_str()).filter(|id| ids.matches(id));
+            all.map(|id| (Kind::Silence, id.to_owned())).collect()
+        }
         ["routes", "*"] => vec![(Kind::Routes, TREE.to_owned())],
         ["templates", ids] => {
             let templates = client.templates(ids, &["link"])?;
             templates.into_iter().map(|template| (Kind::Template, template.id)).collect()
         }
         ["tasks", file] if file.ends_with(".flux") => {
-            let wrong = |error| Failure::Arguments(format!("{pattern} is not a valid pattern: {error}"));
-            let names = Pattern::new(&file[..file.len() - ".flux".len()]).map_err(wrong)?;
+            let names = glob(&file[..file.len() - ".flux".len()])?;
             let found = flux::names(client)?.into_iter().filter(|name| names.matches(name));
             found.map(|name| (Kind::Flux, name)).collect()
         }
@@ -118,4 +144,12 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
             return Err(Failure::Arguments(text));
         }
     })
+}
+
+/// A list in the response of a route. It is empty for Kapacitor, which lacks the route.
+fn listed(client: &Client, route: &str, member: &str) -> Result<Vec<Value>, ClientError> {
+    match client.json(&format!("{BASE}/{route}"), &[]) {
+        Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(Vec::new()),
+        response => Ok(response?[member].as_array().cloned().unwrap_or_default()),
+    }
 }

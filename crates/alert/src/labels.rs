@@ -134,6 +134,16 @@ impl Matcher {
         (name, value, is_pattern, self.negated)
     }
 
+    /// The name and the value of a tag, if the matcher only compares the two.
+    pub fn required_tag(&self) -> Option<(&str, &str)> {
+        match (&self.label, &self.test) {
+            (Label::Tag(name), Test::Equal(value)) if !self.negated && !value.is_empty() => {
+                Some((name, value))
+            }
+            _ => None,
+        }
+    }
+
     /// [`Self::parts`] with the name that Alertmanager's API shows.
     pub fn alertmanager_parts(&self) -> (Cow<'_, str>, &str, bool, bool) {
         let (name, value, is_pattern, negated) = self.parts();

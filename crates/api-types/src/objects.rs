@@ -92,7 +92,12 @@ objects! {
         /// After a change: its tasks that were reloaded.
         reloaded: Entries<Reloaded> as "Option<BTreeMap<String, Reloaded>>" omit "Entries::is_empty",
     }
-    Refusals { refused: Vec<Refusal>, warnings: Vec<Warning>, }
+    Refusals {
+        refused: Vec<Refusal>,
+        warnings: Vec<Warning>,
+        /// The handlers, as `TOPIC/ID`, whose options differ from the stored ones. Secrets are compared too.
+        changed_handlers: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
+    }
     Refusal { kind: String as "DefinitionKind", id: String, error: String, }
     Warning { kind: String as "DefinitionKind", id: String, warning: String, }
 
@@ -255,6 +260,9 @@ objects! {
         author: String,
         comment: String,
         every: String as "Option<String>" omit "String::is_empty",
+        /// With `every`: the first window.
+        first_start: String as "Option<Time>" omit "String::is_empty",
+        first_end: String as "Option<Time>" omit "String::is_empty",
         until: String as "Option<Time>" omit "String::is_empty",
         time_zone: String as "Option<String>" omit "String::is_empty",
         /// The number of alerts that it matches now.
@@ -277,7 +285,12 @@ objects! {
         /// The members that did not respond.
         missing: Vec<String>,
     }
-    Table { name: String, rows: Map<String, Value>, }
+    Table {
+        name: String,
+        rows: Map<String, Value>,
+        /// About rows and keys that no running task reads.
+        warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
+    }
     Tables { tables: Vec<String>, }
     AppliedRoutes { changed: bool, }
     Silences { link: Link, silences: Vec<Silence>, }

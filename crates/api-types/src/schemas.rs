@@ -152,6 +152,13 @@ objects! {
     QueryReplay { id: Option<String>, task: String, query: String, cluster: Option<String>, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
 
     Acknowledgement { matchers: Vec<String>, author: Option<String>, comment: Option<String>, undo: Option<bool>, }
+    Resolution {
+        matchers: Vec<String>,
+        author: Option<String>,
+        comment: Option<String>,
+        /// Tasks forget the alerts' groups, and all groups that have the tags of the matchers, until they report again.
+        forget: Option<bool>,
+    }
     Selected { alerts: Vec<Value>, }
     /// It needs an end or a duration, such as `2h`.
     NewSilence {

@@ -1,5 +1,5 @@
-//! The load directory (`[load]`): files that define templates, tasks, topic handlers and the routing tree. It is loaded at the start and on
-//! SIGHUP. What a file has defined is deleted when the file is gone.
+//! The load directory (`[load]`): files that define templates, tasks, topic handlers, the routing tree, tables and recurring
+//! silences. It is loaded at the start and on SIGHUP. What a file has defined is deleted when the file is gone.
 //!
 //! Members of a cluster may have the same directory, or get new versions of it one after another. The catalog remembers
 //! which versions of a file were loaded (`catalog::load_dir`), so that a member never brings back an older one.
@@ -189,6 +189,9 @@ impl Load<'_> {
         let version = match &content {
             // A tree includes the templates and secrets that its file refers to.
             Content::Routes(document) => version(&document.to_string()),
+            Content::Handler { spec, refers_to_secrets: true, .. } => {
+                version(&format!("{}{}", file.text, serde_json::Value::from(spec.options.clone())))
+            }
             _ => version(&file.text),
         };
         self.defined.insert(definition.clone(), path.clone());

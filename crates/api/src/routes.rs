@@ -27,7 +27,7 @@ mod resolve;
 mod routing;
 mod service_tests;
 mod sideload;
-mod silences;
+pub(crate) mod silences;
 mod sso;
 mod storage;
 mod subscriptions;

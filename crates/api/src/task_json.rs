@@ -50,14 +50,15 @@ pub fn listed(view: &TaskView, format: Format, wanted: impl Fn(&str) -> bool) ->
     }
 }
 
-/// A task with all its fields. `warning` comes after those of its definition.
-pub fn whole(engine: &Engine, view: &TaskView, format: Format, warning: Option<String>) -> Task {
+/// A task with all its fields. `diagnoses` follow the warnings about its definition.
+pub fn whole(engine: &Engine, view: &TaskView, format: Format, diagnoses: Vec<String>) -> Task {
     let mut task = listed(view, format, |_| true);
     // As in Kapacitor, these are empty here, but missing or null in lists.
     task.template_id.get_or_insert_default();
     task.stats.get_or_insert_default();
     let warnings = view.built().map(|task| engine.task_warnings(task)).unwrap_or_default();
-    Task { lost_alerts: lost_alerts(view), warnings: warnings.into_iter().chain(warning).collect(), ..task }
+    let undeclared = catalog::vars::undeclared(&view.task.script, view.task.vars.keys());
+    Task { lost_alerts: lost_alerts(view), warnings: [undeclared, warnings, diagnoses].concat(), ..task }
 }
 
 /// A script as its author wrote it, or formatted.

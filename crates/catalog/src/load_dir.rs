@@ -31,6 +31,9 @@ pub enum Definition {
     Flux(Name),
     /// The routing tree.
     Routes,
+    /// Needs cluster version 4, like the variants below.
+    Table(Name),
+    Silence(Name),
 }
 
 /// A file as a member has found and loaded it.

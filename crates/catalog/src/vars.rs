@@ -21,6 +21,19 @@ pub fn values(vars: &BTreeMap<String, Var>) -> Result<BTreeMap<String, Value>, S
     vars.iter().map(|(name, var)| Ok((name.clone(), value(name, var, &mut room)?))).collect()
 }
 
+/// Warns about each variable that is given a value, but that the script does not declare.
+pub fn undeclared<'n>(script: &str, names: impl IntoIterator<Item = &'n String>) -> Vec<String> {
+    let mut names = names.into_iter().peekable();
+    let Some(Ok(program)) = names.peek().map(|_| tick::parse(script)) else { return Vec::new() };
+    let declared = tick::declared_vars(&program);
+    let declared = || declared.iter().map(|var| var.name.name.as_str());
+    let warning = |name: &String| match tick::did_you_mean(name, declared()) {
+        Some(meant) => format!("the script has no variable {name:?}; did you mean {meant:?}?"),
+        None => format!("the script has no variable {name:?}: remove its value"),
+    };
+    names.filter(|name| declared().all(|known| known != *name)).map(warning).collect()
+}
+
 fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
     let wrong = || {
         let (kind, value) = (var.kind.name(), &var.value);
@@ -65,7 +78,17 @@ fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
         }
         VarKind::List => {
             let items = var.value.as_array().ok_or_else(wrong)?;
-            Value::List(items.iter().map(|item| list_item(item).ok_or_else(wrong)).collect::<Result<_, _>>()?)
+            let item = |(item, number): (&Json, u32)| {
+                list_item(item).ok_or_else(|| {
+                    let kind = item["type"].as_str().unwrap_or("unknown");
+                    let advice = match kind {
+                        "duration" => "; to group by time, use a variable of its own: groupBy(time(interval), tags)",
+                        _ => "",
+                    };
+                    format!("invalid var {name}: item {number} has the type {kind}, but a list holds only strings and stars{advice}")
+                })
+            };
+            Value::List(items.iter().zip(1..).map(item).collect::<Result<_, _>>()?)
         }
         VarKind::Star => Value::Star,
     })
@@ -120,6 +143,17 @@ mod tests {
             let error = values(&BTreeMap::from([("v".to_owned(), var)])).expect_err("it does not compile");
             assert_eq!(error.to_string(), expected);
         }
+    }
+
+    #[test]
+    fn the_error_names_the_wrong_item_of_a_list() {
+        let value = json!([{"type": "string", "value": "host"}, {"type": "duration", "value": 1}]);
+        let var = Var { kind: VarKind::List, value, description: String::new() };
+        let error = values(&BTreeMap::from([("by".to_owned(), var)])).expect_err("a duration");
+        assert!(
+            error.starts_with("invalid var by: item 2 has the type duration") && error.contains("time("),
+            "{error}"
+        );
     }
 
     #[test]

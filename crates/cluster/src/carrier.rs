@@ -76,6 +76,8 @@ pub mod kind {
     pub const BACKFILLING: u32 = 36;
     /// Renewals of received alerts.
     pub const RENEW: u32 = 37;
+    /// Has the leaders of shards forget groups.
+    pub const FORGET: u32 = 38;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

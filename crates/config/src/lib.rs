@@ -18,6 +18,7 @@ mod problem;
 mod scalars;
 mod search;
 mod setting;
+pub mod silence_file;
 mod size;
 mod suggest;
 pub mod tables;

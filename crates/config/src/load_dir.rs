@@ -19,6 +19,10 @@ pub enum Kind {
     Flux,
     /// The routing tree.
     Routes,
+    /// A table that `sideload` nodes read.
+    Table,
+    /// A recurring silence.
+    Silence,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,10 +31,14 @@ pub enum Format {
     Flux,
     /// Also YAML, of which JSON is a part.
     Yaml,
+    /// Also with tabs or semicolons.
+    Csv,
 }
 
 /// The folders in the order in which they are loaded, with the formats of their files.
-const FOLDERS: [(&str, Kind, &[Format]); 4] = [
+const FOLDERS: [(&str, Kind, &[Format]); 6] = [
+    ("tables", Kind::Table, &[Format::Yaml, Format::Csv]),
+    ("silences", Kind::Silence, &[Format::Yaml]),
     ("routes", Kind::Routes, &[Format::Yaml]),
     ("templates", Kind::Template, &[Format::Tick]),
     ("tasks", Kind::Task, &[Format::Tick, Format::Yaml, Format::Flux]),
@@ -58,6 +66,7 @@ impl File {
             "tick" => Format::Tick,
             "flux" => Format::Flux,
             "yaml" | "yml" | "json" => Format::Yaml,
+            "csv" | "tsv" => Format::Csv,
             _ => return None,
         };
         let counts = !name.starts_with('.') && !name.contains('/') && formats.contains(&format);

@@ -129,6 +129,12 @@ fn facts(detail: &Detail) -> Markup {
     }
 }
 
+/// The tag that names an alert's host, and its value.
+fn host(tags: &[(String, String)]) -> Option<&(String, String)> {
+    let named = |name: &&str| tags.iter().find(|(tag, value)| tag == name && !value.is_empty());
+    ["host", "instance", "engine_host"].iter().find_map(named)
+}
+
 fn actions(detail: &Detail) -> Markup {
     let alert = &detail.alert;
     html! {
@@ -151,6 +157,10 @@ fn actions(detail: &Detail) -> Markup {
                     summary { "Resolve…" }
                     p { "Receivers get a recovery. If the condition still holds, the alert fires again with the next point." }
                     button.danger name="do" value="resolve" { "Resolve this alert" }
+                    @if let Some((tag, host)) = host(&alert.tags) {
+                        p { "If the host is retired, resolve all of its alerts. All rules forget it until it reports again." }
+                        button.danger name="retire" value={ (tag) "=" (host) } { "Retire " (short(host, 60)) }
+                    }
                 }
             }
         }

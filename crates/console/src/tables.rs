@@ -38,6 +38,8 @@ pub struct Table {
     pub additions: Vec<[String; 3]>,
     /// Why the submitted form was not saved.
     pub errors: Vec<String>,
+    /// About rows and keys that no task reads.
+    pub warnings: Vec<String>,
     pub may_change: bool,
 }
 
@@ -133,6 +135,7 @@ pub fn table(table: &Table) -> Markup {
                 @for error in &table.errors { p.error { (shown(error)) } }
             }
         }
+        @for warning in &table.warnings { p.caution { (shown(warning)) } }
         @if table.total > 0 || !filter.is_empty() {
             form.filter method="get" action=(page(&path, &[])) role="search" {
                 label { "Row name " input type="search" name="q" value=(filter) autocapitalize="off"; }

@@ -12,6 +12,7 @@ mod ending;
 mod engine;
 mod error;
 mod far_ahead;
+mod forget;
 #[cfg(test)]
 mod golden;
 mod group_commit;

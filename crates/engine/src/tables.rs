@@ -1,10 +1,70 @@
-//! The tables that `sideload` nodes read, as the API changes them.
+//! The tables that `sideload` nodes read: changes them, and finds what no node reads.
 
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::Command;
 use catalog::tables::{Table, json};
+use pipeline::Task;
+use pipeline::nodes::sideload::Definer;
 use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Warnings about one table.
+const WARNINGS_MAX: usize = 20;
+
+/// The keys that nodes read of one table, by the rows in which they look.
+#[derive(Default)]
+struct Readers<'t> {
+    /// By the row's name, or by its beginning if the rest depends on tags.
+    exact: BTreeMap<&'t str, BTreeSet<&'t str>>,
+    by_prefix: BTreeMap<&'t str, BTreeSet<&'t str>>,
+}
+
+impl<'t> Readers<'t> {
+    fn of(tasks: impl IntoIterator<Item = &'t Task>, table: &str) -> Readers<'t> {
+        let mut readers = Readers::default();
+        for task in tasks {
+            for sideload in task.sideloads.iter().filter(|node| node.table() == Some(table)) {
+                let at = task.names.iter().position(|name| *name == sideload.node);
+                let node = at.and_then(|at| task.graph.nodes[at].downcast::<Definer>());
+                for (text, is_prefix) in node.into_iter().flat_map(Definer::place_prefixes) {
+                    let rows = if is_prefix { &mut readers.by_prefix } else { &mut readers.exact };
+                    rows.entry(text).or_default().extend(sideload.keys.iter().map(String::as_str));
+                }
+            }
+        }
+        readers
+    }
+
+    /// Empty if no node can look in the row.
+    fn keys(&self, row: &str) -> BTreeSet<&'t str> {
+        let prefixes = (0..=row.len()).filter_map(|end| self.by_prefix.get(row.get(..end)?));
+        prefixes.chain(self.exact.get(row)).flatten().copied().collect()
+    }
+
+    fn warnings(&self, table: &str, (row, values): (&String, &Value)) -> Vec<String> {
+        let suggestion = |meant: Option<&str>| {
+            meant.map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"))
+        };
+        let read = self.keys(row);
+        if read.is_empty() {
+            let meant =
+                tick::did_you_mean(row.split('/').next().unwrap_or_default(), self.exact.keys().copied());
+            return vec![format!(
+                "no running task reads the row {row:?} of the table {table:?}{}",
+                suggestion(meant)
+            )];
+        }
+        let unread = values.as_object().into_iter().flatten().filter(|(key, _)| !read.contains(key.as_str()));
+        let warning = |(key, _): (&String, _)| {
+            let read = Vec::from_iter(read.iter().copied()).join(", ");
+            format!(
+                "no running task reads the key {key:?} in the row {row:?} of the table {table:?}; they read {read}"
+            )
+        };
+        unread.map(warning).collect()
+    }
+}
 
 impl Engine {
     /// Merges rows into a table, or replaces its content. Null deletes a row or a value.
@@ -26,6 +86,31 @@ impl Engine {
             )));
         }
         self.propose(Command::ChangeTable { name: name.into(), rows: json(rows), replaces }).await.map(drop)
+    }
+
+    /// Warns about the rows and keys of a table that no running task reads. A table may be filled before it has any reader.
+    pub fn table_warnings(&self, name: &str) -> Vec<String> {
+        self.unread(name, |_| true)
+    }
+
+    /// The same for the rows in which a task looks.
+    pub(crate) fn unread_keys_of(&self, task: &Task) -> Vec<String> {
+        let tables: BTreeSet<&str> = task.sideloads.iter().filter_map(|node| node.table()).collect();
+        let of_table = |name| {
+            let own = Readers::of([task], name);
+            self.unread(name, |row| !own.keys(row).is_empty())
+        };
+        tables.into_iter().flat_map(of_table).collect()
+    }
+
+    fn unread(&self, name: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let (tasks, table) = (self.host.router.tasks(), self.catalog().tables().get(name).cloned());
+        let readers = Readers::of(tasks.iter().map(|task| &**task), name);
+        let Some(table) = table.filter(|_| !readers.exact.is_empty() || !readers.by_prefix.is_empty()) else {
+            return Vec::new();
+        };
+        let rows = table.iter().filter(|(row, _)| is_wanted(row));
+        rows.flat_map(|row| readers.warnings(name, row)).take(WARNINGS_MAX).collect()
     }
 
     /// Nodes that read a deleted table use their defaults.

@@ -3,7 +3,8 @@
 
 mod before;
 mod change;
-pub(crate) mod end;
+pub(crate) mod diagnosis;
+mod end;
 mod functions;
 mod loops;
 mod placement;

@@ -1,6 +1,6 @@
 //! Reads the file that defines a topic handler, and finds what is valid in a definition but does not do what it says.
 
-use crate::{KINDS, OptionDef, OptionKind};
+use crate::{KINDS, OptionDef, OptionKind, Secrets};
 use alert::{HandlerSpec, Matcher};
 use files::Document;
 use serde_json::{Map, Value};
@@ -10,6 +10,9 @@ pub const KEYS: [&str; 5] = ["topic", "id", "kind", "match", "options"];
 
 /// Responses have this key, and clients send it back.
 const LINK: &str = "link";
+
+/// The key of a file under which options refer to their values. See [`resolve_secrets`].
+const SECRETS: &str = "secrets";
 
 /// Reads the values of a handler's file by their declared types, and adds warnings about keys that are ignored.
 pub fn read(mut file: Document) -> Document {
@@ -23,8 +26,60 @@ pub fn read(mut file: Document) -> Document {
             }
         }
     }
-    file.warnings.extend(ignored_keys(&file.values));
+    let mut checked = file.values.clone();
+    checked.shift_remove(SECRETS);
+    file.warnings.extend(ignored_keys(&checked));
     file
+}
+
+/// Moves what a file has under `secrets` into its options, with values instead of `{env: NAME}` and `{file: PATH}`. Returns
+/// false if it has none.
+pub fn resolve_secrets(file: &mut Document, secrets: Secrets<'_>) -> Result<bool, String> {
+    let references = match file.values.shift_remove(SECRETS) {
+        None | Some(Value::Null) => return Ok(false),
+        Some(Value::Object(references)) => references,
+        Some(_) => return Err(format!("{SECRETS} must map options to {REFERENCE}")),
+    };
+    let declared = declared_options(text(&file.values, "kind"));
+    let key = file.values.keys().find(|key| key.eq_ignore_ascii_case("options"));
+    let options = file.values.entry(key.map_or("options", String::as_str).to_owned()).or_insert(Value::Null);
+    for (name, reference) in &references {
+        // The API would show its value.
+        if find(declared, name).is_none_or(|option| option.hide.is_none()) {
+            return Err(format!(
+                "{SECRETS}: {name} is not a secret option of this kind of handler: set it under options"
+            ));
+        }
+        resolve(options, name, reference, secrets).map_err(|why| format!("{SECRETS}: {name}: {why}"))?;
+    }
+    Ok(true)
+}
+
+const REFERENCE: &str = "{env: NAME} or {file: PATH}";
+
+/// Sets a member of `parent`. A mapping of references, such as headers, is merged with the members that are written out.
+fn resolve(parent: &mut Value, name: &str, reference: &Value, secrets: Secrets<'_>) -> Result<(), String> {
+    let members = reference.as_object().filter(|members| !members.is_empty());
+    let members = members.ok_or_else(|| format!("write {REFERENCE}"))?;
+    if !parent.is_null() && !parent.is_object() {
+        return Err("it cannot be merged with the options".to_owned());
+    }
+    let place = &mut parent[name];
+    let value = match members.iter().next().filter(|_| members.len() == 1) {
+        Some((source, Value::String(name))) if source == "env" => secrets.environment(name)?,
+        Some((source, Value::String(path))) if source == "file" => secrets.file(path)?,
+        _ => {
+            return members.iter().try_for_each(|(name, reference)| resolve(place, name, reference, secrets));
+        }
+    };
+    if value.is_empty() {
+        return Err("its file is empty".to_owned());
+    }
+    if !place.is_null() {
+        return Err("it is also set under options: remove one of the two".to_owned());
+    }
+    *place = value.into();
+    Ok(())
 }
 
 /// The topic and the handler that a file defines. Fails if the file lacks an essential key.

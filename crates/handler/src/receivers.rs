@@ -5,7 +5,7 @@ mod file;
 mod kinds;
 mod settings;
 
-pub use file::{parse, read};
+pub use file::{parse, read, read_with};
 
 use crate::charts::ChartSource;
 use crate::destination::Destination;

@@ -11,16 +11,19 @@ use std::collections::BTreeSet;
 use tick::ast::{Expr, ExprKind};
 
 /// Nodes that move no string to another name.
-const PRESERVING: [&str; 18] = [
+const PRESERVING: [&str; 21] = [
     "barrier",
     "changeDetect",
+    "copyTags",
     "delete",
     "derivative",
     "from",
     "groupBy",
     "httpOut",
     "httpPost",
+    "increase",
     "log",
+    "markPrimary",
     "sample",
     "shift",
     "stateCount",
@@ -33,7 +36,7 @@ const PRESERVING: [&str; 18] = [
 ];
 
 /// Nodes that keep tags, but rename or replace fields.
-const RENAMING_FIELDS: [&str; 4] = ["combine", "flatten", "join", "linearRegression"];
+const RENAMING_FIELDS: [&str; 5] = ["combine", "flatten", "join", "linearRegression", "sumSeries"];
 
 /// The trusted text on one edge of the graph.
 #[derive(Clone, Debug, Default)]

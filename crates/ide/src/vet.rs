@@ -61,6 +61,11 @@ pub static RULES: &[Rule] = &[
         about: "a template in a handler option that is not rendered",
         check: alerts::unrendered,
     },
+    Rule {
+        code: "V020",
+        about: "a join of scraped metrics that differ in `__name__`",
+        check: groups::metric_names,
+    },
 ];
 
 /// A script with what is known of the points between its nodes.

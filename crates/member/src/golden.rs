@@ -63,6 +63,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");
     call::<crate::interruption::Backfilling>(samples, "Backfilling");
     call::<crate::renewal::Renew>(samples, "Renew");
+    call::<crate::forget::ForgetGroups>(samples, "ForgetGroups");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");

@@ -13,6 +13,7 @@ pub mod clustered;
 mod commits;
 pub mod configuration;
 pub mod error;
+pub mod forget;
 pub mod fork;
 pub mod freeing;
 #[cfg(test)]

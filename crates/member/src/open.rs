@@ -171,6 +171,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         restart: watch::Sender::new(false),
     });
     queries::serve(&host);
+    crate::forget::serve(&host);
     crate::interruption::serve(&host);
     crate::renewal::serve(&host);
     let stopped = |_: &Error| {

@@ -14,10 +14,12 @@ mod notation;
 mod past;
 pub mod plots;
 mod probe;
+pub mod rows;
 mod run;
 mod script;
 pub mod suite;
 mod table;
+mod task_file;
 mod what_if;
 mod world;
 

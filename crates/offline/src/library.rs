@@ -1,5 +1,8 @@
-//! The built-in templates for common rules, and tasks for Telegraf's default inputs. Their files and rule tests are in
-//! `library/`, in the layout of a load directory.
+//! The built-in templates for common rules, and sets of tasks for common agents. Their files and rule tests are in `library/`,
+//! in the layout of a load directory.
+
+/// Names, each with the text of its file.
+pub type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! files {
     ($directory:literal $extension:literal: $($name:literal)*) => {
@@ -7,12 +10,66 @@ macro_rules! files {
     };
 }
 
-/// Each with its script, whose first line says what it detects.
-pub const TEMPLATES: &[(&str, &str)] = files!("templates" ".tick": "burn_rate" "disk_full_soon" "error_ratio" "silent_host" "threshold" "week_over_week");
+/// The templates that suit any one measurement, and that the console's rule builder offers. The first line of a script says
+/// what it detects.
+pub const GENERAL: Files = files!("templates" ".tick": "burn_rate" "disk_full_soon" "error_ratio" "silent_host" "threshold" "week_over_week");
 
-/// Task files without `dbrps`.
-pub const TELEGRAF: &[(&str, &str)] = files!("tasks" ".yaml":
-    "telegraf-cpu" "telegraf-disk" "telegraf-disk-forecast" "telegraf-inodes" "telegraf-load" "telegraf-memory" "telegraf-silent");
+const SPECIALIZED: Files = files!("templates" ".tick": "condition" "container_usage" "counter_ratio" "disk_usage"
+    "metric_ratio" "metric_sum" "node_disk_usage" "node_forecast");
 
-/// The table in which the template `threshold` looks for the thresholds of single hosts.
+/// Tasks for the metrics of one agent.
+pub struct Set {
+    pub name: &'static str,
+    /// Where the agent's points usually are.
+    pub dbrp: &'static str,
+    /// Task files without `dbrps`.
+    pub tasks: Files,
+}
+
+pub const SETS: &[Set] = &[
+    Set {
+        name: "telegraf",
+        dbrp: "telegraf.autogen",
+        tasks: files!("tasks" ".yaml": "telegraf-cpu" "telegraf-disk" "telegraf-disk-forecast" "telegraf-inodes"
+            "telegraf-load" "telegraf-memory" "telegraf-silent"),
+    },
+    Set {
+        name: "node-exporter",
+        dbrp: "prometheus.autogen",
+        tasks: files!("tasks" ".yaml": "node-cpu" "node-disk" "node-disk-forecast" "node-inodes" "node-memory" "target-down"),
+    },
+    Set {
+        name: "containers",
+        dbrp: "telegraf.autogen",
+        tasks: files!("tasks" ".yaml": "container-memory" "container-oom" "container-restarts" "container-unhealthy"),
+    },
+];
+
+/// What earlier releases installed and the sets no longer have: a task, a variable or `template-id`, and its value. Installing
+/// again replaces these, and keeps any other difference as the user's.
+pub const SUPERSEDED: &[(&str, &str, &str)] = &[
+    ("telegraf-disk", "template-id", "threshold"),
+    ("telegraf-disk", "filter", r#"(!isPresent("mode") OR "mode" != 'ro')"#),
+    ("telegraf-disk-forecast", "filter", r#"(!isPresent("mode") OR "mode" != 'ro')"#),
+    ("telegraf-inodes", "template-id", "threshold"),
+    ("telegraf-inodes", "filter", r#"(!isPresent("mode") OR "mode" != 'ro') AND "inodes_total" > 0"#),
+];
+
+/// The table in which templates look for the thresholds of single hosts.
 pub const TABLE: &str = "thresholds";
+
+/// All templates, by name.
+pub fn templates() -> Vec<(&'static str, &'static str)> {
+    let mut all = [GENERAL, SPECIALIZED].concat();
+    all.sort_unstable();
+    all
+}
+
+pub fn template(name: &str) -> Option<&'static str> {
+    GENERAL.iter().chain(SPECIALIZED).find(|(known, _)| *known == name).map(|(_, script)| *script)
+}
+
+/// Whether a script needs [`TABLE`].
+pub fn reads_table(script: &str) -> bool {
+    script.contains(&format!("'table://{TABLE}'"))
+}

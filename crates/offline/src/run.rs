@@ -99,7 +99,8 @@ impl<'s> Run<'s> {
         let mut shard = Shard::new(0, 1, setup.zone.clone(), None);
         shard.start(task.clone(), Arc::default(), Restored::default());
         for sideload in &task.sideloads {
-            let content = content(sideload, &setup.places).map_err(Error::Data)?;
+            let content =
+                content(sideload, &setup.places, prepared.tables.as_deref()).map_err(Error::Data)?;
             shard.set_source(&task.id, &sideload.node, Arc::new(content));
         }
         let agents = Agents::new(prepared.functions.clone()).map_err(Error::Data)?;
@@ -249,12 +250,17 @@ impl<'s> Run<'s> {
 }
 
 /// What a `sideload` node finds. Nothing is asked over the network.
-fn content(node: &Sideload, places: &Places) -> Result<Content, String> {
+fn content(node: &Sideload, places: &Places, tables: Option<&Path>) -> Result<Content, String> {
     let folder = match (places, &node.source) {
         (Places::Given { values, spelling }, _) => return sideload::inline(values, spelling, node),
         (Places::Folder(folder), _) => folder.as_path(),
         (Places::Source, nodes::Source::Folder(folder)) => Path::new(folder),
-        (Places::Source, nodes::Source::Table(_)) => return Ok(Content::default()),
+        (Places::Source, nodes::Source::Table(name)) => {
+            let rows = tables.map(|tables| crate::task_file::table(tables, name)).transpose()?.flatten();
+            return rows.map_or(Ok(Content::default()), |rows| {
+                sideload::inline(&rows, &serde_json::Value::Null, node)
+            });
+        }
         (Places::Source, nodes::Source::Http { .. }) => {
             return Err(format!(
                 "{} queries an HTTP server, which is not done offline: specify a directory with the data that it would fetch",

@@ -15,7 +15,7 @@ use pipeline::{Server, Task};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tick::ast::Program;
 use tick::{Diagnostic, Mode, TaskType, Value};
@@ -42,8 +42,12 @@ const NO_FUNCTIONS: &str = "specify a kapacitor.conf that has a section [udf.fun
 
 #[derive(Clone, Debug, Default)]
 pub struct Script {
-    /// Its file, for messages. The name of the file names the task.
+    /// Its file, for messages.
     pub path: String,
+    /// The ID of the task, if it is not the name of that file.
+    pub task: Option<String>,
+    /// The directory with the files of the tables that it reads.
+    pub tables: Option<PathBuf>,
     pub text: String,
     /// Values for its variables: as in the API, or plain ones, whose types the script knows.
     pub vars: BTreeMap<String, Json>,
@@ -81,13 +85,14 @@ pub struct Watched {
 pub struct Prepared {
     pub task: Arc<Task>,
     pub(crate) functions: Arc<Configured>,
+    pub(crate) tables: Option<PathBuf>,
     pub(crate) outbox: Outbox,
     /// Output of the nodes, by their index.
     pub(crate) seen: BTreeMap<usize, Arc<Mutex<Seen>>>,
 }
 
 impl Script {
-    /// Reads a script. `FILE.md#NAME` is the block `tick NAME` of a Markdown file, so that documents can be tested. Of
+    /// Reads a script, or [a task's file](Script::of_task). `FILE.md#NAME` is the block `tick NAME` of a Markdown file, so that documents can be tested. Of
     /// several the last one counts: a reader has saved it over the others.
     pub fn read(path: &str, read: impl Fn(&str) -> io::Result<String>) -> Result<Script, String> {
         let (file, block) = match path.rsplit_once(".md#") {
@@ -95,6 +100,9 @@ impl Script {
             None => (path.to_owned(), None),
         };
         let text = read(&file).map_err(|error| format!("cannot read {file}: {error}"))?;
+        if matches!(files::extension(path).as_str(), "yaml" | "yml" | "json") {
+            return Script::of_task(path, &text, read);
+        }
         let text = match block {
             None => text,
             Some(name) => {
@@ -104,7 +112,12 @@ impl Script {
                     + "\n"
             }
         };
-        Ok(Script { path: path.to_owned(), text, ..Script::default() })
+        Ok(Script {
+            path: path.to_owned(),
+            text,
+            tables: crate::task_file::tables_beside(path),
+            ..Script::default()
+        })
     }
 
     /// Reads the values of variables by the types that they have here, and returns warnings. `spelling` is the
@@ -128,10 +141,10 @@ impl Script {
         ScriptError { path: self.path.clone(), text: self.text.clone(), message, diagnostic: None }
     }
 
-    /// The name of the task: that of the file.
+    /// The name of the task.
     fn id(&self) -> Name {
         let name = self.path.rsplit_once('#').map_or(self.path.as_str(), |(_, block)| block);
-        let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str());
+        let stem = self.task.as_deref().or_else(|| Path::new(name).file_stem()?.to_str());
         stem.filter(|stem| alert::check_task_id(stem).is_ok()).unwrap_or("task").into()
     }
 
@@ -165,7 +178,13 @@ impl Script {
         }
         let dbrps = self.places().iter().map(|(db, rp)| (db.as_str().into(), rp.as_str().into())).collect();
         let task = Task::build(self.id(), dbrps, graph, &server, 1).map_err(|why| self.refused(why))?;
-        Ok(Prepared { task: Arc::new(task), functions: self.functions.clone(), outbox, seen })
+        Ok(Prepared {
+            task: Arc::new(task),
+            functions: self.functions.clone(),
+            tables: self.tables.clone(),
+            outbox,
+            seen,
+        })
     }
 
     fn compile(&self, program: &Program, task_type: TaskType) -> Result<Compiled, ScriptError> {

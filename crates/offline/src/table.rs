@@ -1,8 +1,11 @@
 //! Converts CSV to points, as InfluxDB, Grafana and spreadsheets export it. What is ambiguous is an error.
 
 mod layout;
+mod named;
 mod numbers;
 mod times;
+
+pub(crate) use self::named::named_rows;
 
 use self::layout::{Row, Table};
 use self::numbers::DecimalMark;

@@ -4,5 +4,6 @@ mod broken;
 mod cases;
 mod data;
 mod examples;
+mod fleet;
 mod limits;
 mod run;

@@ -25,6 +25,7 @@ const NODES: &[(&str, &str)] = &[
     ("barrier", "STREAM|barrier().idle(1s)"),
     ("changeDetect", "STREAM|changeDetect('v')"),
     ("combine", "STREAM|combine(lambda: TRUE, lambda: TRUE).as('a', 'b')"),
+    ("copyTags", "var a = STREAM\na|copyTags(a)"),
     ("deadman", "STREAM|deadman(1.0, 1s)"),
     ("default", "STREAM|default().field('v', 1)"),
     ("delete", "STREAM|delete().field('v')"),
@@ -39,6 +40,7 @@ const NODES: &[(&str, &str)] = &[
     ("httpOut", "STREAM|httpOut('out')"),
     ("httpPost", "STREAM|httpPost('http://localhost/')"),
     ("httpPost with a code field", "STREAM|httpPost('http://localhost/').codeField('code')"),
+    ("increase", "STREAM|increase('v')"),
     ("influxDBOut", "STREAM|influxDBOut().database('out')"),
     ("join", "var a = STREAM\nSTREAM|join(a).as('a', 'b')"),
     ("join of batches", "var a = BATCH\nBATCH|join(a).as('a', 'b')"),
@@ -46,6 +48,7 @@ const NODES: &[(&str, &str)] = &[
     ("kapacitorLoopback", "STREAM|kapacitorLoopback().database('out').retentionPolicy('rp')"),
     ("linearRegression", "BATCH|linearRegression('v')"),
     ("log", "STREAM|log()"),
+    ("markPrimary", "STREAM|markPrimary('device', 'path')"),
     ("noop", "STREAM|stats(1s)"),
     ("query", "batch|query('SELECT v FROM db.rp.m').period(1s).every(1s)"),
     ("queryFlux", "batch|queryFlux('from(bucket: \"b\")').every(1s)"),
@@ -56,6 +59,7 @@ const NODES: &[(&str, &str)] = &[
     ("stateCount", "STREAM|stateCount(lambda: TRUE)"),
     ("stateDuration", "STREAM|stateDuration(lambda: TRUE)"),
     ("stats", "STREAM|stats(1s)"),
+    ("sumSeries", "STREAM|sumSeries('v')"),
     ("swarmAutoscale", "STREAM|swarmAutoscale().serviceName('s').replicas(lambda: 1)"),
     ("trickle", "BATCH|trickle()"),
     ("udf", "STREAM@function()"),
@@ -160,6 +164,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<SeriesChunk>("checkpoint series");
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
     samples.postcard::<SavedTask>("checkpoint task");
+    samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");
     samples.postcard::<crate::trace::Trace>("checkpoint trace");
     samples.postcard::<crate::traces::AlertTrace>("trace of an alert");
 
@@ -224,6 +229,7 @@ fn shared_types(samples: &mut Samples) {
     samples.postcard::<Write>("loopback write");
     samples.postcard::<Functions>("UDF options");
     samples.postcard::<deadman::Settings>("deadman settings");
+    samples.postcard::<crate::shard::GroupSelector>("group selector");
     samples.postcard::<Placement>("placement");
     samples.postcard::<crate::endpoint::Shown>("endpoint rows");
     samples.postcard::<crate::reasons::Reasons>("error reasons");

@@ -28,7 +28,7 @@ pub struct GraphNode {
 
 impl GraphNode {
     /// The definition, if it has this type.
-    pub(crate) fn downcast<D: Definition>(&self) -> Option<&D> {
+    pub fn downcast<D: Definition>(&self) -> Option<&D> {
         let definition: &dyn std::any::Any = &*self.definition;
         definition.downcast_ref()
     }
@@ -78,7 +78,12 @@ pub enum DotView {
 const WAYS_MAX: u64 = 64;
 
 impl Graph {
-    /// Whether an alert has `.resolveOnExpiry()`, whose state needs cluster version 4.
+    /// A node or property that needs cluster version 4.
+    pub fn version_4_feature(&self) -> Option<&'static str> {
+        self.nodes.iter().find_map(|node| node.definition.version_4_feature())
+    }
+
+    /// Whether an alert has `.resolveOnExpiry()`.
     pub fn resolves_on_expiry(&self) -> bool {
         self.nodes
             .iter()

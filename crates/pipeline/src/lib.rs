@@ -31,6 +31,7 @@ pub mod merge;
 pub mod node;
 pub mod nodes;
 pub mod partition;
+mod per_series;
 mod pieces;
 pub mod reach;
 pub mod reasons;

@@ -12,7 +12,7 @@ use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
 use crate::partition::Placement;
 use crate::reshard::{AnyTargets, Targets};
-use crate::state::{AnyStates, GroupState, States};
+use crate::state::{AnyStates, GroupState, States, Trailer};
 use crate::stats::NodeStats;
 use handlers::InlineKind;
 use model::{Event, Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
@@ -159,6 +159,11 @@ pub trait Definition: Any + Send + Sync {
         false
     }
 
+    /// The name of the node or property that members of cluster version 3 cannot run, if it uses one.
+    fn version_4_feature(&self) -> Option<&'static str> {
+        None
+    }
+
     /// True if the node buffers points and can send each of them several times.
     fn keeps_points(&self) -> bool {
         false
@@ -226,6 +231,8 @@ pub trait Node: Send + Sync + 'static {
     /// The node gets a [`Self::tick`] when the clock reaches [`States::due`], and a first one as
     /// soon as the task runs.
     const TIMED: bool = false;
+
+    const TRAILER: Option<Trailer<Self::State>> = None;
 
     /// Processes the input of one entry, which has one message per parent, in order. Returns the output.
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>, inputs: &mut [Message]) -> Message;
@@ -356,7 +363,7 @@ fn own<N: Node>(states: &mut dyn AnyStates) -> &mut States<N::State> {
 
 impl<N: Node> AnyNode for N {
     fn states(&self) -> Box<dyn AnyStates> {
-        let mut states = States::<N::State>::default();
+        let mut states = States::with_trailer(N::TRAILER);
         if N::TIMED {
             states.set_due(Time::MIN);
         }

@@ -10,6 +10,7 @@ pub mod barrier;
 pub mod batch;
 pub mod change_detect;
 pub mod combine;
+pub mod copy_tags;
 pub mod deadman;
 pub mod default;
 pub mod delete;
@@ -21,6 +22,7 @@ pub mod from;
 pub mod group_by;
 pub mod http_out;
 pub mod http_post;
+pub mod increase;
 pub mod influxdb_out;
 pub mod influxql;
 pub mod join;
@@ -28,6 +30,7 @@ pub mod k8s_autoscale;
 pub mod kapacitor_loopback;
 pub mod linear_regression;
 pub mod log;
+pub mod mark_primary;
 pub mod noop;
 pub mod query;
 pub mod query_flux;
@@ -38,6 +41,7 @@ pub mod state_count;
 pub mod state_duration;
 pub mod stats;
 pub mod stream;
+pub mod sum_series;
 pub mod swarm_autoscale;
 pub mod trickle;
 pub mod udf;
@@ -53,6 +57,7 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &barrier::KIND,
         &change_detect::KIND,
         &combine::KIND,
+        &copy_tags::KIND,
         &deadman::KIND,
         &default::KIND,
         &delete::KIND,
@@ -64,12 +69,14 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &group_by::KIND,
         &http_out::KIND,
         &http_post::KIND,
+        &increase::KIND,
         &influxdb_out::KIND,
         &join::KIND,
         &k8s_autoscale::KIND,
         &kapacitor_loopback::KIND,
         &linear_regression::KIND,
         &log::KIND,
+        &mark_primary::KIND,
         &query::KIND,
         &query_flux::KIND,
         &sample::KIND,
@@ -78,6 +85,7 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &state_count::KIND,
         &state_duration::KIND,
         &stats::KIND,
+        &sum_series::KIND,
         &swarm_autoscale::KIND,
         &trickle::KIND,
         &union::KIND,

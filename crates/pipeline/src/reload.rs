@@ -4,6 +4,7 @@
 use crate::fusion::{Half, half};
 use crate::graph::Graph;
 use crate::node::Effects;
+use crate::nodes::alert::{Alert, continue_clocks};
 use crate::nodes::join;
 use crate::partition::Placement;
 use crate::shard::{Running, Shard};
@@ -46,6 +47,24 @@ fn unchanged_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
     let mut kept: Vec<Option<usize>> = classes.of(&new.graph).into_iter().enumerate().map(kept).collect();
     keep_step(&new.graph, &mut kept);
     kept
+}
+
+/// The alerts whose pending periods continue although they start from scratch, because only arguments above them were edited.
+fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize> {
+    let shape = |task: &Task| -> Vec<_> {
+        task.graph.nodes.iter().map(|node| (node.kind.name, node.parents.clone())).collect()
+    };
+    if old.placement != new.placement || !is_fed_alike(old, new) || shape(old) != shape(new) {
+        return Vec::new();
+    }
+    let grouping = |task: &Task, node: usize| task.operators[node].as_ref().map(|one| one.by_in.clone());
+    let is_continued = |&node: &usize| {
+        let (before, now) = (&old.graph.nodes[node], &new.graph.nodes[node]);
+        let has_period = now.downcast::<Alert>().is_some_and(|alert| alert.pending_period() > 0);
+        has_period && before.calls == now.calls && grouping(old, node) == grouping(new, node)
+    };
+    let is_reset = |node: &usize| kept[*node].is_none() && !kept.contains(&Some(*node));
+    (0..kept.len()).filter(is_continued).filter(is_reset).collect()
 }
 
 /// Has the batches that a join waits for begin anew together. One that began later than the others would never have the
@@ -171,6 +190,11 @@ impl Shard {
         self.start(task, definition, restored);
         let at = self.position(&old.task.id).expect("the task was just started");
         let new = &mut self.tasks[at];
+        for node in continued_alerts(&old.task, &new.task, &kept).into_iter().filter(|_| has_state) {
+            if let (Some(old), Some(new)) = (&old.states[node], &mut new.allocate().states[node]) {
+                continue_clocks(&**old, &mut **new);
+            }
+        }
         for (node, from) in kept.into_iter().enumerate() {
             let Some(from) = from else { continue };
             if has_state {

@@ -3,6 +3,7 @@
 
 pub mod checkpoint;
 mod feed;
+mod forget;
 mod latest;
 mod lifetime;
 mod moving;
@@ -12,6 +13,7 @@ mod tasks;
 mod traces;
 mod walk;
 
+pub use forget::GroupSelector;
 pub use latest::AlertIds;
 pub use series::SeriesUse;
 pub(crate) use tasks::Running;

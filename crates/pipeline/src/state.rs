@@ -29,6 +29,14 @@ pub(crate) fn is_dense(count: usize, last: u32) -> bool {
     (last as usize) < CHUNK.max(8 * count)
 }
 
+/// Stores a part of a state that earlier releases lack. It follows the states of a chunk, where those releases ignore it, so
+/// it needs no cluster version. A chunk that they have saved has none.
+#[derive(Debug)]
+pub struct Trailer<S> {
+    pub write: fn(&[&S]) -> Vec<u8>,
+    pub read: fn(&mut [S], &[u8]) -> Result<(), postcard::Error>,
+}
+
 /// The states of one node in one shard.
 #[derive(Debug)]
 pub struct States<S> {
@@ -51,6 +59,7 @@ pub struct States<S> {
     due_saved: Option<Time>,
     /// What each lambda of the node has cached about the shard's series. Not saved.
     bindings: Vec<Binding>,
+    trailer: Option<Trailer<S>>,
 }
 
 impl<S> Default for States<S> {
@@ -66,11 +75,16 @@ impl<S> Default for States<S> {
             due: Time::MAX,
             due_saved: Some(Time::MAX),
             bindings: Vec::new(),
+            trailer: None,
         }
     }
 }
 
 impl<S> States<S> {
+    pub(crate) fn with_trailer(trailer: Option<Trailer<S>>) -> States<S> {
+        States { trailer, ..States::default() }
+    }
+
     pub(crate) fn take_binding(&mut self, slot: usize) -> Binding {
         self.bindings.get_mut(slot).map(std::mem::take).unwrap_or_default()
     }
@@ -192,7 +206,14 @@ impl<S: GroupState> States<S> {
             values.resize((group - first) as usize, &unused);
             values.push(state);
         }
-        postcard::to_allocvec(&(used, values)).expect("plain values always encode")
+        self.encode(used, &values)
+    }
+
+    /// `used` has a bit for each of the values that is the state of a group.
+    fn encode(&self, used: u64, values: &[&S]) -> Vec<u8> {
+        let mut bytes = postcard::to_allocvec(&(used, values)).expect("plain values always encode");
+        bytes.extend(self.trailer.iter().flat_map(|trailer| (trailer.write)(values)));
+        bytes
     }
 
     fn grow(&mut self, at: usize) {
@@ -245,8 +266,8 @@ impl<S: GroupState> AnyStates for States<S> {
                 self.touched[chunk] = 0;
                 // Groups that have ended take no room at the end of a chunk.
                 let end = (chunk + 1) * CHUNK - self.used[chunk].leading_zeros() as usize;
-                let saved = (self.used[chunk], &self.values[chunk * CHUNK..end]);
-                put(chunk as u32, postcard::to_allocvec(&saved).expect("plain values always encode"));
+                let values: Vec<&S> = self.values[chunk * CHUNK..end].iter().collect();
+                put(chunk as u32, self.encode(self.used[chunk], &values));
             }
         }
         for chunk in std::mem::take(&mut self.sparse_dirty) {
@@ -269,7 +290,10 @@ impl<S: GroupState> AnyStates for States<S> {
             self.due_saved = Some(self.due);
             return Ok(());
         }
-        let (used, values): (u64, Vec<S>) = postcard::from_bytes(bytes)?;
+        let ((used, mut values), rest): ((u64, Vec<S>), _) = postcard::take_from_bytes(bytes)?;
+        if let Some(trailer) = self.trailer.as_ref().filter(|_| !rest.is_empty()) {
+            (trailer.read)(&mut values, rest)?;
+        }
         if values.len() > CHUNK {
             return Err(postcard::Error::DeserializeBadEncoding);
         }

@@ -210,7 +210,10 @@ impl Job {
         }
         let written = match &answer {
             Ok((format, body, _)) => {
-                let text = self.without_long_lines(String::from_utf8_lossy(body), &endpoint.address, &engine);
+                // The parser rejects a body that is not text.
+                let body = files::to_utf8(body).unwrap_or(Cow::Borrowed(body));
+                let text =
+                    self.without_long_lines(String::from_utf8_lossy(&body), &endpoint.address, &engine);
                 self.write(&engine, labels, now, took, Some((*format, &text))).await
             }
             Err(_) => Ok(()),

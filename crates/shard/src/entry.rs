@@ -4,6 +4,7 @@ use cluster::raft::{PROPOSAL_BYTES_MAX, Proposal};
 use model::{Time, codec};
 use pipeline::node::Answer;
 use pipeline::nodes::sideload::Content;
+use pipeline::shard::GroupSelector;
 use pipeline::task::Restored;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -127,6 +128,8 @@ pub enum TaskEntry {
     Resets(BTreeMap<String, Restored>),
     /// The shard has not observed its points for this many nanoseconds. Needs cluster version 4.
     Resume { gap: i64 },
+    /// Drops the state of groups. Needs cluster version 4.
+    Forget(Vec<GroupSelector>),
 }
 
 impl TaskEntry {

@@ -238,7 +238,7 @@ impl Led {
             }
             kind::TASK => match TaskEntry::decode(&proposal.bytes)? {
                 TaskEntry::Stop { task } => drop(self.runs.remove(&task)),
-                TaskEntry::Resets(_) | TaskEntry::Resume { .. } => {}
+                TaskEntry::Resets(_) | TaskEntry::Resume { .. } | TaskEntry::Forget(_) => {}
                 TaskEntry::Start { run, .. } => {
                     let run = Run::decode(&run)?;
                     let id = Definition::decode(&run.definition)?.id;

@@ -95,3 +95,67 @@ fn the_next_member_takes_what_one_does_not() {
     let taken = requests(&second, 2);
     assert_eq!(first.requests(), taken[..1]);
 }
+
+#[test]
+fn the_rules_of_the_library_understand_what_is_pushed() {
+    let docker = Fake::new(|request| {
+        let now = jiff::Timestamp::now();
+        let facts = |name: &str, state: &str, restarts: u32| {
+            format!(
+                r#"{{"Name": "/{name}", "RestartCount": {restarts}, "State": {{"StartedAt": "{now}", {state}}}}}"#
+            )
+        };
+        let running = r#""Running": true, "Status": "running""#;
+        let response = match request.path.split('?').next().unwrap_or_default() {
+            "/containers/json" => r#"[{"Id": "a"}, {"Id": "b"}, {"Id": "c"}, {"Id": "d"}]"#.to_owned(),
+            "/containers/a/json" => {
+                facts("well", &format!(r#"{running}, "Health": {{"Status": "healthy"}}"#), 0)
+            }
+            "/containers/b/json" => {
+                facts("sick", &format!(r#"{running}, "Health": {{"Status": "unhealthy"}}"#), 7)
+            }
+            "/containers/c/json" => facts("killed", r#""Status": "exited", "OOMKilled": true"#, 0),
+            "/containers/d/json" => facts("full", running, 0),
+            path => format!(
+                r#"{{"memory_stats": {{"usage": {}, "limit": 100}}}}"#,
+                if path.contains("/d/") { 99 } else { 9 }
+            ),
+        };
+        Some((200, response))
+    });
+    let (farad, folder) = (farad(&[(204, "")]), Folder::new());
+    let url = format!("http://{}", farad.behind_port());
+    let _exporter = folder.start(&docker, &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
+    let lines = requests(&farad, 1).remove(0).body;
+    let mut messages = Vec::new();
+    for (id, text) in
+        offline::library::SETS.iter().filter(|set| set.name == "containers").flat_map(|set| set.tasks)
+    {
+        let mut script = offline::Script::of_task(&format!("{id}.yaml"), text, |_| unreachable!()).unwrap();
+        script.vars.insert("pending".into(), "0s".into());
+        let prepared = script.prepare(&offline::Watched::default()).unwrap();
+        let listen = |happened: offline::Happened| {
+            if let offline::What::Event(event) = happened.what {
+                messages.push(event.state.message.clone());
+            }
+            true
+        };
+        let mut run =
+            offline::Run::new(&prepared, &script.text, &offline::Setup::default(), Box::new(listen)).unwrap();
+        run.lines(lines.as_bytes(), 0).and_then(|()| run.finish()).unwrap();
+        assert_eq!(offline::failures(&prepared.task), [], "{id}");
+    }
+    let expected = [
+        ("Memory usage of full on ", " is 99 % (critical at 98 %)"),
+        ("killed on ", " was killed for lack of memory, and is not running"),
+        ("sick on ", " keeps restarting (7 times so far)"),
+        ("sick on ", " fails its health check"),
+    ];
+    let is_expected = |(message, (start, end)): (&String, (&str, &str))| {
+        message.starts_with(start) && message.ends_with(end)
+    };
+    assert!(
+        messages.len() == expected.len() && messages.iter().zip(expected).all(is_expected),
+        "{messages:#?}"
+    );
+}

@@ -1,6 +1,6 @@
 //! Compares the routing tree with the real Alertmanager and its `amtool`.
 
-use super::{bodies, save};
+use super::bodies;
 use crate::support::{Site, free_port, start, until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ fn generated_trees_route_as_with_amtool() {
     for _ in 0..std::env::var("FARAD_TREES").map_or(100, |count| count.parse().expect("a number")) {
         let receivers: Value = (0..10).map(|number| json!({ "name": format!("r{number}") })).collect();
         let tree = json!({ "route": { "receiver": "r0", "routes": draw.routes(0) }, "receivers": receivers });
-        let file = save(&site, "tree.yml", &tree.to_string());
+        let file = site.save("tree.yml", &tree.to_string());
         let labels = NAMES.map(|name| format!("{name}={:?}", draw.pick(&VALUES)));
         let labels: Vec<&str> = labels.iter().skip(draw.below(2)).map(String::as_str).collect();
         let mut amtool = Command::new("amtool");
@@ -143,18 +143,18 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
         Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], lines.collect::<String>())
     });
     let (site, port, prometheus_port) = (Site::new(), free_port(), free_port());
-    let (_server, tree) = (site.start(), save(&site, "tree.yml", &TREE.replace("URL", &receiver.url())));
+    let (_server, tree) = (site.start(), site.save("tree.yml", &TREE.replace("URL", &receiver.url())));
     site.kapacitor(&["routes", "apply", &tree]);
     let Some(_alertmanager) = start_alertmanager(&site, &tree, port) else { return };
     let targets = [port, site.port()].map(|port| format!("127.0.0.1:{port}"));
     let configuration = json!({
         "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
-        "rule_files": [save(&site, "rules.yml", RULES)],
+        "rule_files": [site.save("rules.yml", RULES)],
         "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": targets }] }] },
         "scrape_configs": [{ "job_name": "j", "static_configs": [{ "targets": [receiver.address().to_string()] }] }],
     });
     let arguments = [
-        format!("--config.file={}", save(&site, "prometheus.yml", &configuration.to_string())),
+        format!("--config.file={}", site.save("prometheus.yml", &configuration.to_string())),
         format!("--storage.tsdb.path={}", site.path("prometheus").display()),
         format!("--web.listen-address=127.0.0.1:{}", prometheus_port),
     ];
@@ -188,13 +188,13 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
 #[test]
 fn the_alertmanager_handler_fires_changes_and_ends_an_alert() {
     let (site, port) = (Site::new(), free_port());
-    let file = save(&site, "am.yml", "{route: {receiver: a}, receivers: [{name: a}]}");
+    let file = site.save("am.yml", "{route: {receiver: a}, receivers: [{name: a}]}");
     let Some(_alertmanager) = start_alertmanager(&site, &file, port) else { return };
     let url = format!("http://127.0.0.1:{port}");
     site.configure(&format!("[alertmanager]\nenabled = true\nurl = {url:?}\n"));
     let server = site.start();
     let script = "dbrp \"d\".\"r\"\nstream|from()|alert().warn(lambda: \"v\" > 1).crit(lambda: \"v\" > 2).alertmanager()";
-    site.kapacitor(&["define", "t", "-tick", &save(&site, "t.tick", script)]);
+    site.kapacitor(&["define", "t", "-tick", &site.save("t.tick", script)]);
     site.kapacitor(&["enable", "t"]);
     let labels = |severity| json!([{ "alertname": "t", "k8s_pod": "a", "severity": severity }]);
     for (value, expected) in [(2, labels("warning")), (3, labels("critical")), (0, json!([]))] {

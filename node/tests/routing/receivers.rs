@@ -1,6 +1,6 @@
 //! What the integrations of a receiver send.
 
-use super::{bodies, save};
+use super::bodies;
 use crate::support::{Site, until};
 use serde_json::{Value, json};
 use test_support::http::{Response, Server};
@@ -29,9 +29,9 @@ receivers:
 fn each_integration_gets_its_own_format() {
     let (site, receiver) = (Site::new(), Server::start(|_| Response::new(200, &[], "{}")));
     let server = site.start();
-    save(&site, "token", "s3cret\n");
-    save(&site, "own.tmpl", r#"{{ define "own" }}<!here> {{ .CommonAnnotations.summary }}{{ end }}"#);
-    site.kapacitor(&["routes", "apply", &save(&site, "tree.yml", &TREE.replace("URL", &receiver.url()))]);
+    site.save("token", "s3cret\n");
+    site.save("own.tmpl", r#"{{ define "own" }}<!here> {{ .CommonAnnotations.summary }}{{ end }}"#);
+    site.kapacitor(&["routes", "apply", &site.save("tree.yml", &TREE.replace("URL", &receiver.url()))]);
     let labels = json!({ "alertname": "Down", "team": "db", "severity": "warning" });
     let mut alert = json!({ "labels": labels, "startsAt": "2020-01-01T00:00:00Z", "annotations": { "summary": "<@U1> is down" } });
     let post = |alert: &Value| {

@@ -72,6 +72,15 @@ impl Site {
         self.dir.path().join(name)
     }
 
+    /// Writes a file of the site, and returns its path.
+    pub fn save(&self, name: &str, text: &str) -> String {
+        let path = self.path(name);
+        std::fs::create_dir_all(path.parent().expect("a directory"))
+            .and_then(|()| std::fs::write(&path, text))
+            .expect("written");
+        path.display().to_string()
+    }
+
     pub fn data(&self) -> PathBuf {
         self.path("data")
     }

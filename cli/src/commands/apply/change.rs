@@ -31,15 +31,15 @@ impl Change {
         }
     }
 
-    /// The definition that the server is to check, with its request. `None` if something is deleted. Of Flux tasks the server
-    /// knows no more than what reading the file has shown, and the routing tree is checked when it is compared.
+    /// The definition that the server is to check, with its request. `None` if something is deleted. Flux tasks, tables and
+    /// silences are checked when their files are read, and the routing tree is checked when it is compared.
     pub fn request(&self) -> Option<(&Definition, Value)> {
         let (new, status) = match self {
             Change::Create(new) => (new, None),
             Change::Update(old, new) => (new, old.request.get("status")),
             Change::Delete(_) => return None,
         };
-        if matches!(new.kind, Kind::Flux | Kind::Routes) {
+        if matches!(new.kind, Kind::Flux | Kind::Routes | Kind::Table | Kind::Silence) {
             return None;
         }
         let mut request = new.request.clone();
@@ -54,17 +54,18 @@ impl Change {
 
     /// The difference as `diff -u` prints it.
     pub fn difference(&self, colored: bool) -> String {
-        let nothing = ("/dev/null".to_owned(), "");
-        let on_server = |old: &Definition| format!("server/{}", old.path);
+        let nothing = || ("/dev/null".to_owned(), String::new());
+        let on_server = |old: &Definition| (format!("server/{}", old.path), old.shown_text());
+        let in_file = |new: &Definition| (new.path.clone(), new.shown_text());
         let ((old_path, old), (new_path, new)) = match self {
-            Change::Create(new) => (nothing, (new.path.clone(), new.text.as_str())),
-            Change::Update(old, new) => {
-                ((on_server(old), old.text.as_str()), (new.path.clone(), new.text.as_str()))
-            }
-            Change::Delete(old) => ((on_server(old), old.text.as_str()), nothing),
+            Change::Create(new) => (nothing(), in_file(new)),
+            Change::Update(old, new) => (on_server(old), in_file(new)),
+            Change::Delete(old) => (on_server(old), nothing()),
         };
-        let difference = TextDiff::from_lines(old, new);
-        let difference = difference.unified_diff().header(&old_path, &new_path).to_string();
+        let difference = match old == new {
+            true => format!("Secrets in {old_path} and {new_path} differ"),
+            false => TextDiff::from_lines(&old, &new).unified_diff().header(&old_path, &new_path).to_string(),
+        };
         let color = |line: &str| match line.as_bytes().first() {
             Some(b'+') if colored => format!("\x1b[32m{line}\x1b[0m\n"),
             Some(b'-') if colored => format!("\x1b[31m{line}\x1b[0m\n"),
@@ -97,6 +98,12 @@ impl Change {
         if new.kind == Kind::Routes {
             return client.set_routes(&request, false).map(|_| Reloaded::new());
         }
+        if new.kind == Kind::Table {
+            return client.change_table(&new.id, &request["rows"], true).map(|()| Reloaded::new());
+        }
+        if new.kind == Kind::Silence {
+            return client.put_silence(&creation(new)).map(|_| Reloaded::new());
+        }
         if let Some((topic, id)) = new.id.split_once('/') {
             return client.define_topic_handler(topic, id, &request).map(|_| Reloaded::new());
         }
@@ -121,10 +128,12 @@ pub fn name(kind: Kind) -> &'static str {
         Kind::Handler => "handler",
         Kind::Flux => "Flux task",
         Kind::Routes => "routing",
+        Kind::Table => "table",
+        Kind::Silence => "silence",
     }
 }
 
-/// The request that creates a template or a task. A task without a status is new, and runs at once.
+/// The request that creates a template, a task or a silence. A task without a status is new, and runs at once.
 fn creation(definition: &Definition) -> Value {
     let mut request = definition.request.clone();
     request.insert("id".to_owned(), json!(definition.id));

@@ -1,34 +1,64 @@
-//! Checks the YAML and JSON files that define handlers and tasks.
+//! Checks the YAML and JSON files that define handlers, tasks, the routing tree, tables and silences.
 
+use crate::definition::Definition;
 use crate::vars::{self, Format};
+use config::load_dir::Kind;
 use files::Document;
+use handler::Secrets;
 use ide::Severity;
+use offline::Script;
+use std::path::Path;
+
+pub(super) struct Finding {
+    pub severity: Severity,
+    pub message: String,
+    /// It fails `-strict`. Kinds of findings that a release adds do not, so that an upgrade fails no build.
+    pub is_strict: bool,
+}
 
 /// The findings in a file. A file that was found in a directory (`is_named` is false) may belong to another program, so it
 /// is checked only if it has the keys of a definition.
-pub(super) fn findings(text: &str, is_named: bool) -> Vec<(Severity, String)> {
+pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
+    let finding = |severity, message| Finding { severity, message, is_strict: is_named };
     let file = match Document::from_yaml(text) {
         Ok(file) => file,
-        Err(error) => return Vec::from_iter(is_named.then(|| (Severity::Error, error.to_string()))),
+        Err(error) => return Vec::from_iter(is_named.then(|| finding(Severity::Error, error.to_string()))),
     };
     let has = |name: &str| file.values.keys().any(|key| key.eq_ignore_ascii_case(name));
+    let is_handler = has("topic") && has("kind");
+    let table_or_silence = crate::definition::files::by_directory(path, text)
+        .filter(|file| matches!(file.kind, Kind::Table | Kind::Silence) && !is_handler);
     // Without an ID, `topic` and `kind` may be the keys of another program.
-    let is_definition = is_named || has("template-id") || has("id");
+    let mut is_certain = is_named || has("template-id") || has("id");
+    let (mut warnings, mut undeclared) = (Vec::new(), Vec::new());
     let checked = if has("template-id") {
-        vars::read_task_file(text, Format::Yaml).map(|task| task.warnings)
-    } else if is_named || has("topic") && has("kind") {
-        check_handler(handler::definition::read(file))
+        let script = Script::of_task(path, text, |file| files::read_given(file));
+        undeclared = script.map(|script| script.undeclared_vars()).unwrap_or_default();
+        vars::read_task_file(text, Format::Yaml).map(|task| warnings = task.warnings)
+    } else if has("route") && has("receivers") && !is_handler {
+        is_certain = is_named;
+        handler::receivers::read_with(text, Path::new(path), Secrets::Hidden, &mut warnings).map(drop)
+    } else if let Some(file) = table_or_silence {
+        is_certain = is_named;
+        Definition::read(&file, &mut warnings).map(drop)
+    } else if is_named || is_handler {
+        check_handler(handler::definition::read(file)).map(|found| warnings = found)
     } else {
-        Ok(Vec::new())
+        Ok(())
     };
-    match checked {
-        Ok(warnings) => warnings.into_iter().map(|warning| (Severity::Warning, warning)).collect(),
-        Err(error) if is_definition => vec![(Severity::Error, error)],
-        Err(error) => vec![(Severity::Warning, error)],
-    }
+    let severity = if is_certain { Severity::Error } else { Severity::Warning };
+    let errors = checked.err().into_iter().map(|error| finding(severity, error));
+    let warnings = warnings.into_iter().map(|warning| finding(Severity::Warning, warning));
+    let undeclared = undeclared.into_iter().map(|message| Finding {
+        severity: Severity::Warning,
+        message,
+        is_strict: false,
+    });
+    errors.chain(warnings).chain(undeclared).collect()
 }
 
-fn check_handler(file: Document) -> Result<Vec<String>, String> {
+fn check_handler(mut file: Document) -> Result<Vec<String>, String> {
+    handler::definition::resolve_secrets(&mut file, Secrets::Hidden)?;
     let (_, spec) = handler::definition::spec(&file)?;
     spec.check().map_err(|error| error.to_string())?;
     Ok([file.warnings, handler::definition::warnings(&spec)].concat())

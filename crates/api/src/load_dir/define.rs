@@ -5,11 +5,14 @@ use crate::body::INVALID_JSON;
 use crate::handler_request;
 use crate::reply::Reply;
 use crate::task_request::Request;
-use alert::HandlerSpec;
+use alert::silence::SilenceState;
+use alert::{HandlerSpec, SilenceSpec};
+use catalog::tables::Table;
 use catalog::{Definition, Status, Var};
 use config::load_dir::{File, Format, Kind};
 use engine::{Engine, NewTask, TaskChange, TaskError};
 use files::Document;
+use handler::Secrets;
 use jobs::Jobs;
 use model::Name;
 use serde_json::Value;
@@ -23,17 +26,22 @@ pub type TemplateVars = BTreeMap<String, BTreeMap<String, BTreeMap<String, Var>>
 pub enum Content {
     Template { id: Name, script: String },
     Task(NewTask),
-    Handler { topic: Name, spec: HandlerSpec },
+    Handler { topic: Name, spec: HandlerSpec, refers_to_secrets: bool },
     Flux { name: Name, script: String },
     Routes(Value),
+    Table { name: Name, rows: Table },
+    Silence(SilenceSpec),
 }
+
+/// The cluster version from which all members read [`Definition::Table`] and [`Definition::Silence`].
+const TABLES_VERSION: u32 = 4;
 
 /// Adds to `warnings` what the file says without effect. `root` is the load directory.
 pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Content, String> {
-    let mut object = |read: fn(Document) -> Document| {
-        let document = read(Document::from_yaml(&file.text).map_err(|error| error.to_string())?);
-        warnings.extend(document.warnings);
-        Ok::<Value, String>(Value::Object(document.values))
+    let mut document = |read: fn(Document) -> Document| {
+        let mut document = read(Document::from_yaml(&file.text).map_err(|error| error.to_string())?);
+        warnings.append(&mut document.warnings);
+        Ok::<Document, String>(document)
     };
     let id = file.stem.as_str();
     Ok(match (file.kind, file.format) {
@@ -44,9 +52,9 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             status: Status::Enabled,
             ..NewTask::default()
         }),
-        (Kind::Task, Format::Yaml) => {
-            let request =
-                Request::read(&object(config::task_file::read)?).map_err(|refused| reason(&refused))?;
+        (Kind::Task, Format::Yaml | Format::Csv) => {
+            let values = document(config::task_file::read)?.values.into();
+            let request = Request::read(&values).map_err(|refused| reason(&refused))?;
             let mut task = NewTask { status: Status::Enabled, ..request.into_new() };
             if task.template_id.is_none() {
                 return Err(
@@ -60,18 +68,31 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             Content::Task(task)
         }
         (Kind::Handler, _) => {
-            let handler_request::Asked { spec, topic, .. } =
-                handler_request::read(&object(handler::definition::read)?)?;
+            let (mut document, path) = (document(handler::definition::read)?, root.join(&file.path));
+            let refers_to_secrets =
+                handler::definition::resolve_secrets(&mut document, Secrets::ReadFor(&path))?;
+            let handler_request::Asked { spec, topic, .. } = handler_request::read(&document.values.into())?;
             if topic.is_empty() {
                 return Err(
                     "topic is missing: specify the topic whose alerts the handler receives".to_owned()
                 );
             }
             handler_request::check_names(&topic, &spec)?;
-            Content::Handler { topic: topic.as_str().into(), spec }
+            Content::Handler { topic: topic.as_str().into(), spec, refers_to_secrets }
         }
         (Kind::Routes, _) => {
             Content::Routes(handler::receivers::read(&file.text, &root.join(&file.path), warnings)?)
+        }
+        (Kind::Table, _) => Content::Table {
+            name: id.into(),
+            rows: offline::rows::read(Path::new(&file.path), &file.text, warnings)?,
+        },
+        (Kind::Silence, _) => {
+            let mut request = config::silence_file::read(&file.text, warnings)?;
+            request.insert("id".to_owned(), id.into());
+            Content::Silence(
+                crate::routes::silences::spec(&request.into()).map_err(|refused| reason(&refused))?,
+            )
         }
         (Kind::Flux, _) | (_, Format::Flux) => {
             let options = jobs::flux_options(&file.text).map_err(|error| error.to_string())?;
@@ -90,11 +111,13 @@ impl Content {
         match self {
             Content::Template { id, .. } => Definition::Template(id.clone()),
             Content::Task(task) => Definition::Task(task.id.as_str().into()),
-            Content::Handler { topic, spec } => {
+            Content::Handler { topic, spec, .. } => {
                 Definition::Handler { topic: topic.clone(), id: spec.id.clone() }
             }
             Content::Flux { name, .. } => Definition::Flux(name.clone()),
             Content::Routes(_) => Definition::Routes,
+            Content::Table { name, .. } => Definition::Table(name.clone()),
+            Content::Silence(spec) => Definition::Silence(spec.id.clone()),
         }
     }
 
@@ -103,6 +126,13 @@ impl Content {
     pub async fn define(self, jobs: &Jobs, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
         let engine = &*jobs.engine;
         match self {
+            Content::Table { .. } | Content::Silence(_) if engine.catalog().version() < TABLES_VERSION => {
+                Err(TaskError::Invalid(
+                    "loading it needs cluster version 4: finish the upgrade, then reload".to_owned(),
+                ))
+            }
+            Content::Table { name, rows } => engine.change_table(&name, &rows, true).await,
+            Content::Silence(spec) => define_silence(engine, spec).await,
             Content::Routes(document) => engine.set_routes(document, false).await.map(drop),
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
@@ -117,7 +147,7 @@ impl Content {
                 }
             }
             Content::Task(task) => define_task(engine, task, reload).await,
-            Content::Handler { topic, spec } => {
+            Content::Handler { topic, spec, .. } => {
                 let before = {
                     let catalog = engine.catalog();
                     let handler = catalog.topic(&topic).and_then(|topic| topic.handler(&spec.id));
@@ -132,6 +162,14 @@ impl Content {
             Content::Flux { name, script } => flux::define(jobs, &name, script).await,
         }
     }
+}
+
+/// A file may outlive its silence.
+async fn define_silence(engine: &Engine, spec: SilenceSpec) -> Result<(), TaskError> {
+    if spec.state(engine::clock::wall()) == SilenceState::Expired && spec.start < spec.until {
+        return engine.end_silence(&spec.id, None).await;
+    }
+    engine.put_silence(spec, None).await
 }
 
 async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), TaskError> {
@@ -170,7 +208,11 @@ async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), 
 /// Returns the reasons why alerts of a definition do not reach their receivers.
 pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
     match definition {
-        Definition::Template(_) | Definition::Flux(_) | Definition::Routes => Vec::new(),
+        Definition::Template(_) | Definition::Flux(_) | Definition::Routes | Definition::Silence(_) => {
+            Vec::new()
+        }
+        // Its readers are loaded after it.
+        Definition::Table(_) => Vec::new(),
         Definition::Task(id) => {
             engine.running_task(id).map(|task| engine.task_warnings(&task)).unwrap_or_default()
         }
@@ -190,5 +232,7 @@ pub async fn delete(jobs: &Jobs, definition: &Definition) -> Result<(), TaskErro
         Definition::Handler { topic, id } => engine.delete_handler(topic, id).await,
         Definition::Flux(name) => flux::delete(jobs, name).await,
         Definition::Routes => engine.delete_routes().await,
+        Definition::Table(name) => engine.delete_table(name).await,
+        Definition::Silence(id) => engine.end_silence(id, None).await,
     }
 }

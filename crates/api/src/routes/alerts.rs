@@ -221,7 +221,7 @@ fn suppressed<'c, H: ToString>(
 /// POST /alerts/acknowledge
 pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
     let body = read(&mut call).await?;
-    let Selection { alerts, shown, author, comment } = select(&call, &body)?;
+    let Selection { alerts, shown, author, comment, .. } = select(&call, &body)?.require_alerts()?;
     let engine = &call.server.engine;
     let changed = if matches!(member(&body, "undo"), Some(Value::Bool(true))) {
         engine
@@ -239,8 +239,17 @@ pub struct Selection {
     pub alerts: Vec<Selected>,
     /// The same for the answer.
     pub shown: Vec<Value>,
+    /// The tags that the matchers require. Empty if one of them does more than compare a tag with a value.
+    pub tags: TagSet,
     pub author: String,
     pub comment: String,
+}
+
+impl Selection {
+    pub fn require_alerts(self) -> Result<Selection, Reply> {
+        let text = "no alert matches; GET /kapacitor/v1/alerts or kapacitor alerts shows them";
+        if self.alerts.is_empty() { Err(Reply::error(StatusCode::NOT_FOUND, text)) } else { Ok(self) }
+    }
 }
 
 /// Finds the alerts that all `matchers` of a request match.
@@ -253,10 +262,8 @@ pub fn select(call: &Call, body: &Value) -> Result<Selection, Reply> {
     let (author, comment) = (text(body, "author")?, text(body, "comment")?);
     let catalog = call.server.engine.catalog_in_turn();
     let found = find(&catalog, Level::Info, |labels, _| matchers.iter().all(|one| one.matches(labels)));
-    if found.is_empty() {
-        let text = "no alert matches; GET /kapacitor/v1/alerts or kapacitor alerts shows them";
-        return Err(Reply::error(StatusCode::NOT_FOUND, text));
-    }
+    let tags: Option<Vec<_>> = matchers.iter().map(Matcher::required_tag).collect();
+    let tags = tags.map(TagSet::new).filter(|tags| tags.len() == matchers.len()).unwrap_or_default();
     let alerts = found.iter().flat_map(|alert| &alert.records).map(|&(topic, record)| Selected {
         topic: topic.clone(),
         id: record.state.id.as_str().into(),
@@ -267,7 +274,7 @@ pub fn select(call: &Call, body: &Value) -> Result<Selection, Reply> {
         let state = &alert.first().state;
         json!({"id": state.id, "level": state.level.name(), "topics": alert.topics()})
     });
-    Ok(Selection { alerts: alerts.collect(), shown: shown.collect(), author, comment })
+    Ok(Selection { alerts: alerts.collect(), shown: shown.collect(), tags, author, comment })
 }
 
 /// A list of texts; empty when it is missing.

@@ -42,12 +42,15 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
         };
         note("task", id, checked);
     }
+    let mut changed_handlers = Vec::new();
     for handler in list(&body, "handlers")? {
         let id = format!("{}/{}", text(handler, "topic")?, text(handler, "id")?);
         let checked = engine.check_script(|| check_handler(engine, handler)).await;
-        note("handler", &id, checked.map_err(|error| failed(&error))?);
+        let checked = checked.map_err(|error| failed(&error))?;
+        changed_handlers.extend(checked.as_ref().is_ok_and(|checked| checked.is_changed).then(|| id.clone()));
+        note("handler", &id, checked.map(|checked| checked.warnings));
     }
-    Ok(Reply::object(Refusals { refused, warnings }))
+    Ok(Reply::object(Refusals { refused, warnings, changed_handlers }))
 }
 
 /// Returns the warnings or the mistake in a definition. The outer error is the answer of a server that is too busy to check.
@@ -58,14 +61,22 @@ fn judged(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>,
     }
 }
 
-fn check_handler(engine: &Engine, given: &Value) -> Result<Vec<String>, String> {
+struct CheckedHandler {
+    warnings: Vec<String>,
+    /// A stored handler has other options.
+    is_changed: bool,
+}
+
+fn check_handler(engine: &Engine, given: &Value) -> Result<CheckedHandler, String> {
     let handler_request::Asked { mut spec, topic, ignored } = handler_request::read(given)?;
     handler_request::check_names(&topic, &spec)?;
+    let mut is_changed = false;
     if let Ok(before) = handlers::known(engine, &topic, &spec.id) {
         handler::restore_secrets(&mut spec, &before);
+        is_changed = spec.options != before.options;
     }
     engine.check_handler(&topic, &spec).map_err(|error| error.to_string())?;
-    Ok([ignored, engine.handler_warnings(&spec)].concat())
+    Ok(CheckedHandler { warnings: [ignored, engine.handler_warnings(&spec)].concat(), is_changed })
 }
 
 /// A list that may be missing.

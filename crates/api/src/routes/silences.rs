@@ -70,6 +70,8 @@ fn view(spec: &SilenceSpec, now: Time) -> api_types::Silence {
         author: spec.author.clone(),
         comment: spec.comment.clone(),
         every: if spec.every > 0 { format_influx(spec.every) } else { String::new() },
+        first_start: if spec.every > 0 { rfc3339(spec.start) } else { String::new() },
+        first_end: if spec.every > 0 { rfc3339(spec.end) } else { String::new() },
         until: if spec.until < Time::MAX { rfc3339(spec.until) } else { String::new() },
         time_zone: spec.zone.as_ref().map_or_else(String::new, |zone| zone.name.clone()),
         alerts: None,
@@ -90,7 +92,7 @@ pub fn new_id() -> String {
 }
 
 /// Without an id it gets one, without a start it begins now.
-fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
+pub(crate) fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
     let id = match text(body, "id")? {
         id if id.is_empty() => new_id(),
         id => id,

@@ -21,7 +21,10 @@ pub async fn show(call: Call) -> Reply {
     let name = call.rest(PREFIX);
     let rows = call.server.engine.catalog().tables().get(name).cloned();
     match rows {
-        Some(rows) => Reply::object(Table { name: name.to_owned(), rows: (*rows).clone() }),
+        Some(rows) => {
+            let warnings = call.server.cpu.acquire().await.run(|| call.server.engine.table_warnings(name));
+            Reply::object(Table { name: name.to_owned(), rows: (*rows).clone(), warnings })
+        }
         None => Reply::error(StatusCode::NOT_FOUND, &format!("unknown table: {}", tick::quote(name))),
     }
 }

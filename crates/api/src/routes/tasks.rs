@@ -9,8 +9,6 @@ use crate::state::Server;
 use crate::task_json::{EXTRA_FIELDS, FIELDS, Format, listed, whole};
 use crate::task_request::Request;
 use bytes::Bytes;
-use catalog::{Dbrp, Status, TaskKind};
-use engine::task_stats::Ingress;
 use engine::{Engine, Reloaded, TaskError, TaskView};
 use http::StatusCode;
 use model::Row;
@@ -49,10 +47,14 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
     }
     let (engine, replay) = (call.server.engine.clone(), call.param("replay-id"));
     let view = find(&call.server.jobs, &rest, &replay).await?;
-    let warning = other_policy(&engine, idle_places(&view)).await;
+    let diagnoses = match &*call.param("diagnose") {
+        _ if !replay.is_empty() => Vec::new(),
+        "true" => engine.diagnose(&view).await,
+        _ => engine.diagnose_sources(&view).await,
+    };
     let permit = call.server.cpu.acquire().await;
     let format = format(&call)?;
-    Ok(permit.run(|| Reply::object(whole(&engine, &view, format, warning))).missing(&view.missing))
+    Ok(permit.run(|| Reply::object(whole(&engine, &view, format, diagnoses))).missing(&view.missing))
 }
 
 /// A task, or the same as a replay runs it.
@@ -63,28 +65,6 @@ async fn find(jobs: &jobs::Jobs, id: &str, replay: &str) -> Result<TaskView, Rep
     }
     let view = jobs.replayed_task(id, replay).await.map_err(|error| failed(&error))?;
     view.ok_or_else(|| Reply::bad_request(&format!("no running replay with ID: {replay}")))
-}
-
-/// The databases and retention policies of a running stream task that gets no points. Empty for other tasks.
-pub(super) fn idle_places(view: &TaskView) -> &[Dbrp] {
-    let task = &view.task;
-    let runs = task.status == Status::Enabled && view.executing();
-    if runs && task.kind == TaskKind::Stream && view.throughput <= 0.0 { &task.dbrps } else { &[] }
-}
-
-/// Says that databases are written to, but only with other retention policies than these.
-pub(super) async fn other_policy(engine: &Engine, dbrps: &[Dbrp]) -> Option<String> {
-    if dbrps.is_empty() {
-        return None;
-    }
-    let mut ingress = engine.ingress().await;
-    ingress.retain(|taken| taken.points > 0 && dbrps.iter().any(|one| *one.db == *taken.db));
-    let is_read = |taken: &Ingress| dbrps.iter().any(|one| *one.db == *taken.db && *one.rp == *taken.rp);
-    let other = ingress.first().filter(|_| !ingress.iter().any(is_read))?;
-    let (db, rp) = (&other.db, &other.rp);
-    Some(format!(
-        "The task receives no points: they are written to \"{db}\".\"{rp}\". Add dbrp \"{db}\".\"{rp}\" to its script."
-    ))
 }
 
 async fn show_endpoint(call: Call, id: &str, endpoint: &str) -> Result<Reply, Reply> {
@@ -183,7 +163,7 @@ pub(super) async fn detached<T: Send + 'static>(
 async fn defined(server: &Server, view: Option<TaskView>) -> Result<Reply, Reply> {
     let view = view.ok_or_else(no_task)?;
     let format = Format { raw: false, dot: DotView::Attributes };
-    Ok(server.cpu.acquire().await.run(|| Reply::object(whole(&server.engine, &view, format, None))))
+    Ok(server.cpu.acquire().await.run(|| Reply::object(whole(&server.engine, &view, format, Vec::new()))))
 }
 
 pub(super) fn failed(error: &TaskError) -> Reply {

@@ -17,7 +17,10 @@ const GROUPS: &str = "groups";
 const FIELDS: [&str; 3] = ["field", "errors", "total"];
 
 /// The variables that most rules leave as they are.
-const ADVANCED: [&str; 4] = ["row", "filter", "topic", "runbook"];
+const ADVANCED: [&str; 6] = ["row", "subject", "ignored_types", "filter", "topic", "runbook"];
+
+/// The templates whose default grouping would merge series.
+const BY_SERIES: [&str; 2] = ["threshold", "week_over_week"];
 
 /// The parameter that tells a sent form from a new one.
 const SENT: &str = "set";
@@ -179,8 +182,12 @@ impl Template {
         Rule { id, script, test_points: None }
     }
 
-    /// The tags that the template groups by, of those that the measurement has.
+    /// The tags that the template groups by, of those that the measurement has. Empty means all: a rule that watches a value
+    /// gets one alert for each series, because one series would reset the alert of another.
     fn usual_groups(&self, measurement: &Measurement) -> Vec<String> {
+        if BY_SERIES.contains(&self.name) {
+            return Vec::new();
+        }
         let default =
             self.variables.iter().find(|one| one.name == GROUPS).and_then(|one| one.default.as_ref());
         let Some(ExprKind::List(tags)) = default.map(|default| &default.kind) else { return Vec::new() };

@@ -124,7 +124,7 @@ impl Engine {
         }
         let (built, _) = self.prepare(&task, Before::Nothing).await?;
         self.check_start(&built)?;
-        Ok(self.task_warnings(&built))
+        Ok([catalog::vars::undeclared(&task.script, task.vars.keys()), self.task_warnings(&built)].concat())
     }
 
     fn check_new(&self, id: &str) -> Result<(), TaskError> {

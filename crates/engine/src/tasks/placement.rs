@@ -28,10 +28,11 @@ impl Engine {
         definition.locality = before.map_or_else(|| self.locality(), |before| before.locality().cloned());
         definition.placement = None;
         let built = self.build_run(definition)?;
-        if built.graph.resolves_on_expiry() && frozen::is_active(&self.catalog()) {
-            return Err(TaskError::Start(
-                "resolveOnExpiry() needs cluster version 4: finish the upgrade first".to_owned(),
-            ));
+        if let Some(feature) = built.graph.version_4_feature().filter(|_| frozen::is_active(&self.catalog()))
+        {
+            return Err(TaskError::Start(format!(
+                "{feature}() needs cluster version 4: finish the upgrade first"
+            )));
         }
 
         let ordered = built.ordered_placement();

@@ -109,6 +109,10 @@ impl TaskView {
         self.failing_node.is_some()
     }
 
+    pub(super) fn failing_node(&self) -> Option<usize> {
+        self.failing_node
+    }
+
     fn failing_reason(&self) -> Option<String> {
         let (running, node) = (self.running.as_ref()?, self.failing_node?);
         self.stats(running, node).failing_reason(&running.names[node])

@@ -1,5 +1,6 @@
 //! Reads `alertmanager.yml` with the files that it refers to, into one document that a cluster can store.
 
+use crate::Secrets;
 use files::{Document, Lines};
 use routing::secrets::is_secret;
 use routing::{Problem, Routes};
@@ -8,9 +9,18 @@ use std::path::Path;
 
 /// Reads and checks a routing file. `path` locates its templates and secrets. The error has one line for each problem.
 pub fn read(text: &str, path: &Path, warnings: &mut Vec<String>) -> Result<Value, String> {
+    read_with(text, path, Secrets::ReadFor(path), warnings)
+}
+
+pub fn read_with(
+    text: &str,
+    path: &Path,
+    secrets: Secrets<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Value, String> {
     let (mut document, mut problems) = (document(text, warnings)?, Vec::new());
     let directory = path.parent().unwrap_or(Path::new(""));
-    inline_secrets(&mut document, &mut Vec::new(), directory, &mut problems);
+    inline_secrets(&mut document, &mut Vec::new(), secrets, &mut problems);
     if let Some(Value::Array(entries)) = document.get_mut("templates") {
         *entries = inline_templates(entries, directory, &mut problems, warnings);
     }
@@ -52,8 +62,13 @@ fn located(text: &str, problems: &[Problem]) -> Vec<String> {
     problems.into_iter().map(describe).collect()
 }
 
-/// Replaces `password_file` by `password`, and so on.
-fn inline_secrets(value: &mut Value, path: &mut Vec<String>, directory: &Path, problems: &mut Vec<Problem>) {
+/// Replaces `password_file` and `password_env` by `password`, and so on.
+fn inline_secrets(
+    value: &mut Value,
+    path: &mut Vec<String>,
+    secrets: Secrets<'_>,
+    problems: &mut Vec<Problem>,
+) {
     let list = path.iter().rev().nth(1).cloned().unwrap_or_default();
     let keys: Vec<String> = match &*value {
         Value::Array(items) => (0..items.len()).map(|at| at.to_string()).collect(),
@@ -63,27 +78,26 @@ fn inline_secrets(value: &mut Value, path: &mut Vec<String>, directory: &Path, p
     let holds_secrets = path.first().is_some_and(|top| top == "global" || top == "receivers");
     for key in keys {
         path.push(key.clone());
-        let secret = key.strip_suffix("_file").filter(|secret| holds_secrets && is_secret(&list, secret));
-        match (&mut *value, secret) {
+        let secret = key.strip_suffix("_file").or(key.strip_suffix("_env"));
+        match (&mut *value, secret.filter(|secret| holds_secrets && is_secret(&list, secret))) {
             (Value::Object(members), Some(secret)) => {
-                let file = directory
-                    .join(members.shift_remove(&key).as_ref().and_then(Value::as_str).unwrap_or_default());
-                let text = files::read_text(&file, files::BYTES_MAX).unwrap_or_else(|error| {
-                    problems.push(Problem {
-                        path: path.clone(),
-                        message: format!("cannot read {}: {error}", file.display()),
-                    });
+                let reference = members.shift_remove(&key).unwrap_or_default();
+                let reference = reference.as_str().unwrap_or_default();
+                let text = if key.ends_with("_env") {
+                    secrets.environment(reference)
+                } else {
+                    secrets.file(reference)
+                };
+                let text = text.unwrap_or_else(|message| {
+                    problems.push(Problem { path: path.clone(), message });
                     routing::secrets::HIDDEN.to_owned()
                 });
-                members.insert(secret.to_owned(), text.trim().into());
+                members.insert(secret.to_owned(), text.into());
             }
-            (Value::Object(members), None) => inline_secrets(&mut members[&key], path, directory, problems),
-            (items, _) => inline_secrets(
-                &mut items[key.parse::<usize>().unwrap_or_default()],
-                path,
-                directory,
-                problems,
-            ),
+            (Value::Object(members), None) => inline_secrets(&mut members[&key], path, secrets, problems),
+            (items, _) => {
+                inline_secrets(&mut items[key.parse::<usize>().unwrap_or_default()], path, secrets, problems)
+            }
         }
         path.pop();
     }

@@ -34,6 +34,32 @@ pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
+/// Prometheus' conventions for the ends of metric names.
+const METRIC_SUFFIXES: [&str; 6] = ["_total", "_bytes", "_seconds", "_count", "_sum", "_bucket"];
+
+pub fn metric_names(flow: &Flow<'_>, found: &mut Found) {
+    let metric = |parent: &usize| {
+        let by = flow.script.groups[*parent].as_ref()?;
+        let mut steps = std::iter::once(&flow.script.steps[*parent]).chain(flow.above(*parent));
+        let name = steps.find_map(|step| step.text("measurement"))?;
+        let is_metric = METRIC_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
+        (by.all && is_metric).then_some(name)
+    };
+    // Scraped points have this one field. A script that names the tag deals with it.
+    if !flow.script.text.contains(".value\"") || flow.script.text.contains("__name__") {
+        return;
+    }
+    for (_, step) in flow.steps().filter(|(_, step)| step.kind == "join" && step.property("on").is_none()) {
+        if step.parents.iter().filter_map(metric).collect::<BTreeSet<_>>().len() > 1 {
+            found.at(
+                &step.call,
+                "Scraped metrics have their name in the tag __name__, so these groups never match.",
+                "Group each side with |groupBy(*).exclude('__name__').",
+            );
+        }
+    }
+}
+
 pub fn star(flow: &Flow<'_>, found: &mut Found) {
     for call in flow.steps().flat_map(|(_, step)| step.calls()).filter(|call| call.is("groupBy")) {
         if call.texts().any(|tag| tag == "*") {

@@ -7,3 +7,5 @@ vars:
   crit: {type: float, value: 98.0}
   pending: {type: duration, value: 15m}
   filter: {type: lambda, value: '"cpu" == ''cpu-total'''}
+  subject: {type: string, value: 'CPU usage on {{ index .Tags "host" }}'}
+  unit: {type: string, value: ' %'}

@@ -1,3 +1,3 @@
 template-id: disk_full_soon
 vars:
-  filter: {type: lambda, value: '(!isPresent("mode") OR "mode" != ''ro'')'}
+  pending: {type: duration, value: 30m}

@@ -1,4 +1,4 @@
-template-id: threshold
+template-id: disk_usage
 vars:
   row: {type: string, value: disk}
   measurement: {type: string, value: disk}
@@ -6,5 +6,4 @@ vars:
   warn: {type: float, value: 85.0}
   crit: {type: float, value: 95.0}
   pending: {type: duration, value: 5m}
-  filter: {type: lambda, value: '(!isPresent("mode") OR "mode" != ''ro'')'}
   groups: {type: list, value: [{type: string, value: host}, {type: string, value: path}]}

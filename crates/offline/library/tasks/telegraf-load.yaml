@@ -7,3 +7,5 @@ vars:
   crit: {type: float, value: 4.0}
   pending: {type: duration, value: 15m}
   filter: {type: lambda, value: 'isPresent("load5")'}
+  subject: {type: string, value: 'Load on {{ index .Tags "host" }}'}
+  unit: {type: string, value: ' per core'}

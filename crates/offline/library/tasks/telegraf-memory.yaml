@@ -6,3 +6,5 @@ vars:
   warn: {type: float, value: 90.0}
   crit: {type: float, value: 97.0}
   pending: {type: duration, value: 5m}
+  subject: {type: string, value: 'Memory usage on {{ index .Tags "host" }}'}
+  unit: {type: string, value: ' %'}

@@ -12,3 +12,7 @@ tests:
   - name: a brief burst does not alert
     input: http,service=api total=100x70,errors=0x59 50 0x9
     expect: silence
+  - name: an old total of errors is no outage
+    vars: {cumulative: true}
+    input: http,service=api total=1000+100x70,errors=900x70
+    expect: silence

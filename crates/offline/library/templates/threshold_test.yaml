@@ -9,7 +9,7 @@ tests:
     expect:
       events:
         - {time: 5m, level: WARNING}
-        - {time: 8m, level: CRITICAL, message: 'threshold host=a is CRITICAL: 99'}
+        - {time: 8m, level: CRITICAL, message: 'threshold host=a is 99 (critical at 95)'}
         - {time: 9m, level: OK}
   - name: a short spike is ignored
     input: cpu,host=a usage=99x4 10 99x4

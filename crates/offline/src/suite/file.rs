@@ -231,9 +231,11 @@ impl Reader<'_> {
         let mut script = self.at(file.script.referenced, Script::read(&path, |file| read(file)))?;
         self.files
             .push(path.rsplit_once(".md#").map_or(path.clone(), |(file, _)| format!("{file}.md")).into());
+        // The template of a task's file.
+        self.files.extend(script.task.is_some().then(|| PathBuf::from(&script.path)));
         let (mut vars, spelling) = (file.vars.clone(), self.spelling["vars"].clone());
         self.read_vars(&script, &mut vars, &spelling);
-        script.vars = vars;
+        script.vars.extend(vars);
         if let Some(config) = &file.config {
             let path = self.resolve(&config.value);
             script.functions = Arc::new(self.at(config.referenced, crate::functions(&path))?);
@@ -266,8 +268,10 @@ impl Reader<'_> {
             let path = self.resolve(&name);
             let text = read(&path).map_err(|error| format!("cannot read {name}: {error}"));
             let text = self.at(place, text)?;
-            let file =
+            let mut file =
                 handler::definition::read(Document::from_yaml(&text).map_err(|error| of_yaml(&path, error))?);
+            handler::definition::resolve_secrets(&mut file, handler::Secrets::Hidden)
+                .map_err(|why| whole(&path, why))?;
             let (topic, spec) = handler::definition::spec(&file).map_err(|why| whole(&path, why))?;
             self.warn(&path, [file.warnings.clone(), handler::definition::warnings(&spec)].concat());
             handlers.push((topic.into(), spec));

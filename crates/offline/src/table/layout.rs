@@ -23,19 +23,27 @@ pub(super) struct Row {
 }
 
 impl Table {
+    /// Reads a table of points.
     pub fn read(text: &str) -> Result<Table, String> {
+        let is_header = |names: &[&str]| {
+            names.iter().filter(|name| !name.is_empty()).count() > 1 && time_column(names).is_some()
+        };
+        let missing = "the table has no time column: it needs a header such as time,host,usage, separated by commas, semicolons or tabs";
+        Ok(Table::read_below(text, is_header)?.ok_or(missing)?)
+    }
+
+    /// Reads the rows below the widest row that can be the header. `None` if there is none.
+    pub fn read_below(text: &str, is_header: impl Fn(&[&str]) -> bool) -> Result<Option<Table>, String> {
         let candidates = DELIMITERS.into_iter().filter_map(|delimiter| {
-            let is_header = |row: &Row| {
-                let names: Vec<&str> = row.cells.iter().collect();
-                names.iter().filter(|name| !name.is_empty()).count() > 1 && time_column(&names).is_some()
-            };
+            let is_header = |row: &Row| is_header(&Vec::from_iter(&row.cells));
             // A title such as `Date,2026-01-01` is narrower than the header.
             let headers = rows(text, delimiter).take(TITLE_ROWS_MAX).filter(is_header);
             Some((delimiter, headers.min_by_key(|row| std::cmp::Reverse(filled(row)))?))
         });
-        let (delimiter, header) = candidates.min_by_key(|(_, row)| std::cmp::Reverse(filled(row))).ok_or(
-            "the table has no time column: it needs a header such as time,host,usage, separated by commas, semicolons or tabs",
-        )?;
+        let Some((delimiter, header)) = candidates.min_by_key(|(_, row)| std::cmp::Reverse(filled(row)))
+        else {
+            return Ok(None);
+        };
         let names: Vec<String> = header.cells.iter().map(str::to_owned).collect();
         if let Some(at) =
             (0..names.len()).find(|at| !names[*at].is_empty() && names[..*at].contains(&names[*at]))
@@ -52,7 +60,7 @@ impl Table {
         for row in rows(text, delimiter).filter(is_data) {
             table.push(row)?;
         }
-        Ok(table)
+        Ok(Some(table))
     }
 
     fn push(&mut self, mut row: Row) -> Result<(), String> {

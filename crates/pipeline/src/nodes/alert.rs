@@ -1,6 +1,7 @@
 //! `|alert()`: determines the alert level of points and batches, and makes events for the topics and their
 //! handlers. Passes on only data that triggered an event.
 
+mod conflict;
 mod delays;
 mod departed;
 mod evaluation;
@@ -16,8 +17,11 @@ mod suppressed;
 pub(crate) mod templates;
 #[cfg(test)]
 mod tests;
+pub(crate) mod timeline;
 mod watched;
 
+pub use conflict::CONFLICT;
+pub(crate) use memory::continue_clocks;
 pub use watched::Thresholds;
 
 use crate::args::{Args, Duration, Refused};
@@ -353,6 +357,10 @@ impl Definition for Alert {
                     | "resolveOnExpiry"
             ),
         }
+    }
+
+    fn version_4_feature(&self) -> Option<&'static str> {
+        self.resolve_on_expiry.then_some("resolveOnExpiry")
     }
 
     /// The catalog knows by the node's name which alerts its groups inhibit.

@@ -1,6 +1,7 @@
 //! `|linearRegression()`: fits a line to a field by least squares, over each batch or over a sliding period of a stream. On a
 //! stream it keeps a few sums for each step instead of the points.
 
+use super::increase::finite;
 use super::influxql::{Place, Sent};
 use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};
@@ -24,6 +25,7 @@ pub static KIND: Kind = Kind {
         "period" => |d, a| d.period = a.set::<Duration>()?.0,
         "every" => |d, a| d.every = a.set::<Duration>()?.0,
         "unit" => |d, a| d.unit = a.set::<Duration>()?.0,
+        "sustained" => |d, a| d.is_sustained = a.flag()?,
         "forecast" => |d, a| d.horizon = Some(a.set::<Duration>()?.0),
         "risesTo" => |d, a| d.threshold = Some((a.set()?, 1.0)),
         "fallsTo" => |d, a| d.threshold = Some((a.set()?, -1.0)),
@@ -33,6 +35,9 @@ pub static KIND: Kind = Kind {
 
 /// Steps in a period. Each result merges them all.
 const STEPS_MAX: i64 = 10_000;
+
+/// The parts of a period with `.sustained()`. A step, or a ramp as long as one part, touches at most two of them.
+const PARTS: i64 = 3;
 
 /// The longest time to a threshold, which also stands for never: 100 years in nanoseconds. JSON has no infinity.
 const NEVER: f64 = 100.0 * 365.0 * 86_400e9;
@@ -45,6 +50,8 @@ pub struct Regression {
     every: i64,
     unit: i64,
     horizon: Option<i64>,
+    /// The slope is the one that all parts of the period have reached.
+    is_sustained: bool,
     /// With the sign of the direction in which it is crossed.
     threshold: Option<(f64, f64)>,
 }
@@ -62,6 +69,10 @@ impl Definition for Regression {
         matches!(property, "period" | "every")
     }
 
+    fn version_4_feature(&self) -> Option<&'static str> {
+        self.is_sustained.then_some("sustained")
+    }
+
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         let Regression { period, every, .. } = *self;
         let has_steps = every > 0 && period % every == 0 && (1..=STEPS_MAX).contains(&(period / every));
@@ -72,6 +83,9 @@ impl Definition for Regression {
             )),
             EdgeKind::Batch if (period, every) != (0, 0) => {
                 Err("linearRegression of batches takes neither period nor every".into())
+            }
+            EdgeKind::Batch if self.is_sustained => {
+                Err("linearRegression of batches cannot be sustained".into())
             }
             _ => Ok(Box::new(self.clone())),
         }
@@ -88,7 +102,20 @@ struct Moments {
     products: f64,
 }
 
+/// A line: its value at the time of the result, and its change in a nanosecond.
+#[derive(Clone, Copy)]
+struct Line {
+    value: f64,
+    slope: f64,
+}
+
 impl Moments {
+    /// The least-squares line at the origin. Without two different times it is not finite.
+    fn line(&self) -> Line {
+        let slope = self.products / self.time_squares;
+        Line { value: self.mean_value - slope * self.mean_time, slope }
+    }
+
     fn point(value: f64) -> Moments {
         Moments { count: 1.0, mean_value: value, ..Moments::default() }
     }
@@ -114,6 +141,23 @@ pub struct Steps {
     begun: Time,
 }
 
+impl Steps {
+    /// The latest value, with the least of the slopes of the parts of a period; 0 if they differ in direction. `None` if the
+    /// period has a single step.
+    fn sustained_line(&self, from: Time, period: i64) -> Option<Line> {
+        let last = self.moments.last_key_value()?;
+        let first_of = |part: i64| self.moments.range(from.saturating_add(period / PARTS * part)..).next();
+        let mut ends: Vec<_> = (0..PARTS).filter_map(first_of).chain([last]).collect();
+        ends.dedup_by_key(|(start, _)| **start);
+        let slopes = ends.iter().zip(&ends[1..]).map(|((start, before), (end, after))| {
+            let elapsed = (**end - **start) as f64 + after.mean_time - before.mean_time;
+            (after.mean_value - before.mean_value) / elapsed
+        });
+        let least = |a: f64, b: f64| if a > 0.0 { a.min(b).max(0.0) } else { a.max(b).min(0.0) };
+        Some(Line { value: last.1.mean_value, slope: slopes.reduce(least)? })
+    }
+}
+
 impl Node for Regression {
     type State = Steps;
 
@@ -125,12 +169,12 @@ impl Node for Regression {
                 for (row, value) in self.values(cx, &run.rows) {
                     let (group, ordinal, name) =
                         (run.groups[row], run.rows.ordinals[row], run.rows.name(row));
-                    if let Some((time, moments)) =
+                    if let Some((time, line)) =
                         self.slide(states.get(group), run.rows.times[row], value, cx.now)
                     {
                         self.emit(
                             &mut sent,
-                            &moments,
+                            line,
                             Place { group, ordinal, name, tags: cx.group(group).tags, time },
                         );
                     }
@@ -148,7 +192,7 @@ impl Node for Regression {
                     let (group, ordinal, name) = (batch.group, batch.ordinal, &batch.origin.name);
                     self.emit(
                         &mut sent,
-                        &moments,
+                        moments.line(),
                         Place { group, ordinal, name, tags: batch.tags.clone(), time },
                     );
                 }
@@ -162,11 +206,7 @@ impl Regression {
     /// The rows in which the field is a finite number. The others count as errors.
     fn values(&self, cx: &mut Cx<'_>, rows: &Rows) -> Vec<(usize, f64)> {
         let column = rows.column(&self.field);
-        let number = |row: usize| match column?.get(row)? {
-            Value::Float(value) if value.is_finite() => Some((row, value)),
-            Value::Int(value) => Some((row, value as f64)),
-            _ => None,
-        };
+        let number = |row: usize| Some((row, finite(&column?.get(row)?)?));
         let values: Vec<_> = (0..rows.len()).filter_map(number).collect();
         if values.len() < rows.len() {
             let why =
@@ -176,8 +216,8 @@ impl Regression {
         values
     }
 
-    /// Adds a point. If it begins a step and a whole period has been observed, returns the end and the sums of that period.
-    fn slide(&self, steps: &mut Steps, time: Time, value: f64, now: Time) -> Option<(Time, Moments)> {
+    /// Adds a point. If it begins a step and a whole period has been observed, returns the end and the line of that period.
+    fn slide(&self, steps: &mut Steps, time: Time, value: f64, now: Time) -> Option<(Time, Line)> {
         let start = time.saturating_sub(time.rem_euclid(self.every));
         let newest = steps.moments.last_key_value().map(|(start, _)| *start);
         match newest.filter(|newest| start < newest.saturating_sub(self.period)) {
@@ -189,9 +229,7 @@ impl Regression {
         let (from, mut result) = (start.saturating_sub(self.period), None);
         if newest.is_some_and(|newest| start > newest) {
             steps.moments.retain(|start, _| *start >= from);
-            let mut all = Moments::default();
-            steps.moments.iter().for_each(|(origin, step)| all.add(step, origin - start));
-            result = (steps.begun <= from).then_some((start, all));
+            result = (steps.begun <= from).then(|| (start, self.line(steps, start)));
         }
         if steps.moments.is_empty() {
             steps.begun = start;
@@ -200,10 +238,19 @@ impl Regression {
         result
     }
 
-    /// The origin of `moments` is the time of the result. Without two different times there is no line.
-    fn emit(&self, sent: &mut Sent, moments: &Moments, place: Place<'_>) {
-        let slope = moments.products / moments.time_squares;
-        let value = moments.mean_value - slope * moments.mean_time;
+    /// The line of the period that ends at `end`.
+    fn line(&self, steps: &Steps, end: Time) -> Line {
+        if self.is_sustained
+            && let Some(line) = steps.sustained_line(end.saturating_sub(self.period), self.period)
+        {
+            return line;
+        }
+        let mut all = Moments::default();
+        steps.moments.iter().for_each(|(origin, step)| all.add(step, origin - end));
+        all.line()
+    }
+
+    fn emit(&self, sent: &mut Sent, Line { value, slope }: Line, place: Place<'_>) {
         if !value.is_finite() {
             return;
         }

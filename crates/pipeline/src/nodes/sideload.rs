@@ -82,6 +82,14 @@ impl Definer {
         resolve::templates(&self.order).is_ok_and(|order| order.iter().all(accepts_any_tags))
     }
 
+    /// For each `order` template, the text before its first action, and whether it has one.
+    pub fn place_prefixes(&self) -> impl Iterator<Item = (&str, bool)> {
+        self.order.iter().map(|order| match order.split_once("{{") {
+            Some((prefix, _)) => (prefix.trim_end(), true),
+            None => (order.as_str(), false),
+        })
+    }
+
     /// The keys whose values are read by their YAML type instead of as written. A default of `'true'` or `'false'` shows
     /// that the script expects `True` and `yes` as `'true'`.
     fn typed_keys(&self) -> Vec<String> {

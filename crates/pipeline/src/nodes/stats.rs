@@ -68,6 +68,13 @@ impl Definition for Stats {
     }
 }
 
+const MEASUREMENT: &str = "stats";
+
+/// True for the points of a `stats` node. Written points have a database.
+pub(crate) fn is_count(origin: &Origin) -> bool {
+    origin.db.is_empty() && &*origin.name == MEASUREMENT
+}
+
 /// Number of points sent to a group. Points in batches are counted one by one.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Sent {
@@ -161,7 +168,7 @@ impl Stats {
     /// One point for each group that this member can judge, or a single zero if there are no groups.
     fn points(&self, cx: &mut Cx<'_>, states: &mut States<Sent>, time: Time) -> Option<Run> {
         let judged = isolated::judged(self, cx, states)?;
-        let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: "stats".into() });
+        let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: MEASUREMENT.into() });
         // Sorted, so that the order does not depend on how the points came in.
         let mut sent: Vec<(Group, i64)> = judged
             .into_iter()

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 impl Running {
     /// Drops all state that nodes have of groups of a space.
-    fn forget(&mut self, space: usize, groups: &[u32], shard: u32) {
+    pub(super) fn forget(&mut self, space: usize, groups: &[u32], shard: u32) {
         for (node, operator) in self.task.operators.iter().enumerate() {
             let (Some(operator), Some(Some(states))) = (operator, self.states.get_mut(node)) else {
                 continue;

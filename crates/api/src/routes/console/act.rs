@@ -15,7 +15,7 @@ use console::trial::Tried;
 use console::url::page;
 use engine::Engine;
 use http::{Method, StatusCode};
-use offline::library::TABLE;
+use offline::library::{TABLE, reads_table};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ impl Sent {
     /// Creates the library's table of thresholds if a script reads it, as `kapacitor library install` does.
     async fn create_table_for(&self, script: &str) -> Result<(), Reply> {
         let exists = self.server.engine.catalog().tables().contains_key(TABLE);
-        if exists || !script.contains(&format!("'table://{TABLE}'")) {
+        if exists || !reads_table(script) {
             return Ok(());
         }
         let path = format!("/kapacitor/v1/tables/{TABLE}");

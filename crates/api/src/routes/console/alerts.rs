@@ -180,6 +180,12 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
         // No page has these two forms, but earlier releases offered them.
         Some("acknowledge") => sent.ask(Method::POST, ACKNOWLEDGE, by_matchers, api::acknowledge).await?,
         Some("resolve") => sent.ask(Method::POST, RESOLVE, by_matchers, resolve::resolve).await?,
+        _ if !form.get("retire").is_empty() => {
+            let (tag, value) = form.get("retire").split_once('=').ok_or_else(Reply::not_found)?;
+            let matchers = [format!("tag:{tag}={}", quoted(value))];
+            let request = json!({"matchers": matchers, "forget": true, "author": author, "comment": comment});
+            sent.ask(Method::POST, RESOLVE, request, resolve::resolve).await?;
+        }
         _ => {
             let is_row = !form.get("acknowledge").is_empty();
             let alerts = selected(form.all(if is_row { "acknowledge" } else { "alert" }))?;

@@ -35,7 +35,7 @@ pub async fn start(
         query: asked.query.clone(),
         receivers: server.engine.ready_receivers(),
         problems: Vec::new(),
-        templates: offline::library::TEMPLATES,
+        templates: offline::library::GENERAL,
         is_retained: false,
         draft: draft.or(made),
         trials: trial::choices(server, Some(TaskKind::Stream)),

@@ -163,6 +163,7 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
         rows,
         additions,
         errors: edits.errors,
+        warnings: server.engine.table_warnings(name),
         may_change: asked.may(server, &Method::PATCH, &format!("{API}/{name}")),
     });
     Page::new(Place::Tables, &format!("Table {name}"), content)

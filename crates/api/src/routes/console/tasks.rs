@@ -2,7 +2,7 @@
 
 use super::{Asked, Page, script, trial};
 use crate::reply::Reply;
-use crate::routes::tasks::{idle_places, no_task, other_policy};
+use crate::routes::tasks::no_task;
 use crate::state::Server;
 use catalog::{Dbrp, Status};
 use console::Place;
@@ -91,9 +91,10 @@ pub async fn task(
         let warnings = view.built().map(|task| {
             [server.engine.task_warnings(task), server.engine.topic_handler_warnings(task)].concat()
         });
-        (nodes(&view), warnings.unwrap_or_default())
+        let undeclared = catalog::vars::undeclared(&view.task.script, view.task.vars.keys());
+        (nodes(&view), [undeclared, warnings.unwrap_or_default()].concat())
     });
-    warnings.extend(other_policy(&server.engine, idle_places(&view)).await);
+    warnings.extend(server.engine.diagnose(&view).await);
     let reasons = view.reasons().into_iter().flat_map(|(node, reasons)| {
         reasons.into_iter().map(move |reason| Reason {
             node: node.clone(),

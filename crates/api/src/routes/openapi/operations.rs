@@ -121,7 +121,7 @@ pub fn all() -> Vec<Operation> {
 
         get("/kapacitor/v1/tasks", "List tasks").query("pattern fields dot-view script-format offset limit").gives::<Tasks>(),
         post("/kapacitor/v1/tasks", "Define a task").takes::<NewTask>().gives::<Task>(),
-        get("/kapacitor/v1/tasks/{id}", "Show a task").query("dot-view script-format replay-id").gives::<Task>(),
+        get("/kapacitor/v1/tasks/{id}", "Show a task").query("dot-view script-format replay-id diagnose").gives::<Task>(),
         patch("/kapacitor/v1/tasks/{id}", "Update a task").takes::<NewTask>().gives::<Task>(),
         delete("/kapacitor/v1/tasks/{id}", "Delete a task"),
         post("/kapacitor/v1/tasks/{id}/reload", "Reload a task with its current definition").query("reset").gives::<Reloaded>(),
@@ -150,7 +150,7 @@ pub fn all() -> Vec<Operation> {
 
         get("/kapacitor/v1/alerts", "List the alerts of all topics").query("match min-level offset limit").gives::<Alerts>(),
         post("/kapacitor/v1/alerts/acknowledge", "Acknowledge alerts").takes::<Acknowledgement>().gives::<Selected>(),
-        post("/kapacitor/v1/alerts/resolve", "Resolve alerts manually").takes::<Acknowledgement>().gives::<Selected>(),
+        post("/kapacitor/v1/alerts/resolve", "Resolve alerts manually").takes::<Resolution>().gives::<Selected>(),
         get("/kapacitor/v1/alerts/explain", "Show what each receiver of an alert last got, and why").query("id").gives::<Explanation>(),
         get("/kapacitor/v1/alerts/history", "List the alert history").query("match last start stop offset limit").gives::<History>(),
         get("/kapacitor/v1/tables", "List the tables that sideload nodes can read").gives::<Tables>(),

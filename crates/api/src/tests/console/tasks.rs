@@ -172,7 +172,7 @@ async fn nothing_half_made_is_left() {
 async fn every_template_of_the_library_becomes_a_running_task() {
     let server = Fixture::start(0).await;
     write(&server, "m,host=a,service=shop errors=1i,total=9i,used_percent=5").await;
-    for (name, _) in offline::library::TEMPLATES {
+    for (name, _) in offline::library::GENERAL {
         let source = format!("/console/start?rule={name}&db=d&rp=r&measurement=m");
         assert_has(&server.get("/console/start").await, &[&format!("/console/start?rule={name}")]);
         assert_has(&server.get(&source).await, &["name=\"var.topic\" value=\"alerts\""]);

@@ -44,6 +44,16 @@ impl Clocks {
         level
     }
 
+    /// Moves the start of each running period to the next point, by [`start`].
+    pub fn restart(&mut self) {
+        self.reached.iter_mut().flatten().for_each(|since| *since = Time::MAX);
+    }
+
+    /// Whether the period of a level above `current` is running.
+    pub fn is_pending(&self, current: Level) -> bool {
+        self.reached[current as usize..].iter().any(Option::is_some)
+    }
+
     /// The highest level above `current` that is pending, as a row with the columns `time`, `id` and `level`.
     pub fn pending(&self, current: Level) -> Option<Row> {
         let mut waiting = self.reached.iter().zip(&Level::ALL[1..]).filter(|(_, level)| **level > current);

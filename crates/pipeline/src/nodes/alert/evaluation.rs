@@ -42,6 +42,11 @@ impl Rules {
         let remembers = rules[..3].iter().flatten().any(|rule| rule.lambda.is_stateful());
         Ok(Rules { rules, remembers })
     }
+
+    /// Whether an expression refers to a tag or field.
+    pub fn reads(&self, name: &str) -> bool {
+        self.rules.iter().flatten().any(|rule| rule.lambda.references().iter().any(|one| **one == *name))
+    }
 }
 
 impl Rule {

@@ -7,7 +7,7 @@ use crate::edge::{Flow, Mark, Message};
 use crate::endpoint::Shown;
 use crate::node::{Cx, LatestRequest, Node};
 use crate::reshard::Targets;
-use crate::state::States;
+use crate::state::{States, Trailer};
 use model::{Event, Time};
 
 pub(super) struct Inhibiting(pub Operator);
@@ -16,6 +16,8 @@ impl Node for Inhibiting {
     type State = Memory;
 
     const TIMED: bool = true;
+
+    const TRAILER: Option<Trailer<Memory>> = Operator::TRAILER;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
         self.0.let_go(cx, states);

@@ -1,11 +1,15 @@
 //! The state of an alert for one group.
 
+use super::conflict::Conflict;
 use super::delays::Clocks;
 use super::departed::{Departed, Legacy};
 use super::levels::SLOTS;
 use super::suppressed::Suppressed;
+use super::timeline::Timeline;
+use crate::state::{AnyStates, States, Trailer};
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
+use std::any::Any;
 
 /// Thresholds of flapping, for the weighted share of changes among the last events.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +43,43 @@ pub(super) struct Memory {
     /// This isolated member has reported that it gets the points of the firing alert.
     #[serde(skip)]
     pub is_confirmed: bool,
+    /// With `.for()`. It is stored in [`TIMELINES`].
+    #[serde(skip)]
+    pub timeline: Timeline,
+    #[serde(skip)]
+    pub conflict: Option<Box<Conflict>>,
+}
+
+/// The timeline of each state of a chunk. It is empty for an alert without a pending period.
+pub(super) const TIMELINES: Trailer<Memory> = Trailer {
+    write: |states| {
+        if states.iter().all(|memory| memory.timeline == Timeline::default()) {
+            return Vec::new();
+        }
+        let timelines: Vec<Timeline> = states.iter().map(|memory| memory.timeline).collect();
+        postcard::to_allocvec(&timelines).expect("plain values always encode")
+    },
+    read: |states, bytes| {
+        let timelines: Vec<Timeline> = postcard::from_bytes(bytes)?;
+        states.iter_mut().zip(timelines).for_each(|(memory, timeline)| memory.timeline = timeline);
+        Ok(())
+    },
+};
+
+/// Gives an alert that starts from scratch the clocks of its predecessor. Its levels come from the topics, because its IDs may
+/// have changed.
+pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
+    let (old, new): (&dyn Any, &mut dyn Any) = (old, new);
+    let (Some(old), Some(new)) = (old.downcast_ref::<States<Memory>>(), new.downcast_mut::<States<Memory>>())
+    else {
+        return;
+    };
+    for (group, memory) in old.iter() {
+        new.get(group).timeline = memory.timeline;
+        if let Some(clocks) = memory.clocks() {
+            new.get(group).clocks_mut(|| clocks.clone());
+        }
+    }
 }
 
 /// What only some alerts need. The first two variants have the bytes of an `Option<History>`.
@@ -100,6 +141,15 @@ impl Memory {
         }
         let Extra::Clocks(both) = &mut self.history else { unreachable!("they were just made") };
         &mut both.0
+    }
+
+    /// Has each pending period begin again with the next point.
+    pub fn restart_clocks(&mut self) {
+        match &mut self.history {
+            Extra::None | Extra::History(_) => {}
+            Extra::Clocks(both) => both.0.restart(),
+            Extra::Expiring(all) => all.clocks.iter_mut().for_each(Clocks::restart),
+        }
     }
 
     pub fn drop_clocks(&mut self) {

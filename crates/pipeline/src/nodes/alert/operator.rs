@@ -3,25 +3,28 @@
 mod events;
 mod expiry;
 mod latest;
+mod pending;
 mod tracing;
 
-use super::delays::{Clocks, Delays};
+use super::conflict::Conflict;
+use super::delays::Delays;
 use super::departed::Departed;
 use super::evaluation::{Evaluation, Rules};
 use super::levels::determine;
 use super::marks::Marks;
-use super::memory::{Flapping, Memory};
+use super::memory::{Flapping, Memory, TIMELINES};
 use super::suppressed::{Observed, Suppressed};
 use super::templates::{Subject, Templates};
 use super::watched::Watched;
 use super::{Alert, Inhibits};
+use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
 use crate::node::{Build, Cx, Isolation, LatestRequest, Node};
 use crate::reshard::Targets;
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
-use crate::state::States;
+use crate::state::{States, Trailer};
 use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +38,8 @@ pub(super) struct Operator {
     rules: Rules,
     watched: Option<Watched>,
     delays: Delays,
+    /// The longest time between two points of a group that the script causes, in nanoseconds.
+    latency: i64,
     flapping: Option<Flapping>,
     templates: Templates,
     marks: Marks,
@@ -120,6 +125,7 @@ impl Operator {
             rules: Rules::compile(&alert.levels, &alert.resets)?,
             watched: Watched::of(&alert.levels),
             delays: alert.delays,
+            latency: Cadence::of(cx.cadences).latency(),
             flapping: alert.flapping()?,
             marks: alert.marks.clone(),
             all: alert.all,
@@ -142,6 +148,8 @@ impl Operator {
 impl Node for Operator {
     type State = Memory;
 
+    const TRAILER: Option<Trailer<Memory>> = Some(TIMELINES);
+
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
         let restored = cx.restored;
         let remembered = restored.0.get(&**cx.name).filter(|events| !events.is_empty());
@@ -151,7 +159,10 @@ impl Node for Operator {
             FeedContext { remembered, resets: restored.resets(cx.name), departed, scratch: String::new() };
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
-            Message::Stream(run) => self.run(cx, states, run, &mut context),
+            Message::Stream(run) => {
+                self.resolve_placeholder(cx, states, &run, &mut context);
+                self.run(cx, states, run, &mut context)
+            }
             Message::Batches(mut batches) => {
                 batches.retain_mut(|batch| self.batch(cx, states, batch, &mut context));
                 if batches.is_empty() { Message::None } else { Message::Batches(batches) }
@@ -181,10 +192,12 @@ impl Node for Operator {
         states.iter().filter_map(|(group, memory)| self.suppressed_event(group, memory, request)).collect()
     }
 
-    /// The pending alerts.
+    /// The pending alerts, and one conflict between the series of a group.
     fn show(&self, states: &States<Memory>) -> Vec<Shown> {
         let pending = states.iter().filter_map(|(_, memory)| memory.clocks()?.pending(memory.level));
-        pending.map(|row| Shown { since: (0, 0), row: Some(row.into()) }).collect()
+        let is_read = |tag: &str| self.rules.reads(tag);
+        let conflict = states.iter().find_map(|(_, memory)| memory.conflict.as_ref()?.row(is_read));
+        pending.chain(conflict).map(|row| Shown { since: (0, 0), row: Some(row.into()) }).collect()
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
@@ -236,6 +249,9 @@ impl Operator {
         let mut evaluation = Evaluation::new(&self.rules, &run.rows, cx, states);
         let mut triggered = Vec::new();
         for (row, &group) in run.groups.iter().enumerate() {
+            if !self.accepts(cx, states, group, run.rows.times[row]) {
+                continue;
+            }
             // Nearly all points of nearly all alerts end here.
             if evaluation.is_calm(row) && self.is_idle(states, group, context) {
                 self.trace(cx, group, &run.rows, row, Level::Ok, None);
@@ -273,6 +289,10 @@ impl Operator {
         self.reset(cx, states, group, rows.name(row), tags, context);
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
+        let memory = states.peek(group);
+        if level != Level::Ok || memory.is_some_and(|memory| memory.conflict.is_some()) {
+            Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);
+        }
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
         let point = Observed { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
@@ -306,7 +326,7 @@ impl Operator {
         self.restore_earlier(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
         self.reset(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
         // An empty batch has no level, not even OK.
-        if batch.rows.is_empty() {
+        if batch.rows.is_empty() || !self.accepts(cx, states, batch.group, batch.time) {
             return false;
         }
         let before = level_of(states, batch.group);
@@ -353,33 +373,6 @@ impl Operator {
         }
         evaluation.report(cx);
         (if self.all { lowest } else { highest }, at)
-    }
-
-    /// Returns the level of a group whose conditions give `reached` at `time`. Its clocks exist only while they run.
-    fn delay(
-        &self,
-        cx: &Cx<'_>,
-        states: &mut States<Memory>,
-        group: u32,
-        (name, tags): (&Name, &TagSet),
-        reached: Level,
-        time: Time,
-    ) -> Level {
-        let (current, mut level) = (level_of(states, group), reached);
-        let has_delays = self.delays != Delays::default();
-        if has_delays && reached.max(current) != Level::Ok {
-            let new = || {
-                let subject = Subject { name, task: cx.task, group: &cx.group(group).id(), tags };
-                Clocks::new(self.templates.id(subject, &mut String::new()).unwrap_or_default(), tags.clone())
-            };
-            level = states.get(group).clocks_mut(new).advance(self.delays, current, reached, time);
-        }
-        if (!has_delays || reached.max(level) == Level::Ok)
-            && states.peek(group).is_some_and(|one| one.clocks().is_some())
-        {
-            states.get(group).drop_clocks();
-        }
-        level
     }
 
     /// Looks up the earlier state of a group, once for each group. It comes from the topics, if the group was

@@ -1,59 +1,107 @@
-//! `.resolveOnExpiry()`: the recoveries of groups whose TTL is over.
+//! Recoveries without a point: those of groups whose TTL is over (`.resolveOnExpiry()`), and that of a deadman's placeholder.
 
-use super::{FeedContext, OKS_TRIGGERED, Operator, TRIGGERED};
+use super::{FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, level_of};
+use crate::edge::Run;
+use crate::group::Group;
 use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
+use crate::nodes::stats;
 use crate::state::States;
-use model::{Event, EventState, Level, Purpose, Row};
+use model::{Event, EventState, Level, Name, Purpose, Row, TagSet};
 use std::collections::BTreeSet;
 
 impl Operator {
     pub(super) fn resolve_expired(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
-        let mut recoveries: Vec<Event> =
-            groups.iter().filter_map(|&group| self.end(cx, states, group)).collect();
+        let expire = |&group: &u32| {
+            let subject = states.peek(group)?.subject()?.clone();
+            self.end(cx, states, group, subject, "its group expired without new points")
+        };
+        let mut recoveries: Vec<Event> = groups.iter().filter_map(expire).collect();
         if recoveries.is_empty() {
             return;
         }
         // The numbers of groups depend on other tasks.
         recoveries.sort_by(|a, b| a.group.cmp(&b.group));
         // Groups that share an ID send one recovery, when the last of them ends.
-        let mut skipped: BTreeSet<String> =
-            states.iter().filter_map(|(group, memory)| self.firing_id(cx, group, memory)).collect();
+        let firing =
+            states.iter().filter_map(|(group, memory)| self.firing_id(cx, group, memory, memory.subject()?));
+        let mut skipped: BTreeSet<String> = firing.collect();
         for event in recoveries {
-            if !skipped.insert(event.state.id.clone()) {
+            if skipped.insert(event.state.id.clone()) {
+                send(cx, event);
+            } else {
                 self.tell_inhibitors(cx, &event.group, event.inhibits);
-                continue;
             }
-            if event.purpose == Purpose::Alert {
-                cx.stats.count(TRIGGERED, 1);
-                cx.stats.count(OKS_TRIGGERED, 1);
-            }
-            let identity = cx.next_identity();
-            cx.effects.events.push(Event { identity, ..event });
+        }
+    }
+
+    /// While a grouped `stats` node has no groups, it sends a zero without tags, so that its deadman fires. That alert ends when
+    /// counts of real groups arrive, because it gets no further point.
+    pub(super) fn resolve_placeholder(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Memory>,
+        run: &Run,
+        context: &mut FeedContext<'_>,
+    ) {
+        if run.rows.is_empty() || !stats::is_count(run.rows.origins.get(0)) || self.isolation.is_some() {
+            return;
+        }
+        let (name, tags) = (run.rows.name(0).clone(), TagSet::empty());
+        let placeholder = Group { tags: tags.clone(), name: None };
+        let id = |group: &str, tags: &TagSet| {
+            self.templates.id(Subject { name: &name, task: cx.task, group, tags }, &mut String::new()).ok()
+        };
+        // A real group with the same ID continues the alert.
+        let own_id = id("", &tags);
+        if id(&cx.group(run.groups[0]).id(), run.rows.tags.get(0, cx.series)) == own_id {
+            return;
+        }
+        let is_remembered = context.remembered.zip(own_id).is_some_and(|(all, id)| all.contains_key(&id));
+        let space = &mut cx.spaces[cx.space_in];
+        let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
+        let Some(group) = group.filter(|group| !run.groups.contains(group)) else { return };
+        self.restore_earlier(cx, states, group, &name, &tags, context);
+        if level_of(states, group) != Level::Ok
+            && let Some(event) = self.end(cx, states, group, (name, tags), "points have arrived")
+        {
+            send(cx, event);
         }
     }
 
     /// The ID of a group's alert, if the topics have it as firing.
-    fn firing_id(&self, cx: &Cx<'_>, group: u32, memory: &Memory) -> Option<String> {
-        let is_open = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
-        let (name, tags) = memory.subject().filter(|_| is_open)?;
+    fn firing_id(
+        &self,
+        cx: &Cx<'_>,
+        group: u32,
+        memory: &Memory,
+        (name, tags): &(Name, TagSet),
+    ) -> Option<String> {
+        memory.legacy.as_ref().filter(|legacy| legacy.open)?;
         let subject = Subject { name, task: cx.task, group: &cx.group(group).id(), tags };
         self.templates.id(subject, &mut String::new()).ok()
     }
 
     /// Makes a firing group OK, and returns its recovery.
-    fn end(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, group: u32) -> Option<Event> {
-        let (name, tags) = states.peek(group)?.subject()?.clone();
+    fn end(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        subject: (Name, TagSet),
+        reason: &str,
+    ) -> Option<Event> {
         // A user may have resolved the alert since its last point.
         let resets = cx.restored.resets(cx.name);
         let mut context = FeedContext { remembered: None, resets, departed: false, scratch: String::new() };
-        self.reset(cx, states, group, &name, &tags, &mut context);
+        self.reset(cx, states, group, &subject.0, &subject.1, &mut context);
         let memory = states.get(group);
-        let id = self.firing_id(cx, group, memory)?;
+        let id = self.firing_id(cx, group, memory, &subject)?;
+        let (name, tags) = subject;
         let previous_level = std::mem::replace(&mut memory.level, Level::Ok);
         let time = memory.last().map_or(cx.now, |last| last.max(cx.now));
-        let message = format!("{id} is OK, resolved: its group expired without new points");
+        let message = format!("{id} is OK, resolved: {reason}");
         let (details, duration) = (String::new(), memory.duration(time));
         let state = EventState { id, message, details, time, duration, level: Level::Ok };
         let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), state);
@@ -65,4 +113,13 @@ impl Operator {
             ..event
         })
     }
+}
+
+fn send(cx: &mut Cx<'_>, recovery: Event) {
+    if recovery.purpose == Purpose::Alert {
+        cx.stats.count(TRIGGERED, 1);
+        cx.stats.count(OKS_TRIGGERED, 1);
+    }
+    let identity = cx.next_identity();
+    cx.effects.events.push(Event { identity, ..recovery });
 }

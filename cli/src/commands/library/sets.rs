@@ -1,0 +1,44 @@
+//! The task files of a set, with what the user has changed in the installed tasks.
+
+use crate::definition::{Definition, server, write_yaml};
+use crate::session::{Failure, Session};
+use config::load_dir::{File, Kind};
+use offline::library::{SUPERSEDED, Set};
+use serde_json::{Map, Value, json};
+
+/// An empty `dbrp` leaves installed tasks with theirs.
+pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<Vec<File>, Failure> {
+    let pair = crate::dbrp::parse(if dbrp.is_empty() { set.dbrp } else { dbrp });
+    let dbrps = json!([pair.map_err(|why| Failure::Arguments(why.to_string()))?]);
+    let mut files = Vec::new();
+    for (id, text) in set.tasks {
+        let Some(file) = File::new(&format!("tasks/{id}.yaml"), (*text).to_owned()) else { continue };
+        let mut task = Definition::read(&file, &mut Vec::new()).map_err(Failure::Failed)?.request;
+        task.insert("dbrps".to_owned(), dbrps.clone());
+        if let Some(Definition { request: installed, .. }) = server::find(&session.client, Kind::Task, id)? {
+            let template = installed.get("template-id").unwrap_or(&Value::Null);
+            if *template != task["template-id"] && !is_superseded(id, "template-id", template) {
+                writeln!(session.err, "{id} is left as it is: it does not use the library's template")?;
+                continue;
+            }
+            keep_overrides(id, &mut task, &installed);
+            if let Some(dbrps) = installed.get("dbrps").filter(|_| dbrp.is_empty()) {
+                task["dbrps"] = dbrps.clone();
+            }
+        }
+        files.push(File { text: write_yaml(&task.into()), ..file });
+    }
+    Ok(files)
+}
+
+fn keep_overrides(id: &str, task: &mut Map<String, Value>, installed: &Map<String, Value>) {
+    for (name, var) in installed.get("vars").and_then(Value::as_object).into_iter().flatten() {
+        if !is_superseded(id, name, &var["value"]) {
+            task.entry("vars").or_insert(json!({}))[name] = var.clone();
+        }
+    }
+}
+
+fn is_superseded(id: &str, name: &str, value: &Value) -> bool {
+    value.as_str().is_some_and(|value| SUPERSEDED.contains(&(id, name, value)))
+}

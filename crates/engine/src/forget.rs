@@ -1,0 +1,40 @@
+//! Forgets the groups of retired hosts, so that no deadman reports them again.
+
+use crate::engine::Engine;
+use crate::error::TaskError;
+use alerting::record::Selected;
+use model::TagSet;
+use pipeline::shard::GroupSelector;
+use std::collections::BTreeSet;
+
+impl Engine {
+    /// Forgets the groups of alerts in their tasks, and in all tasks the groups that have all of `tags`, if there are any.
+    /// Call it before the alerts are resolved, so that they cannot fire again in between.
+    pub async fn forget_groups(&self, alerts: &[Selected], tags: TagSet) -> Result<(), TaskError> {
+        if frozen::is_active(&self.catalog()) {
+            return Err(TaskError::invalid(
+                "forgetting groups needs cluster version 4: finish the upgrade first",
+            ));
+        }
+        let mut selectors = BTreeSet::from([GroupSelector { task: None, tags }]);
+        selectors.extend(alerts.iter().filter_map(|alert| self.group_of(alert)));
+        let forgotten =
+            member::forget::forget(&self.host, &*self.membership, selectors.into_iter().collect()).await;
+        forgotten.map_err(|why| TaskError::Unavailable(why.to_string()))
+    }
+
+    /// `None` if no running task reports the alert.
+    fn group_of(&self, selected: &Selected) -> Option<GroupSelector> {
+        let catalog = self.catalog();
+        let alerts = catalog.alerting().topics.with_id(&selected.topic, &selected.id);
+        let alert = alerts.iter().find(|alert| selected.is(alert))?;
+        let task = self.host.router.task(&alert.source.task)?;
+        // An edit may have renumbered the node since the alert's last event.
+        let named = task.names.iter().position(|name| *name == alert.source.node);
+        let mut feeding = task.nodes_feeding(&alert.source.topic).peekable();
+        let first = feeding.peek().copied();
+        let node = feeding.find(|node| Some(*node) == named).or(first).or(named)?;
+        let tags = task.operators[node].as_ref()?.by_in.project(&alert.tags);
+        Some(GroupSelector { task: Some(task.id.clone()), tags })
+    }
+}

@@ -1,0 +1,128 @@
+//! Says why a running task cannot notify anyone, and how to fix that. It reads statistics and samples that exist anyway.
+//!
+//! A rule that waits for a rare event looks like one that cannot fire, so each diagnosis needs evidence of an error.
+
+mod groups;
+mod input;
+
+use super::TaskView;
+use crate::engine::Engine;
+use alert::role::Role;
+use catalog::Catalog;
+use member::samples::{Measurement, Place};
+use model::Name;
+use pipeline::Task;
+use pipeline::node::needs::Source;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A task with what is known of its input.
+struct Evidence<'a> {
+    view: &'a TaskView,
+    task: &'a Task,
+    arrivals: BTreeMap<Place, Measurement>,
+}
+
+impl Evidence<'_> {
+    /// The messages that a node has sent on, over all members.
+    fn emitted(&self, node: usize) -> u64 {
+        self.view.stats(self.task, node).emitted.get()
+    }
+
+    /// Samples of the measurement that a source names. Empty if none has arrived.
+    fn samples<'s>(&'s self, source: &'s Source) -> impl Iterator<Item = &'s Measurement> + Clone {
+        let is_read = move |(db, rp, name): &Place| {
+            self.task.dbrps.contains(&(db.clone(), rp.clone()))
+                && source.reads_from(db, rp)
+                && source.measurement.as_ref() == Some(name)
+        };
+        self.arrivals.iter().filter(move |(place, _)| is_read(place)).map(|(_, measurement)| measurement)
+    }
+
+    /// The nodes whose output reaches a node.
+    fn above(&self, node: usize) -> BTreeSet<usize> {
+        let mut above = BTreeSet::from_iter(self.task.graph.nodes[node].parents.iter().copied());
+        for at in (1..node).rev() {
+            if above.contains(&at) {
+                above.extend(&self.task.graph.nodes[at].parents);
+            }
+        }
+        above
+    }
+
+    fn sources_above(&self, node: usize) -> Vec<&Source> {
+        let above = self.above(node);
+        self.task
+            .sources
+            .iter()
+            .filter(|source| source.node == node || above.contains(&source.node))
+            .collect()
+    }
+}
+
+impl Engine {
+    /// The `from` nodes that get no points because they read the wrong place. This is cheap for a task that gets points.
+    pub async fn diagnose_sources(&self, view: &TaskView) -> Vec<String> {
+        let Some(task) = view.running.as_ref().filter(|_| view.executing()) else { return Vec::new() };
+        let is_idle = |source: &&Source| view.stats(task, source.node).emitted.get() == 0;
+        let idle: Vec<&Source> = task.sources.iter().filter(is_idle).collect();
+        if idle.is_empty() {
+            return Vec::new();
+        }
+        let ingress = self.ingress().await;
+        idle.into_iter().filter_map(|source| input::wrong_place(task, source, &ingress)).collect()
+    }
+
+    /// All diagnoses. This asks the other members and the shards.
+    pub async fn diagnose(&self, view: &TaskView) -> Vec<String> {
+        let Some(task) = view.running.as_ref().filter(|_| view.executing()) else { return Vec::new() };
+        let mut found = self.diagnose_sources(view).await;
+        let evidence = Evidence { view, task, arrivals: self.arrivals().await };
+        found.extend(input::misspelled_references(&evidence));
+        found.extend(groups::absent_tags(&evidence));
+        found.extend(groups::unmatched_joins(&evidence));
+        for node in groups::shared_alerts(task) {
+            let (rows, _) = self.shown(&task.id, node).await;
+            found.extend(rows.iter().flatten().find_map(|row| groups::conflict(&task.names[node], row)));
+        }
+        found.extend(without_receiver(&self.catalog(), task));
+        found.extend(self.unread_keys_of(task));
+        found
+    }
+}
+
+/// The alert nodes that neither notify, nor inhibit, nor feed other nodes.
+fn without_receiver(catalog: &Catalog, task: &Task) -> Vec<String> {
+    let diagnosis = |alert: &pipeline::task::AlertTopics| {
+        let node = &task.graph.nodes[task.names.iter().position(|name| **name == *alert.node)?];
+        if alert.anonymous.is_some() || !node.children.is_empty() || node.definition.is_known_by_name() {
+            return None;
+        }
+        let name = &alert.node;
+        match alert.named.as_deref() {
+            None => {
+                Some(format!("{name} notifies nobody: give it a handler, or a .topic() that has handlers"))
+            }
+            Some(topic) if has_receiver(catalog, topic) => None,
+            Some(topic) => Some(format!(
+                "{name} notifies nobody: no handler of the topic {topic:?} leads to a receiver; add one with kapacitor \
+                 define-topic-handler"
+            )),
+        }
+    };
+    task.alerts.iter().filter_map(diagnosis).collect()
+}
+
+fn has_receiver(catalog: &Catalog, topic: &str) -> bool {
+    let (mut seen, mut waiting) = (BTreeSet::new(), vec![Name::from(topic)]);
+    while let Some(topic) = waiting.pop() {
+        for handler in catalog.topic(&topic).into_iter().flat_map(|topic| topic.handlers()) {
+            match &handler.role {
+                Role::Route if catalog.routes().is_none() => {}
+                role if role.topics().is_empty() => return true,
+                role => waiting
+                    .extend(role.topics().iter().filter(|next| seen.insert(Name::clone(next))).cloned()),
+            }
+        }
+    }
+    false
+}

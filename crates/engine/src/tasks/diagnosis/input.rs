@@ -1,0 +1,133 @@
+//! Compares what a task reads with what is written.
+
+use super::Evidence;
+use member::samples::Measurement;
+use member::task_stats::Ingress;
+use pipeline::Task;
+use pipeline::node::needs::Source;
+
+/// Measurements that agents write all the time, so that their absence is no rare event.
+const PERIODIC: [&str; 8] = ["cpu", "disk", "diskio", "mem", "net", "processes", "system", "up"];
+
+/// The same for metrics of the node exporter.
+const PERIODIC_PREFIX: &str = "node_";
+
+/// Why a source that has had no point will get none.
+pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> Option<String> {
+    let places: Vec<_> = task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)).collect();
+    let is_read = |one: &&Ingress| places.iter().any(|(db, rp)| **db == *one.db && **rp == *one.rp);
+    let (here, elsewhere): (Vec<&Ingress>, Vec<&Ingress>) = ingress.iter().partition(is_read);
+    let (node, wanted) = (&task.names[source.node], source.measurement.as_deref());
+    if here.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.measurement)) {
+        return None;
+    }
+    let is_similar = |one: &Ingress| places.iter().any(|(db, _)| **db == *one.db || is_typo(db, &one.db));
+    let has_measurement = |one: &Ingress| wanted == Some(&one.measurement);
+    let candidates =
+        elsewhere.into_iter().filter(|one| has_measurement(one) || here.is_empty() && is_similar(one));
+    if let Some(Ingress { db, rp, .. }) = candidates.max_by_key(|one| (has_measurement(one), is_similar(one)))
+    {
+        let remedy = match rp.as_str() {
+            "" => "set default-retention-policy in the configuration, or have the writer name the policy",
+            _ => "add that database and retention policy to the task",
+        };
+        return Some(format!("{node} receives no points: they are written to \"{db}\".\"{rp}\"; {remedy}"));
+    }
+    let (wanted, other) = (wanted?, here.first()?);
+    if let Some(near) = here.iter().find(|one| is_typo(wanted, &one.measurement)) {
+        let near = &near.measurement;
+        return Some(format!(
+            "{node} receives no points: no measurement {wanted:?} arrives; did you mean {near:?}?"
+        ));
+    }
+    (PERIODIC.contains(&wanted) || wanted.starts_with(PERIODIC_PREFIX)).then(|| {
+        let Ingress { db, rp, measurement, .. } = other;
+        format!(
+            "{node} receives no points: \"{db}\".\"{rp}\" gets measurements such as {measurement:?}, but not {wanted:?}; \
+             have an agent write it there, or change the task's database"
+        )
+    })
+}
+
+/// The names that filters and failing nodes read, if no point has them but a similar one.
+pub(super) fn misspelled_references(evidence: &Evidence<'_>) -> Vec<String> {
+    let task = evidence.task;
+    let idle = task.sources.iter().filter(|source| evidence.emitted(source.node) == 0);
+    let in_filters = idle.flat_map(|source| {
+        let references = source.filter.iter().flat_map(|filter| filter.references());
+        references.map(|name| (source.node, name.to_string()))
+    });
+    let mut read: Vec<(usize, String)> = in_filters.chain(missing_reference(evidence)).collect();
+    read.sort();
+    read.dedup();
+    let diagnosis = |(node, name): (usize, String)| {
+        let sources = evidence.sources_above(node);
+        let known: Vec<&str> =
+            sources.iter().flat_map(|source| evidence.samples(source)).flat_map(names).collect();
+        let near = known.iter().find(|known| is_typo(&name, known)).copied();
+        // A filter may wait for a field that few points have.
+        let is_failing = evidence.view.failing_node() == Some(node);
+        let near =
+            near.or_else(|| tick::did_you_mean(&name, known.iter().copied()).filter(|_| is_failing))?;
+        let node = &task.names[node];
+        (!known.contains(&&*name))
+            .then(|| format!("{node} reads {name:?}, which no point has; did you mean {near:?}?"))
+    };
+    read.into_iter().filter_map(diagnosis).collect()
+}
+
+fn names(measurement: &Measurement) -> impl Iterator<Item = &str> {
+    measurement.fields.keys().chain(measurement.tags.keys()).map(|name| &**name)
+}
+
+/// The node that fails on every point, and the name that its last error quotes.
+fn missing_reference(evidence: &Evidence<'_>) -> Option<(usize, String)> {
+    let node = evidence.view.failing_node()?;
+    let reason = evidence.view.stats(evidence.task, node).failing_reason("")?;
+    Some((node, reason.split('"').nth(1)?.to_owned()))
+}
+
+/// True if two names differ in letter case, or by one typing error. Names that differ in a digit, such as `http_4xx` and
+/// `http_5xx`, are meant to.
+pub(super) fn is_typo(one: &str, other: &str) -> bool {
+    let chars = |name: &str| name.to_lowercase().chars().collect::<Vec<char>>();
+    let (left, right) = (chars(one), chars(other));
+    let (mut left, mut right) = (&left[..], &right[..]);
+    while let ([a, rest @ ..], [b, other_rest @ ..]) = (left, right)
+        && a == b
+    {
+        (left, right) = (rest, other_rest);
+    }
+    while let ([rest @ .., a], [other_rest @ .., b]) = (left, right)
+        && a == b
+    {
+        (left, right) = (rest, other_rest);
+    }
+    let is_one_edit = match (left, right) {
+        ([a, b], [c, d]) => a == d && b == c,
+        _ => left.len().max(right.len()) <= 1,
+    };
+    one != other
+        && one.len().min(other.len()) > 1
+        && is_one_edit
+        && !left.iter().chain(right).any(char::is_ascii_digit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_typo;
+
+    #[test]
+    fn a_typo_is_one_edit_of_a_letter() {
+        for (one, other) in
+            [("cpuu", "cpu"), ("cup", "cpu"), ("CPU", "cpu"), ("dsk", "disk"), ("disc", "disk")]
+        {
+            assert!(is_typo(one, other) && is_typo(other, one), "{one}");
+        }
+        for (one, other) in
+            [("cpu", "cpu"), ("oom", "mem"), ("http_5xx", "http_4xx"), ("http_errors", "http"), ("a", "b")]
+        {
+            assert!(!is_typo(one, other), "{one}");
+        }
+    }
+}

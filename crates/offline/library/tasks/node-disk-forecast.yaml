@@ -1,0 +1,1 @@
+template-id: node_forecast

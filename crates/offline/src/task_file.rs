@@ -1,0 +1,78 @@
+//! Reads the file that defines a task from a template, with the template and the tables that lie beside it in a load directory.
+
+use crate::{Script, library, rows};
+use files::Document;
+use serde_json::Value;
+use std::io;
+use std::path::{Path, PathBuf};
+
+impl Script {
+    /// Reads a task's file. Its template is `../templates/ID.tick`, `ID.tick` beside it, or else that of the library.
+    pub fn of_task(
+        path: &str,
+        text: &str,
+        read: impl Fn(&str) -> io::Result<String>,
+    ) -> Result<Script, String> {
+        let wrong = |why: &str| format!("cannot use {path}: {why}");
+        let file =
+            config::task_file::read(Document::from_yaml(text).map_err(|error| wrong(&error.to_string()))?);
+        let member = |name: &str| {
+            let found = file.values.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
+            found.map_or(&Value::Null, |(_, value)| value)
+        };
+        let template = member("template-id").as_str().ok_or_else(|| wrong("it has no template-id"))?;
+        let directory = Path::new(path).parent().unwrap_or(Path::new(""));
+        let places = [directory.join("../templates"), directory.to_owned()];
+        let found =
+            places.iter().map(|place| place.join(format!("{template}.tick"))).find(|file| file.is_file());
+        let script = match (found, library::template(template)) {
+            (Some(file), _) => {
+                let path = file.display().to_string();
+                let text = read(&path).map_err(|error| format!("cannot read {path}: {error}"))?;
+                Script { path, text, ..Script::default() }
+            }
+            (None, Some(text)) => {
+                Script { path: format!("{template}.tick"), text: text.to_owned(), ..Script::default() }
+            }
+            (None, None) => return Err(wrong(&format!("there is no file templates/{template}.tick"))),
+        };
+        let pair = |pair: &Value| Some((pair["db"].as_str()?.to_owned(), pair["rp"].as_str()?.to_owned()));
+        let stem = Path::new(path).file_stem().and_then(|stem| stem.to_str());
+        Ok(Script {
+            task: member("id").as_str().or(stem).map(str::to_owned),
+            vars: member("vars")
+                .as_object()
+                .into_iter()
+                .flatten()
+                .map(|(name, var)| (name.clone(), var.clone()))
+                .collect(),
+            dbrps: member("dbrps").as_array().into_iter().flatten().filter_map(pair).collect(),
+            tables: tables_beside(path),
+            ..script
+        })
+    }
+
+    /// Warns about each variable that has a value, but that the script does not declare.
+    pub fn undeclared_vars(&self) -> Vec<String> {
+        catalog::vars::undeclared(&self.text, self.vars.keys())
+    }
+}
+
+/// The directory `tables` of the load directory, if this is a file in its `tasks`.
+pub(crate) fn tables_beside(path: &str) -> Option<PathBuf> {
+    let directory = std::path::absolute(path).ok()?.parent()?.to_owned();
+    (directory.file_name()? == "tasks").then(|| directory.with_file_name("tables"))
+}
+
+/// The rows of a table in that directory. `None` if it has no such file.
+pub(crate) fn table(directory: &Path, name: &str) -> Result<Option<Value>, String> {
+    let is_table = |file: &PathBuf| {
+        file.file_stem().is_some_and(|stem| stem == name)
+            && matches!(files::extension(file).as_str(), "yaml" | "yml" | "json" | "csv" | "tsv")
+    };
+    let all = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let Some(file) = all.filter(is_table).min() else { return Ok(None) };
+    let text = files::read_text(&file, files::BYTES_MAX).map_err(|error| error.to_string());
+    let rows = text.and_then(|text| rows::read(&file, &text, &mut Vec::new()));
+    rows.map(|rows| Some(rows.into())).map_err(|why| format!("cannot use {}: {why}", file.display()))
+}

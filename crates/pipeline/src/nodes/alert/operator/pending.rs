@@ -1,0 +1,59 @@
+//! Applies `.for()` and `.keepFiringFor()` to the level of a group.
+
+use super::{Operator, level_of};
+use crate::node::Cx;
+use crate::nodes::alert::delays::{Clocks, Delays};
+use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::templates::Subject;
+use crate::nodes::alert::timeline::Arrival;
+use crate::state::States;
+use model::{Level, Name, TagSet, Time};
+
+impl Operator {
+    /// Adds a point or batch to the timeline of its group, and restarts a pending period after a gap. Returns false if it is
+    /// late, and must be ignored. An alert without a pending period accepts all.
+    #[inline]
+    pub(super) fn accepts(&self, cx: &Cx<'_>, states: &mut States<Memory>, group: u32, time: Time) -> bool {
+        if self.delays.pending == 0 {
+            return true;
+        }
+        let memory = states.get(group);
+        let arrival = memory.timeline.add(time, cx.now, self.latency);
+        if arrival == Arrival::AfterGap && memory.timeline.restarts() {
+            memory.restart_clocks();
+        }
+        arrival != Arrival::Late
+    }
+
+    /// Returns the level of a group whose conditions give `reached` at `time`. Its clocks exist only while they run.
+    pub(super) fn delay(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<Memory>,
+        group: u32,
+        (name, tags): (&Name, &TagSet),
+        reached: Level,
+        time: Time,
+    ) -> Level {
+        let (current, mut level) = (level_of(states, group), reached);
+        let has_delays = self.delays != Delays::default();
+        if has_delays && reached.max(current) != Level::Ok {
+            let new = || {
+                let subject = Subject { name, task: cx.task, group: &cx.group(group).id(), tags };
+                Clocks::new(self.templates.id(subject, &mut String::new()).unwrap_or_default(), tags.clone())
+            };
+            let memory = states.get(group);
+            let was_pending = memory.clocks().is_some_and(|clocks| clocks.is_pending(current));
+            level = memory.clocks_mut(new).advance(self.delays, current, reached, time);
+            if !was_pending {
+                memory.timeline.end_pending_period();
+            }
+        }
+        if (!has_delays || reached.max(level) == Level::Ok)
+            && states.peek(group).is_some_and(|one| one.clocks().is_some())
+        {
+            states.get(group).drop_clocks();
+        }
+        level
+    }
+}

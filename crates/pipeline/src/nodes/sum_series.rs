@@ -1,0 +1,126 @@
+//! `|sumSeries()`: the sum of the latest values of a group's series, whose points have different timestamps.
+//!
+//! A result is due when a series reports for the second time since the last one. All others have then had a whole interval to
+//! report, so the first sum after a start or an outage is complete.
+
+use super::increase::finite;
+use super::influxql::{Place, Sent};
+use crate::cadence::Cadence;
+use crate::edge::{EdgeKind, Message};
+use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
+use crate::per_series::{PerSeries, key};
+use crate::state::States;
+use model::{Time, Value};
+use serde::{Deserialize, Serialize};
+
+pub static KIND: Kind = Kind {
+    name: "sumSeries",
+    stem: "sum_series",
+    go: "SumSeriesNode",
+    wants: Some(EdgeKind::Stream),
+    provides: Some(EdgeKind::Stream),
+    joins: false,
+    grouped: true,
+    create: |a| Ok(Box::new(SumSeries { field: a.one()? })),
+    properties: &[],
+    counters: &[],
+};
+
+#[derive(Clone, Debug)]
+pub struct SumSeries {
+    field: String,
+}
+
+impl Definition for SumSeries {
+    fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
+        Cadence::of(parents).buffered()
+    }
+
+    fn is_stateful(&self) -> bool {
+        true
+    }
+
+    fn version_4_feature(&self) -> Option<&'static str> {
+        Some(KIND.name)
+    }
+
+    fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
+        Ok(Box::new(self.clone()))
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Latest(PerSeries<Sample>);
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Sample {
+    time: Option<Time>,
+    value: f64,
+    /// Nanoseconds since the series' previous point. 0 if it had none.
+    interval: i64,
+    /// It has arrived since the last result.
+    is_new: bool,
+}
+
+impl Sample {
+    /// A series counts until it has missed two points. Until its interval is known, it is assumed to be `interval`.
+    fn counts_at(&self, time: Time, interval: i64) -> bool {
+        let interval = if self.interval > 0 { self.interval } else { interval };
+        self.time.is_some_and(|own| time.abs_diff(own) <= (interval.saturating_mul(5) / 2).unsigned_abs())
+    }
+}
+
+impl Latest {
+    /// Adds a point. Returns the sum and the number of the series before it, if a result is due.
+    fn add(&mut self, series: u64, time: Time, value: f64, now: Time) -> Option<(f64, i64)> {
+        let previous = self.0.get(series, now);
+        let interval = previous.time.map_or(0, |then| time.saturating_sub(then));
+        // A timestamp from the future must not make all further points late.
+        if previous.time.is_some_and(|then| time == then || time < then && then <= now) {
+            return None;
+        }
+        let (mut sum, mut count) = (0.0, 0);
+        if previous.is_new {
+            for sample in self.0.values_mut() {
+                sample.is_new = false;
+                if sample.counts_at(time, interval) {
+                    (sum, count) = (sum + sample.value, count + 1);
+                }
+            }
+        }
+        let sample = self.0.get(series, now);
+        // After an outage, the sum would have only the series that report rarely.
+        let is_continued = sample.counts_at(time, interval);
+        *sample = Sample { time: Some(time), value, interval: interval.max(0), is_new: true };
+        (count > 0 && is_continued).then_some((sum, count))
+    }
+}
+
+impl Node for SumSeries {
+    type State = Latest;
+
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Latest>, inputs: &mut [Message]) -> Message {
+        let Message::Stream(run) = &inputs[0] else { return Message::None };
+        let (mut sent, mut unusable) = (Sent::default(), 0);
+        for row in 0..run.rows.len() {
+            let Some(value) = run.rows.value(&self.field, row).as_ref().and_then(finite) else {
+                unusable += 1;
+                continue;
+            };
+            let (group, time) = (run.groups[row], run.rows.times[row]);
+            let series = key(run.rows.tags.get(row, cx.series));
+            let Some((sum, count)) = states.get(group).add(series, time, value, cx.now) else { continue };
+            sent.push_field(&"count".into(), Value::Int(count));
+            sent.push_field(&"sum".into(), Value::Float(sum));
+            let (ordinal, name) = (run.rows.ordinals[row], run.rows.name(row));
+            sent.push_place(Place { group, ordinal, name, tags: cx.group(group).tags, time });
+        }
+        if unusable > 0 {
+            let field = &self.field;
+            cx.error(unusable, || {
+                format!("cannot sum series: field {field:?} is missing or not a finite number")
+            });
+        }
+        sent.into_message()
+    }
+}
