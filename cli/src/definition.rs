@@ -64,9 +64,10 @@ impl Definition {
                 let rows = offline::rows::read(Path::new(&file.path), &file.text, warnings)?;
                 (file.stem.clone(), Map::from_iter([("rows".to_owned(), rows.into())]))
             }
-            (Kind::Silence, _) => {
-                (file.stem.clone(), silence::of_file(config::silence_file::read(&file.text, warnings)?)?)
-            }
+            (Kind::Silence, _) => (
+                file.stem.clone(),
+                silence::of_file(&file.stem, config::silence_file::read(&file.text, warnings)?)?,
+            ),
             (Kind::Flux, _) | (_, load_dir::Format::Flux) => {
                 let options = ::flux::Options::read(&file.text);
                 let options = options.map_err(|why| format!("invalid options: {why}"))?;

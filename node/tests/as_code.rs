@@ -36,6 +36,14 @@ fn tables_and_recurring_silences_make_the_round_trip() {
     for directory in [&source, &exported, &without] {
         assert_eq!(prune(directory), "nothing to change\n", "{directory}");
     }
+    for (name, text, error) in [
+        ("silences/s.yaml", SILENCE.replace("Berlin", "Berln"), "is not a time zone"),
+        ("silences/s.yaml", SILENCE.replace("dc=eu", "dc!=eu"), "would match every alert"),
+        ("tables/t.csv", format!("{TABLE}cpu;1;2\n"), "occurs twice"),
+    ] {
+        let vetted = site.try_kapacitor(&["vet", &site.save(name, &text)]);
+        assert!(!vetted.success && vetted.stdout.contains(error), "{vetted:?}");
+    }
     site.save("without/tables/.keep", "");
     site.save("without/silences/.keep", "");
     assert!(prune(&without).ends_with("deleted table thresholds\ndeleted silence sunday\n"));

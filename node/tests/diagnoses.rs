@@ -36,6 +36,10 @@ const RULES: &[(&str, &str)] = &[
         "no handler of the topic \"relayed\"",
     ),
     (".measurement('disk').groupBy(*)|alert().crit(lambda: TRUE)", "give it a handler"),
+    (
+        ".measurement('disk').groupBy(*)|eval(lambda: float(\"percent\")).as('v')|log()",
+        "they have used, host, path",
+    ),
 ];
 
 fn post(server: &Server, path: &str, body: &Value) {
@@ -61,7 +65,7 @@ fn only_rules_that_cannot_work_have_a_warning() {
         let script = format!("dbrp \"db\".\"rp\"\nstream|from(){}", script.replace("ALERT", ALERT));
         post(&server, "tasks", &json!({"id": format!("t{number}"), "script": script, "status": "enabled"}));
     }
-    server.write("other", "rp", "mem,host=a used=1\n");
+    server.write("other", "rp", "mem,host=a used=1\ndeploy_failed,host=a used=1\n");
     for time in 1..=12 {
         let scraped =
             ["a_bytes", "b_bytes"].map(|name| format!("{name},__name__={name},instance=i value=1 {time}\n"));
@@ -97,6 +101,8 @@ fn variables_rows_and_keys_that_nothing_reads_are_named() {
         set(&["dsk/nas", "warn=1"])
             .contains("row \"dsk/nas\" of the table \"thresholds\"; did you mean \"disk\"?")
     );
+    assert_eq!(set(&["load", "comment=busy"]), "");
+    assert!(set(&["memory", "warn=high"]).contains("but tasks need a number"));
     assert!(set(&["cpu", "warning=1"]).contains("the key \"warning\" in the row \"cpu\""));
     assert!(site.kapacitor(&["show", "telegraf-cpu"]).contains("the key \"warning\""));
     assert!(!site.kapacitor(&["show", "telegraf-disk"]).contains("the key \"warning\""));

@@ -46,10 +46,13 @@ fn installing_over_the_released_tasks_keeps_overrides_and_firing_alerts() {
     let write = |used: u32, times: std::ops::Range<u32>| {
         let lines = times
             .map(|minute| format!("disk,device=sda,host=a,path=/ used_percent={used} {}\n", 60 * minute));
+        let lines = lines.map(|line| {
+            format!("{line}{}", line.replace("device=sda,host=a,path=/", "fstype=tmpfs,host=a,path=/run"))
+        });
         server.write("hosts", "rp", &lines.collect::<String>());
     };
     write(80, 1..8);
-    until("the alert", || alerts(&server) == ["telegraf-disk host=a,path=/"]);
+    until("the alert", || alerts(&server).len() == 2);
 
     let printed = site.kapacitor(&["library", "install", "telegraf"]);
     assert!(printed.contains("+template-id: disk_usage") && !printed.contains("/dev/null"), "{printed}");
@@ -62,10 +65,16 @@ fn installing_over_the_released_tasks_keeps_overrides_and_firing_alerts() {
     assert_eq!(site.kapacitor(&["library", "install", "telegraf"]), "nothing to change\n");
     write(80, 8..20);
     write(40, 20..21);
-    let events = until("the recovery", || Some(crate::support::lines(&log)).filter(|lines| lines.len() >= 2));
+    let events = until("the recovery", || Some(crate::support::lines(&log)).filter(|lines| lines.len() >= 4));
     let messages: Vec<Value> =
         events.iter().map(|line| line.parse::<Value>().unwrap()["message"].take()).collect();
-    assert_eq!(messages[1..], ["/ on a is back to 40 % full (warning at 70 %)"]);
+    assert_eq!(
+        messages[2..],
+        [
+            "/run on a is not a disk, and is no longer watched",
+            "/ on a is back to 40 % full (warning at 70 %)"
+        ]
+    );
 }
 
 #[test]
@@ -144,4 +153,25 @@ fn the_node_exporter_set_works_on_the_real_exporter() {
     }
     drop(exporter);
     until("the dead target", || has_message(&format!("{target} cannot be scraped")));
+}
+
+#[test]
+fn forgetting_a_host_spares_the_others_of_a_wider_group() {
+    let site = Site::new();
+    let server = site.start();
+    let script = "dbrp \"db\".\"rp\"\nvar data = stream|from().groupBy('dc', 'host')\ndata|httpOut('hosts')\n\
+                  data|groupBy('dc')|alert().crit(lambda: TRUE).topic('t')";
+    site.kapacitor(&["apply", "-f", &site.save("tasks/t.tick", script)]);
+    server.write("db", "rp", "m,dc=eu,host=other v=1 1\nm,dc=eu,host=old v=1 2\n");
+    until("the alert", || {
+        server.request("GET", "/kapacitor/v1/alerts?match=host%3Dold", "").body.contains("m:dc=eu")
+    });
+    let retired = server.request(
+        "POST",
+        "/kapacitor/v1/alerts/resolve",
+        r#"{"matchers": ["host=old"], "forget": true}"#,
+    );
+    assert!(retired.body.contains("m:dc=eu"), "{}", retired.body);
+    until("the host to be forgotten", || !server.endpoint("t", "hosts").contains("old"));
+    assert!(server.endpoint("t", "hosts").contains("other"));
 }

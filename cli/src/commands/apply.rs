@@ -5,6 +5,7 @@ mod change;
 use std::collections::BTreeSet;
 
 use config::load_dir::{File, Format, Kind as What};
+use reqwest::StatusCode;
 use serde_json::json;
 
 use self::change::Change;
@@ -124,7 +125,10 @@ pub(super) fn apply(
             return Err(Failure::Failed("nothing was changed".to_owned()));
         }
     }
-    make(session, changes)
+    let tables = changes.iter().map(Change::definition).filter(|table| table.kind == What::Table);
+    let tables: Vec<String> = tables.map(|table| table.id.clone()).collect();
+    make(session, changes)?;
+    tables.iter().try_for_each(|name| super::table::warn_of_unread(session, name, |_| true))
 }
 
 /// The files that `-f` names.
@@ -175,6 +179,10 @@ fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Fa
 /// Says what is wrong with a file, and shows the place in a script.
 fn refuse(session: &mut Session<'_>, path: &str, script: Option<&str>, why: &str) -> Result<(), Failure> {
     writeln!(session.err, "{path}: {}", escape(why, Lines::Many))?;
+    let template = why.strip_prefix("unknown template ").and_then(|rest| rest.split(':').next());
+    if let Some(name) = template.filter(|name| offline::library::template(name).is_some()) {
+        writeln!(session.err, "add it to templates/, or run kapacitor library install {name}")?;
+    }
     if let Some(script) = script {
         let excerpt = excerpt(session, path, script, why)?;
         session.err.write_all(&excerpt)?;
@@ -192,7 +200,7 @@ fn compare(
     let mut changes = Vec::new();
     for mut new in definitions {
         let old = server::find(&session.client, new.kind, &new.id)?;
-        if new.kind == What::Silence && silence::is_over(&new.request) {
+        if new.kind == What::Silence && silence::is_over(&new.id, &new.request) {
             changes.extend(old.map(Change::Delete));
             continue;
         }
@@ -248,8 +256,14 @@ fn compare(
 }
 
 /// Earlier releases cannot tell, and say no.
-fn has_other_secrets(session: &Session<'_>, handler: &Definition) -> Result<bool, Failure> {
-    Ok(!session.client.check(&json!({ "handlers": [handler.request] }))?.changed_handlers.is_empty())
+fn has_other_secrets(session: &mut Session<'_>, handler: &Definition) -> Result<bool, Failure> {
+    match session.client.check(&json!({ "handlers": [handler.request] })) {
+        Err(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => {
+            let warning = "its secrets are not compared, which needs the permission api".to_owned();
+            tell_warnings(session, &handler.path, &[warning]).map(|()| false)
+        }
+        checked => Ok(!checked?.changed_handlers.is_empty()),
+    }
 }
 
 /// The directory of the tables or silences that a pattern names, if the files do not manage them. They are then maintained

@@ -48,7 +48,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
         let resolved = session.client.resolve(&request)?.alerts;
         if resolved.is_empty() {
-            writeln!(session.err, "no alert matches; any groups with these tags were forgotten")?;
+            writeln!(
+                session.err,
+                "no alert matches; only tasks that group by all of these tags can have forgotten a group"
+            )?;
         }
         for alert in resolved {
             writeln!(session.out, "resolved: {} {}", alert.level, alert.id)?;

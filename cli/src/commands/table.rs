@@ -68,9 +68,21 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     }
     session.client.change_table(name, &rows, replaces)?;
-    // The change is made, whether or not this user may read the table.
+    let is_changed = |warning: &str| {
+        rows.as_object().into_iter().flatten().any(|(row, _)| warning.contains(&format!("row {row:?}")))
+    };
+    warn_of_unread(session, name, is_changed)
+}
+
+/// Prints the server's warnings about a table. It is no error if there is no such table, or the user may not read it.
+pub(super) fn warn_of_unread(
+    session: &mut Session<'_>,
+    name: &str,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<(), Failure> {
     let table: Table = session.client.get(&table_path(name), &[]).unwrap_or_default();
-    table.warnings.iter().try_for_each(|warning| Ok(writeln!(session.err, "warning: {warning}")?))
+    let mut warnings = table.warnings.iter().filter(|warning| is_wanted(warning));
+    warnings.try_for_each(|warning| Ok(writeln!(session.err, "warning: {warning}")?))
 }
 
 /// A value that JSON would write differently stays a string, such as `007`. `sideload` converts it where it needs a number.

@@ -6,10 +6,12 @@ use std::io;
 use std::path::Path;
 
 use ariadne::Color;
+use config::load_dir;
 use ide::{Diagnostic, Severity};
 use serde_json::{Value, json};
 
 use super::{Command, JSON};
+use crate::definition::files::by_directory;
 use crate::excerpt::Mistake;
 use crate::flags::{self, Flag, Kind};
 use crate::printable::{Lines, escape};
@@ -66,7 +68,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let (mut has_mistake, mut rows) = (false, Vec::new());
     for path in &parsed.rest {
         for (name, text) in read(session, path)? {
-            if Format::of(&name).is_some() {
+            if is_definition(&name) {
                 let is_named = name == *path;
                 for definitions::Finding { severity, message, is_strict } in
                     definitions::findings(&name, &text, is_named)
@@ -99,6 +101,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if has_mistake { Err(Failure::Differs) } else { Ok(()) }
 }
 
+/// True for YAML, JSON, and the CSV files in a directory `tables`.
+fn is_definition(path: &str) -> bool {
+    Format::of(path).is_some()
+        || by_directory(path, "").is_some_and(|file| file.kind == load_dir::Kind::Table)
+}
+
 /// The scripts and possible definitions of an argument, with their names.
 fn read(session: &Session<'_>, path: &str) -> Result<Vec<(String, String)>, Failure> {
     let failed = |path: &str, error: io::Error| Failure::Failed(format!("cannot read {path}: {error}"));
@@ -116,7 +124,7 @@ fn read(session: &Session<'_>, path: &str) -> Result<Vec<(String, String)>, Fail
     }
     let is_script = |file: &Path| files::extension(file) == "tick";
     let is_wanted =
-        |file: &Path| (is_script(file) || Format::of(&file.to_string_lossy()).is_some()) && file.is_file();
+        |file: &Path| (is_script(file) || is_definition(&file.to_string_lossy())) && file.is_file();
     let found = files::find(Path::new(path), is_wanted).map_err(|error| failed(path, error))?;
     // A YAML or JSON file that is not text belongs to another program.
     let read =

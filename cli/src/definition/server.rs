@@ -22,7 +22,7 @@ pub fn find(client: &Client, kind: Kind, id: &str) -> Result<Option<Definition>,
     };
     match shown {
         Ok(Value::Object(shown)) if kind == Kind::Silence => {
-            Ok(silence::of_server(shown).map(|request| definition(kind, id, request)))
+            Ok(silence::of_server(id, shown).map(|request| definition(kind, id, request)))
         }
         Ok(Value::Object(shown)) => Ok(Some(definition(kind, id, shown))),
         Ok(_) | Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => Ok(None),

@@ -126,6 +126,13 @@ impl Load<'_> {
         for (file, error) in failed {
             self.fail(&file.path, &error);
         }
+        // Their readers are loaded after them.
+        for file in contents.files.iter().filter(|file| file.kind == Kind::Table) {
+            self.engine
+                .table_warnings(&file.stem)
+                .into_iter()
+                .for_each(|warning| self.warn(&file.path, warning));
+        }
         let files = contents.files.len();
         tracing::info!(files, deleted, failed = self.failed.len(), "loaded the load directory");
         (Report { files, deleted, failed: self.failed, warnings: self.warnings }, self.done)

@@ -3,9 +3,8 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alerting::record::Selected;
-use model::TagSet;
+use model::{Name, TagSet};
 use pipeline::shard::GroupSelector;
-use std::collections::BTreeSet;
 
 impl Engine {
     /// Forgets the groups of alerts in their tasks, and in all tasks the groups that have all of `tags`, if there are any.
@@ -16,15 +15,16 @@ impl Engine {
                 "forgetting groups needs cluster version 4: finish the upgrade first",
             ));
         }
-        let mut selectors = BTreeSet::from([GroupSelector { task: None, tags }]);
-        selectors.extend(alerts.iter().filter_map(|alert| self.group_of(alert)));
-        let forgotten =
-            member::forget::forget(&self.host, &*self.membership, selectors.into_iter().collect()).await;
+        let mut selector = GroupSelector { having: tags, ..GroupSelector::default() };
+        for (task, group) in alerts.iter().filter_map(|alert| self.group_of(alert)) {
+            selector.exact.entry(task).or_default().insert(group);
+        }
+        let forgotten = member::forget::forget(&self.host, &*self.membership, selector).await;
         forgotten.map_err(|why| TaskError::Unavailable(why.to_string()))
     }
 
-    /// `None` if no running task reports the alert.
-    fn group_of(&self, selected: &Selected) -> Option<GroupSelector> {
+    /// The task of an alert, and the tags of its group. `None` if no running task reports the alert.
+    fn group_of(&self, selected: &Selected) -> Option<(Name, TagSet)> {
         let catalog = self.catalog();
         let alerts = catalog.alerting().topics.with_id(&selected.topic, &selected.id);
         let alert = alerts.iter().find(|alert| selected.is(alert))?;
@@ -35,6 +35,6 @@ impl Engine {
         let first = feeding.peek().copied();
         let node = feeding.find(|node| Some(*node) == named).or(first).or(named)?;
         let tags = task.operators[node].as_ref()?.by_in.project(&alert.tags);
-        Some(GroupSelector { task: Some(task.id.clone()), tags })
+        Some((task.id.clone(), tags))
     }
 }

@@ -12,12 +12,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Warnings about one table.
 const WARNINGS_MAX: usize = 20;
 
+/// A key for people, which no task has to read.
+const COMMENT: &str = "comment";
+
 /// The keys that nodes read of one table, by the rows in which they look.
 #[derive(Default)]
 struct Readers<'t> {
     /// By the row's name, or by its beginning if the rest depends on tags.
     exact: BTreeMap<&'t str, BTreeSet<&'t str>>,
     by_prefix: BTreeMap<&'t str, BTreeSet<&'t str>>,
+    numeric_keys: BTreeSet<&'t str>,
 }
 
 impl<'t> Readers<'t> {
@@ -27,6 +31,7 @@ impl<'t> Readers<'t> {
             for sideload in task.sideloads.iter().filter(|node| node.table() == Some(table)) {
                 let at = task.names.iter().position(|name| *name == sideload.node);
                 let node = at.and_then(|at| task.graph.nodes[at].downcast::<Definer>());
+                readers.numeric_keys.extend(node.into_iter().flat_map(Definer::numeric_keys));
                 for (text, is_prefix) in node.into_iter().flat_map(Definer::place_prefixes) {
                     let rows = if is_prefix { &mut readers.by_prefix } else { &mut readers.exact };
                     rows.entry(text).or_default().extend(sideload.keys.iter().map(String::as_str));
@@ -55,14 +60,18 @@ impl<'t> Readers<'t> {
                 suggestion(meant)
             )];
         }
-        let unread = values.as_object().into_iter().flatten().filter(|(key, _)| !read.contains(key.as_str()));
-        let warning = |(key, _): (&String, _)| {
-            let read = Vec::from_iter(read.iter().copied()).join(", ");
-            format!(
-                "no running task reads the key {key:?} in the row {row:?} of the table {table:?}; they read {read}"
-            )
+        let warning = |(key, value): (&String, &Value)| {
+            let place = format!("the key {key:?} in the row {row:?} of the table {table:?}");
+            if !read.contains(key.as_str()) {
+                let read = Vec::from_iter(read.iter().copied()).join(", ");
+                return (key != COMMENT).then(|| format!("no running task reads {place}; they read {read}"));
+            }
+            let text = value.as_str().filter(|text| text.parse::<f64>().is_err())?;
+            self.numeric_keys
+                .contains(key.as_str())
+                .then(|| format!("{place} is {text:?}, but tasks need a number"))
         };
-        unread.map(warning).collect()
+        values.as_object().into_iter().flatten().filter_map(warning).collect()
     }
 }
 

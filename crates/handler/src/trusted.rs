@@ -23,7 +23,7 @@ const PRESERVING: [&str; 21] = [
     "httpPost",
     "increase",
     "log",
-    "markPrimary",
+    "markDuplicates",
     "sample",
     "shift",
     "stateCount",

@@ -132,7 +132,7 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
         }
         "derivative" => shape.set(&name(&first()), float),
         "increase" => step.call.texts().for_each(|field| shape.set(field, None)),
-        "markPrimary" => shape.set("primary", None),
+        "markDuplicates" => shape.set("duplicate", None),
         "copyTags" => parents[1..].iter().for_each(|source| shape.tags.join(source.tags.clone())),
         "sumSeries" => {
             shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };

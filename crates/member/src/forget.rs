@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The response has those of the shards that the member leads, and that have logged the entry.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ForgetGroups {
-    selectors: Vec<GroupSelector>,
+    selector: GroupSelector,
     shards: BTreeSet<u32>,
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
 
 impl ForgetGroups {
     async fn log(&self, host: &Host) -> Vec<u32> {
-        let (entry, mut logged) = (TaskEntry::Forget(self.selectors.clone()), Vec::new());
+        let (entry, mut logged) = (TaskEntry::Forget(self.selector.clone()), Vec::new());
         for replica in host.replicas().iter().filter(|replica| self.shards.contains(&replica.shard)) {
             if let Ok(Ok(())) = tokio::time::timeout(TIMEOUT, replica.log_task(&entry)).await {
                 logged.push(replica.shard);
@@ -48,9 +48,9 @@ impl ForgetGroups {
 pub async fn forget(
     host: &Host,
     membership: &dyn Membership,
-    selectors: Vec<GroupSelector>,
+    selector: GroupSelector,
 ) -> Result<(), Failure> {
-    let mut call = ForgetGroups { selectors, shards: (0..host.options.shards).collect() };
+    let mut call = ForgetGroups { selector, shards: (0..host.options.shards).collect() };
     let (deadline, mut backoff) = (Instant::now() + TIMEOUT, Backoff::millis(50, 1000));
     loop {
         let (own, others) = tokio::join!(call.log(host), membership.call_all(&call));

@@ -12,16 +12,16 @@ macro_rules! files {
 
 /// The templates that suit any one measurement, and that the console's rule builder offers. The first line of a script says
 /// what it detects.
-pub const GENERAL: Files = files!("templates" ".tick": "burn_rate" "disk_full_soon" "error_ratio" "silent_host" "threshold" "week_over_week");
+pub const GENERAL: Files = files!("templates" ".tick": "burn_rate" "disk_full_soon" "disk_usage" "error_ratio" "silent_host" "threshold" "week_over_week");
 
-const SPECIALIZED: Files = files!("templates" ".tick": "condition" "container_usage" "counter_ratio" "disk_usage"
+const SPECIALIZED: Files = files!("templates" ".tick": "condition" "container_usage" "counter_ratio"
     "metric_ratio" "metric_sum" "node_disk_usage" "node_forecast");
 
 /// Tasks for the metrics of one agent.
 pub struct Set {
     pub name: &'static str,
     /// Where the agent's points usually are.
-    pub dbrp: &'static str,
+    pub database: &'static str,
     /// Task files without `dbrps`.
     pub tasks: Files,
 }
@@ -29,18 +29,18 @@ pub struct Set {
 pub const SETS: &[Set] = &[
     Set {
         name: "telegraf",
-        dbrp: "telegraf.autogen",
+        database: "telegraf",
         tasks: files!("tasks" ".yaml": "telegraf-cpu" "telegraf-disk" "telegraf-disk-forecast" "telegraf-inodes"
             "telegraf-load" "telegraf-memory" "telegraf-silent"),
     },
     Set {
         name: "node-exporter",
-        dbrp: "prometheus.autogen",
+        database: "prometheus",
         tasks: files!("tasks" ".yaml": "node-cpu" "node-disk" "node-disk-forecast" "node-inodes" "node-memory" "target-down"),
     },
     Set {
         name: "containers",
-        dbrp: "telegraf.autogen",
+        database: "telegraf",
         tasks: files!("tasks" ".yaml": "container-memory" "container-oom" "container-restarts" "container-unhealthy"),
     },
 ];

@@ -54,8 +54,8 @@ mod tests {
         let expected = json!({"007": {"crit": 99.5, "team": "a, b", "warn": 90}, "cpu/db1": {"crit": 1200, "team": "007"}});
         for text in [
             "row,warn,crit,team\ncpu/db1,,1200,007\n007,90,99.5,\"a, b\"\n",
-            "sep=;\nRow;warn;crit;team;;\ncpu/db1;;1.200,0;007;;\n;;;;;\n007;90 %;99,5;a, b;;\n",
-            "\twarn\tcrit\tteam\n 007 \t90\t99.50\ta, b\ncpu/db1\tn/a\t1200\t007",
+            "sep=;\nRow;Warn;CRIT;team;;\ncpu/db1;;1.200,0;007;;\n;;;;;\n007;90 %;99,5;a, b;;\n",
+            "\twarn\tcrit\tteam\tinfo\n 007 \t90\t99.50\ta, b\t-\ncpu/db1\tn/a\t1200\t007\tN/A",
         ] {
             assert_eq!(csv(text), Ok(expected.clone()), "{text}");
         }

@@ -1,6 +1,7 @@
 //! Reads the file that defines a task from a template, with the template and the tables that lie beside it in a load directory.
 
-use crate::{Script, library, rows};
+use crate::{Script, Watched, library, rows};
+use config::load_dir::File;
 use files::Document;
 use serde_json::Value;
 use std::io;
@@ -34,7 +35,11 @@ impl Script {
             (None, Some(text)) => {
                 Script { path: format!("{template}.tick"), text: text.to_owned(), ..Script::default() }
             }
-            (None, None) => return Err(wrong(&format!("there is no file templates/{template}.tick"))),
+            (None, None) => {
+                return Err(format!(
+                    "neither templates/ nor the library has the template {template} of {path}"
+                ));
+            }
         };
         let pair = |pair: &Value| Some((pair["db"].as_str()?.to_owned(), pair["rp"].as_str()?.to_owned()));
         let stem = Path::new(path).file_stem().and_then(|stem| stem.to_str());
@@ -52,9 +57,13 @@ impl Script {
         })
     }
 
-    /// Warns about each variable that has a value, but that the script does not declare.
-    pub fn undeclared_vars(&self) -> Vec<String> {
-        catalog::vars::undeclared(&self.text, self.vars.keys())
+    /// Warns about the variables of a task: values that the script does not declare, and those with which it does not compile.
+    pub fn var_warnings(&self) -> Vec<String> {
+        let undeclared = catalog::vars::undeclared(&self.text, self.vars.keys());
+        // User-defined functions are unknown here.
+        let is_checked = undeclared.is_empty() && !self.text.contains('@');
+        let error = is_checked.then(|| self.prepare(&Watched::default()).err()).flatten();
+        undeclared.into_iter().chain(error.map(|error| error.to_string())).collect()
     }
 }
 
@@ -66,9 +75,10 @@ pub(crate) fn tables_beside(path: &str) -> Option<PathBuf> {
 
 /// The rows of a table in that directory. `None` if it has no such file.
 pub(crate) fn table(directory: &Path, name: &str) -> Result<Option<Value>, String> {
-    let is_table = |file: &PathBuf| {
-        file.file_stem().is_some_and(|stem| stem == name)
-            && matches!(files::extension(file).as_str(), "yaml" | "yml" | "json" | "csv" | "tsv")
+    let is_table = |path: &PathBuf| {
+        let file =
+            File::new(&format!("tables/{}", path.file_name().unwrap_or_default().display()), String::new());
+        file.is_some_and(|file| file.stem == name)
     };
     let all = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let Some(file) = all.filter(is_table).min() else { return Ok(None) };

@@ -189,7 +189,12 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
     }
     runs.into_iter().for_each(|run| run.finish().unwrap());
     for (prepared, script) in &prepared {
-        assert_eq!(offline::failures(&prepared.task), [], "{:?}", script.task);
+        let failures = offline::failures(&prepared.task);
+        assert!(
+            failures.iter().all(|(.., why)| why.starts_with("late point")),
+            "{:?}: {failures:?}",
+            script.task
+        );
     }
     let events = events.into_inner();
     let sorted_ids = |is_wanted: fn(&model::Event) -> bool| {

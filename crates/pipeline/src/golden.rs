@@ -48,7 +48,7 @@ const NODES: &[(&str, &str)] = &[
     ("kapacitorLoopback", "STREAM|kapacitorLoopback().database('out').retentionPolicy('rp')"),
     ("linearRegression", "BATCH|linearRegression('v')"),
     ("log", "STREAM|log()"),
-    ("markPrimary", "STREAM|markPrimary('device', 'path')"),
+    ("markDuplicates", "STREAM|markDuplicates('device', 'path', 'v')"),
     ("noop", "STREAM|stats(1s)"),
     ("query", "batch|query('SELECT v FROM db.rp.m').period(1s).every(1s)"),
     ("queryFlux", "batch|queryFlux('from(bucket: \"b\")').every(1s)"),

@@ -3,6 +3,7 @@
 use crate::edge::EdgeKind;
 use crate::node::{Definition, Kind};
 use crate::nodes;
+use std::collections::BTreeSet;
 use tick::ast::Span;
 
 pub struct GraphNode {
@@ -101,6 +102,17 @@ impl Graph {
         }
         let forecasts = |node: &GraphNode| node.kind.name.starts_with("holtWinters");
         ways.into_iter().all(|ways| ways <= WAYS_MAX) && !self.nodes.iter().any(forecasts)
+    }
+
+    /// The nodes whose output reaches a node, without the source.
+    pub fn above(&self, node: usize) -> BTreeSet<usize> {
+        let mut above = BTreeSet::new();
+        for at in (1..=node).rev() {
+            if at == node || above.contains(&at) {
+                above.extend(self.nodes[at].parents.iter().filter(|parent| **parent != 0));
+            }
+        }
+        above
     }
 
     pub fn name(&self, node: usize) -> String {

@@ -30,7 +30,7 @@ pub mod k8s_autoscale;
 pub mod kapacitor_loopback;
 pub mod linear_regression;
 pub mod log;
-pub mod mark_primary;
+pub mod mark_duplicates;
 pub mod noop;
 pub mod query;
 pub mod query_flux;
@@ -76,7 +76,7 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &kapacitor_loopback::KIND,
         &linear_regression::KIND,
         &log::KIND,
-        &mark_primary::KIND,
+        &mark_duplicates::KIND,
         &query::KIND,
         &query_flux::KIND,
         &sample::KIND,

@@ -12,6 +12,11 @@ pub(crate) fn key(tags: &TagSet) -> u64 {
     xxhash_rust::xxh3::xxh3_64(tags.as_bytes())
 }
 
+/// True for a point that is not newer than the newest one of its series, unless that timestamp is in the future, and so wrong.
+pub(crate) fn is_late(time: Time, newest: Time, now: Time) -> bool {
+    time == newest || time < newest && newest <= now
+}
+
 /// By [`key`], each with the server's clock at its last point.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PerSeries<T>(BTreeMap<u64, (Time, T)>);

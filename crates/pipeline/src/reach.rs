@@ -10,7 +10,6 @@ use crate::task::{AlertTopics, compile_lambda};
 use crate::{Server, Task};
 use lambda::{Env, Lambda, TagScope};
 use model::TagSet;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Kinds of nodes that keep the measurement, make groups as their grouping says, and declare the tags that they change.
@@ -29,7 +28,7 @@ const PLAIN: &[&str] = &[
     "increase",
     "linearRegression",
     "log",
-    "markPrimary",
+    "markDuplicates",
     "sample",
     "shift",
     "sideload",
@@ -88,12 +87,7 @@ impl<'a> Reach<'a> {
         let nodes = &task.graph.nodes;
         let node = task.names.iter().position(|name| **name == *topics.node)?;
         let (alert, by) = (nodes[node].downcast::<Alert>()?, &task.operators[node].as_ref()?.by_in);
-        let mut above = BTreeSet::<usize>::new();
-        for at in (1..=node).rev() {
-            if at == node || above.contains(&at) {
-                above.extend(nodes[at].parents.iter().filter(|parent| **parent != 0));
-            }
-        }
+        let above = task.graph.above(node);
         let rewritten: Vec<String> =
             above.iter().flat_map(|at| nodes[*at].definition.changes_tags()).collect();
         Some(Reach {

@@ -129,7 +129,7 @@ pub enum TaskEntry {
     /// The shard has not observed its points for this many nanoseconds. Needs cluster version 4.
     Resume { gap: i64 },
     /// Drops the state of groups. Needs cluster version 4.
-    Forget(Vec<GroupSelector>),
+    Forget(GroupSelector),
 }
 
 impl TaskEntry {

@@ -278,7 +278,7 @@ impl RunningShard {
             }
             TaskEntry::Resets(by_task) => self.shard.set_resets(by_task),
             TaskEntry::Resume { gap } => self.shard.resume(gap),
-            TaskEntry::Forget(selectors) => self.shard.forget_groups(&selectors),
+            TaskEntry::Forget(selector) => self.shard.forget_groups(&selector),
             TaskEntry::Start { run, restored, sources } => {
                 let Some(task) = tasks.build_or_log(&run) else { return };
                 let (id, revision) = (task.id.clone(), self.revision(&task.id));

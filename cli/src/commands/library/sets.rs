@@ -8,24 +8,30 @@ use serde_json::{Map, Value, json};
 
 /// An empty `dbrp` leaves installed tasks with theirs.
 pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<Vec<File>, Failure> {
-    let pair = crate::dbrp::parse(if dbrp.is_empty() { set.dbrp } else { dbrp });
-    let dbrps = json!([pair.map_err(|why| Failure::Arguments(why.to_string()))?]);
+    let found = set.tasks.iter().map(|(id, _)| server::find(&session.client, Kind::Task, id));
+    let installed: Vec<_> =
+        found.map(|task| Ok(task?.map(|task| task.request))).collect::<Result<_, Failure>>()?;
+    let given = match dbrp {
+        "" => None,
+        dbrp => Some(json!([crate::dbrp::parse(dbrp).map_err(|why| Failure::Arguments(why.to_string()))?])),
+    };
+    // Agents name no retention policy unless they are told to.
+    let usual = json!([{"db": set.database, "rp": "autogen"}, {"db": set.database, "rp": ""}]);
+    let of_set = installed.iter().flatten().find_map(|task| task.get("dbrps")).unwrap_or(&usual);
     let mut files = Vec::new();
-    for (id, text) in set.tasks {
+    for ((id, text), installed) in set.tasks.iter().zip(&installed) {
         let Some(file) = File::new(&format!("tasks/{id}.yaml"), (*text).to_owned()) else { continue };
         let mut task = Definition::read(&file, &mut Vec::new()).map_err(Failure::Failed)?.request;
-        task.insert("dbrps".to_owned(), dbrps.clone());
-        if let Some(Definition { request: installed, .. }) = server::find(&session.client, Kind::Task, id)? {
+        if let Some(installed) = installed {
             let template = installed.get("template-id").unwrap_or(&Value::Null);
             if *template != task["template-id"] && !is_superseded(id, "template-id", template) {
                 writeln!(session.err, "{id} is left as it is: it does not use the library's template")?;
                 continue;
             }
-            keep_overrides(id, &mut task, &installed);
-            if let Some(dbrps) = installed.get("dbrps").filter(|_| dbrp.is_empty()) {
-                task["dbrps"] = dbrps.clone();
-            }
+            keep_overrides(id, &mut task, installed);
         }
+        let own = installed.as_ref().and_then(|installed| installed.get("dbrps"));
+        task.insert("dbrps".to_owned(), given.as_ref().or(own).unwrap_or(of_set).clone());
         files.push(File { text: write_yaml(&task.into()), ..file });
     }
     Ok(files)

@@ -20,7 +20,8 @@ pub(super) struct Finding {
 /// is checked only if it has the keys of a definition.
 pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     let finding = |severity, message| Finding { severity, message, is_strict: is_named };
-    let file = match Document::from_yaml(text) {
+    let is_csv = Format::of(path).is_none();
+    let file = match if is_csv { Ok(Document::default()) } else { Document::from_yaml(text) } {
         Ok(file) => file,
         Err(error) => return Vec::from_iter(is_named.then(|| finding(Severity::Error, error.to_string()))),
     };
@@ -30,10 +31,10 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
         .filter(|file| matches!(file.kind, Kind::Table | Kind::Silence) && !is_handler);
     // Without an ID, `topic` and `kind` may be the keys of another program.
     let mut is_certain = is_named || has("template-id") || has("id");
-    let (mut warnings, mut undeclared) = (Vec::new(), Vec::new());
+    let (mut warnings, mut of_template) = (Vec::new(), Vec::new());
     let checked = if has("template-id") {
         let script = Script::of_task(path, text, |file| files::read_given(file));
-        undeclared = script.map(|script| script.undeclared_vars()).unwrap_or_default();
+        of_template = script.map(|script| script.var_warnings()).unwrap_or_else(|why| vec![why]);
         vars::read_task_file(text, Format::Yaml).map(|task| warnings = task.warnings)
     } else if has("route") && has("receivers") && !is_handler {
         is_certain = is_named;
@@ -49,12 +50,12 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     let severity = if is_certain { Severity::Error } else { Severity::Warning };
     let errors = checked.err().into_iter().map(|error| finding(severity, error));
     let warnings = warnings.into_iter().map(|warning| finding(Severity::Warning, warning));
-    let undeclared = undeclared.into_iter().map(|message| Finding {
+    let of_template = of_template.into_iter().map(|message| Finding {
         severity: Severity::Warning,
         message,
         is_strict: false,
     });
-    errors.chain(warnings).chain(undeclared).collect()
+    errors.chain(warnings).chain(of_template).collect()
 }
 
 fn check_handler(mut file: Document) -> Result<Vec<String>, String> {

@@ -208,11 +208,11 @@ async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), 
 /// Returns the reasons why alerts of a definition do not reach their receivers.
 pub fn warnings(engine: &Engine, definition: &Definition) -> Vec<String> {
     match definition {
-        Definition::Template(_) | Definition::Flux(_) | Definition::Routes | Definition::Silence(_) => {
-            Vec::new()
-        }
-        // Its readers are loaded after it.
-        Definition::Table(_) => Vec::new(),
+        Definition::Template(_)
+        | Definition::Flux(_)
+        | Definition::Routes
+        | Definition::Silence(_)
+        | Definition::Table(_) => Vec::new(),
         Definition::Task(id) => {
             engine.running_task(id).map(|task| engine.task_warnings(&task)).unwrap_or_default()
         }

@@ -19,6 +19,8 @@ pub async fn resolve(mut call: Call) -> Result<Reply, Reply> {
     if forgets {
         engine.forget_groups(&alerts, tags).await.map_err(|error| failed(&error))?;
     }
+    let comment =
+        if forgets && comment.is_empty() { "forgotten until it reports again".to_owned() } else { comment };
     engine.resolve(alerts, author, comment).await.map_err(|error| failed(&error))?;
     Ok(Reply::json(&json!({ "alerts": shown })))
 }

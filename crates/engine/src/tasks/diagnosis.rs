@@ -38,19 +38,8 @@ impl Evidence<'_> {
         self.arrivals.iter().filter(move |(place, _)| is_read(place)).map(|(_, measurement)| measurement)
     }
 
-    /// The nodes whose output reaches a node.
-    fn above(&self, node: usize) -> BTreeSet<usize> {
-        let mut above = BTreeSet::from_iter(self.task.graph.nodes[node].parents.iter().copied());
-        for at in (1..node).rev() {
-            if above.contains(&at) {
-                above.extend(&self.task.graph.nodes[at].parents);
-            }
-        }
-        above
-    }
-
     fn sources_above(&self, node: usize) -> Vec<&Source> {
-        let above = self.above(node);
+        let above = self.task.graph.above(node);
         self.task
             .sources
             .iter()

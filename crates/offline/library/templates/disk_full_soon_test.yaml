@@ -35,7 +35,8 @@ tests:
       events:
         - {time: 70m, level: CRITICAL}
         - {time: 92m, level: OK, message: / on a is 65 % full and no longer filling up fast}
-  - name: a device has one alert, and tmpfs has none
+  - name: a device has one alert, and an ignored type has none
+    vars: {ignored_types: tmpfs}
     input:
       - disk,host=a,device=sda,fstype=ext4,path=/var/lib/kubelet used_percent=75+0.1x71
       - disk,host=a,device=sda,fstype=ext4,path=/ used_percent=75+0.1x71

@@ -36,3 +36,27 @@ tests:
     expect:
       events:
         - {id: 'disk_usage host=nas,path=/'}
+  - name: an alert continues when a reboot swaps the names of devices
+    input:
+      - disk,host=a,device=one,path=/ used_percent=96x9
+      - disk,host=a,device=two,path=/data used_percent=97x9
+      - disk,host=a,device=two,path=/ used_percent=96x20 from 12m
+      - disk,host=a,device=one,path=/data used_percent=97x20 from 12m
+    expect:
+      events:
+        - {time: 5m, id: 'disk_usage host=a,path=/'}
+        - {time: 5m, id: 'disk_usage host=a,path=/data'}
+  - name: a full disk alerts under its writable path
+    input:
+      - disk,host=a,device=sda,mode=ro,path=/export used_percent=100x6
+      - disk,host=a,device=sda,mode=rw,path=/srv/data used_percent=100x6
+    expect:
+      events:
+        - {id: 'disk_usage host=a,path=/srv/data'}
+  - name: a host that reports rarely has one alert for a device
+    input:
+      - disk,host=a,device=sda,path=/long used_percent=90x6 every 15m
+      - disk,host=a,device=sda,path=/ used_percent=90x6 every 15m
+    expect:
+      events:
+        - {id: 'disk_usage host=a,path=/'}

@@ -12,3 +12,9 @@ tests:
     expect:
       events:
         - {time: 5m, level: WARNING, message: metric_ratio instance=a is 90 % (warning at 80 %)}
+  - name: a series without its partner has no ratio
+    vars: {numerator: open, denominator: max, warn: -1, crit: 2}
+    input:
+      - open,instance=a value=5x9
+      - max,instance=b value=5x9
+    expect: {events: [], errors: []}

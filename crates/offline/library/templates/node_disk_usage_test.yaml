@@ -19,3 +19,8 @@ tests:
     expect:
       events:
         - {time: 5m, message: '/var on db:9100 is 94 % full (warning at 85 %)'}
+  - name: a mount without a size is no full disk
+    input:
+      - node_filesystem_readonly,instance=a,device=d,mountpoint=/stale value=0x9
+      - node_filesystem_size_bytes,instance=a,device=d,mountpoint=/half value=9x9
+    expect: {events: [], errors: []}

@@ -17,3 +17,8 @@ tests:
   - name: the table overrides the thresholds of a host
     input: cpu,host=batch1 usage=99x10
     expect: silence
+  - name: large values have no exponent
+    input: cpu,host=a usage=24691.2x5
+    expect:
+      events:
+        - {message: threshold host=a is 24691 (critical at 95)}

@@ -20,15 +20,19 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
         |column: &usize| numbers::is_numeric(&table, *column) && !table.cells(*column).any(is_code);
     let numeric: Vec<usize> = (1..table.header.len()).filter(is_numeric).collect();
     let marks = numbers::decimal_marks(&table, &numeric)?;
+    let is_unset = |column: usize| table.cells(column).all(|(_, cell)| numbers::is_missing(cell));
+    let columns: Vec<usize> = (1..table.header.len()).filter(|column| !is_unset(*column)).collect();
     let mut rows = Map::new();
     for row in &table.rows {
         let wrong = |why: &str| format!("line {}: {why}", row.line);
         let mut values = Map::new();
-        for (column, cell) in row.cells.iter().enumerate().skip(1).filter(|(_, cell)| !cell.is_empty()) {
+        for (column, cell) in
+            columns.iter().map(|column| (*column, &row.cells[*column])).filter(|(_, cell)| !cell.is_empty())
+        {
             let key = Some(&table.header[column]).filter(|key| !key.is_empty());
             let key = key.ok_or_else(|| wrong("a value is in a column without a name"))?;
             let mark = numeric.iter().position(|one| *one == column).map(|at| marks[at]);
-            values.insert(key.clone(), mark.map_or_else(|| text_value(cell), |mark| number(cell, mark)));
+            values.insert(key_name(key), mark.map_or_else(|| text_value(cell), |mark| number(cell, mark)));
         }
         let name = &row.cells[0];
         if name.is_empty() {
@@ -39,6 +43,12 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
         }
     }
     Ok(rows)
+}
+
+/// Headers are often capitalized, but the library's keys are not.
+fn key_name(header: &str) -> String {
+    let known = ["warn", "crit", "comment"].into_iter().find(|key| key.eq_ignore_ascii_case(header));
+    known.unwrap_or(header).to_owned()
 }
 
 /// Null for a missing value.

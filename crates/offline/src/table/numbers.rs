@@ -35,9 +35,12 @@ pub(super) fn value(cell: &str, mark: DecimalMark) -> Option<Value> {
     value_from(&plain).filter(|value| matches!(value, Value::Float(_) | Value::Int(_)))
 }
 
+pub(super) fn is_missing(cell: &str) -> bool {
+    MISSING.iter().any(|word| word.eq_ignore_ascii_case(cell))
+}
+
 /// True if a column has numbers, and otherwise only missing values.
 pub(super) fn is_numeric(table: &Table, column: usize) -> bool {
-    let is_missing = |cell: &str| MISSING.iter().any(|word| word.eq_ignore_ascii_case(cell));
     let mut cells = table.cells(column).map(|(_, cell)| cell).filter(|cell| !is_missing(cell)).peekable();
     cells.peek().is_some() && cells.all(|cell| value(cell, Point).is_some() || value(cell, Comma).is_some())
 }

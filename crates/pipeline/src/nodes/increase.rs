@@ -4,7 +4,7 @@
 use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
-use crate::per_series::{PerSeries, key};
+use crate::per_series::{PerSeries, is_late, key};
 use crate::properties;
 use crate::state::States;
 use model::{Column, Time, Value};
@@ -85,7 +85,7 @@ impl Node for Increase {
             for ((field, previous), result) in self.fields.iter().zip(series).zip(&mut results) {
                 let value = run.rows.value(field, row).as_ref().and_then(finite);
                 has_number |= value.is_some();
-                *result = value.and_then(|value| self.advance(previous, run.rows.times[row], value));
+                *result = value.and_then(|value| self.advance(previous, run.rows.times[row], value, cx.now));
             }
             unusable += u64::from(!has_number);
             if results.iter().any(Option::is_some) {
@@ -114,8 +114,8 @@ impl Node for Increase {
 
 impl Increase {
     /// `None` for the first point of a counter, and for a late one. A counter that has fallen was reset to zero.
-    fn advance(&self, previous: &mut Option<(Time, f64)>, time: Time, value: f64) -> Option<f64> {
-        if previous.is_some_and(|(newest, _)| time <= newest && newest.saturating_sub(time) <= LATENESS_MAX) {
+    fn advance(&self, previous: &mut Option<(Time, f64)>, time: Time, value: f64, now: Time) -> Option<f64> {
+        if previous.is_some_and(|(newest, _)| is_late(time, newest, now)) {
             return None;
         }
         let (then, before) = previous.replace((time, value)).filter(|(then, _)| *then < time)?;
@@ -123,9 +123,6 @@ impl Increase {
         Some(self.per.map_or(increase, |unit| increase * unit as f64 / time.saturating_sub(then) as f64))
     }
 }
-
-/// A point that is older by more nanoseconds starts its counter again, because the newer timestamp may have been wrong.
-const LATENESS_MAX: i64 = 300_000_000_000;
 
 /// The value as a float, if it is a finite number.
 pub(super) fn finite(value: &Value) -> Option<f64> {

@@ -90,6 +90,13 @@ impl Definer {
         })
     }
 
+    /// The keys whose defaults are numbers.
+    pub fn numeric_keys(&self) -> impl Iterator<Item = &str> {
+        let is_number =
+            |default: &tick::Value| matches!(default, tick::Value::Float(_) | tick::Value::Int(_));
+        self.fields.iter().filter(move |(_, default)| is_number(default)).map(|(key, _)| key.as_str())
+    }
+
     /// The keys whose values are read by their YAML type instead of as written. A default of `'true'` or `'false'` shows
     /// that the script expects `True` and `yes` as `'true'`.
     fn typed_keys(&self) -> Vec<String> {

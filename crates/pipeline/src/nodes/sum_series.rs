@@ -8,7 +8,7 @@ use super::influxql::{Place, Sent};
 use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
-use crate::per_series::{PerSeries, key};
+use crate::per_series::{PerSeries, is_late, key};
 use crate::state::States;
 use model::{Time, Value};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,9 @@ pub static KIND: Kind = Kind {
     properties: &[],
     counters: &[],
 };
+
+/// Nanoseconds by which a series may lag, because its agent writes in batches or has another clock.
+const LAG_MAX: i64 = 90_000_000_000;
 
 #[derive(Clone, Debug)]
 pub struct SumSeries {
@@ -63,10 +66,14 @@ struct Sample {
 }
 
 impl Sample {
-    /// A series counts until it has missed two points. Until its interval is known, it is assumed to be `interval`.
-    fn counts_at(&self, time: Time, interval: i64) -> bool {
+    /// Whether it has missed fewer than two points. Until its interval is known, it is assumed to be `interval`.
+    fn is_current(&self, time: Time, interval: i64) -> bool {
         let interval = if self.interval > 0 { self.interval } else { interval };
-        self.time.is_some_and(|own| time.abs_diff(own) <= (interval.saturating_mul(5) / 2).unsigned_abs())
+        self.is_within(time, interval.saturating_mul(5) / 2)
+    }
+
+    fn is_within(&self, time: Time, nanos: i64) -> bool {
+        self.time.is_some_and(|own| time.abs_diff(own) <= nanos.unsigned_abs())
     }
 }
 
@@ -75,22 +82,21 @@ impl Latest {
     fn add(&mut self, series: u64, time: Time, value: f64, now: Time) -> Option<(f64, i64)> {
         let previous = self.0.get(series, now);
         let interval = previous.time.map_or(0, |then| time.saturating_sub(then));
-        // A timestamp from the future must not make all further points late.
-        if previous.time.is_some_and(|then| time == then || time < then && then <= now) {
+        if previous.time.is_some_and(|then| is_late(time, then, now)) {
             return None;
         }
         let (mut sum, mut count) = (0.0, 0);
         if previous.is_new {
             for sample in self.0.values_mut() {
                 sample.is_new = false;
-                if sample.counts_at(time, interval) {
+                if sample.is_current(time, interval) || sample.is_within(time, LAG_MAX) {
                     (sum, count) = (sum + sample.value, count + 1);
                 }
             }
         }
         let sample = self.0.get(series, now);
         // After an outage, the sum would have only the series that report rarely.
-        let is_continued = sample.counts_at(time, interval);
+        let is_continued = sample.is_current(time, interval);
         *sample = Sample { time: Some(time), value, interval: interval.max(0), is_new: true };
         (count > 0 && is_continued).then_some((sum, count))
     }

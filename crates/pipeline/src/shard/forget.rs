@@ -1,48 +1,48 @@
 //! Forgets groups on request, such as those of a retired host. They start from scratch if they report again.
 
 use super::Shard;
-use crate::group::GroupTable;
+use crate::group::Group;
 use model::{Name, TagSet};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The groups that have all of these tags. Without tags it selects none.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GroupSelector {
-    /// `None` selects groups of all tasks.
-    pub task: Option<Name>,
-    pub tags: TagSet,
+    /// In all tasks, the groups that have all of these tags. Without tags it selects none.
+    pub having: TagSet,
+    /// By task, the groups with exactly these tags.
+    pub exact: BTreeMap<Name, BTreeSet<TagSet>>,
 }
 
-/// The values that are selected, by the names of their tags.
-type Selected<'a> = BTreeMap<Vec<&'a str>, BTreeSet<&'a TagSet>>;
-
 impl Shard {
-    pub fn forget_groups(&mut self, selectors: &[GroupSelector]) {
-        let mut by_task: BTreeMap<Option<&Name>, Selected<'_>> = BTreeMap::new();
-        for GroupSelector { task, tags } in selectors.iter().filter(|selector| !selector.tags.is_empty()) {
-            let names = tags.iter().map(|(name, _)| name).collect();
-            by_task.entry(task.as_ref()).or_default().entry(names).or_default().insert(tags);
-        }
+    pub fn forget_groups(&mut self, selector: &GroupSelector) {
+        let GroupSelector { having, exact } = selector;
+        let has_tags = |tags: &TagSet| {
+            !having.is_empty() && having.iter().all(|(tag, value)| tags.get(tag) == Some(value))
+        };
         let mut forgotten = Vec::new();
-        for (task, selected) in by_task {
-            for (space, table) in self.spaces.iter().enumerate() {
-                let groups = matching(table, &selected);
-                let tasks =
-                    self.tasks.iter_mut().filter(|running| task.is_none_or(|id| *id == running.task.id));
-                tasks.for_each(|running| running.forget(space, &groups, self.number));
-                forgotten.extend(groups.into_iter().map(|group| (space, group)));
+        for (space, table) in self.spaces.iter().enumerate() {
+            let live = (0..table.end()).filter(|group| table.contains(*group));
+            let groups: Vec<(u32, Group)> = live.map(|group| (group, table.get(group))).collect();
+            let select = |is_selected: &dyn Fn(&TagSet) -> bool| -> Vec<u32> {
+                groups
+                    .iter()
+                    .filter(|(_, group)| is_selected(&group.tags))
+                    .map(|(number, _)| *number)
+                    .collect()
+            };
+            let of_all = select(&has_tags);
+            for running in self.tasks.iter_mut() {
+                let own = exact
+                    .get(&running.task.id)
+                    .map(|own| select(&|tags| !tags.is_empty() && own.contains(tags)));
+                running.forget(space, &of_all, self.number);
+                running.forget(space, own.as_deref().unwrap_or_default(), self.number);
+                forgotten.extend(own.into_iter().flatten().map(|group| (space, group)));
             }
+            forgotten.extend(of_all.into_iter().map(|group| (space, group)));
         }
         self.release_deleted(forgotten);
         self.due = self.next_due();
     }
-}
-
-fn matching(table: &GroupTable, selected: &Selected<'_>) -> Vec<u32> {
-    let is_selected = |group: &u32| {
-        let tags = table.get(*group).tags;
-        selected.iter().any(|(names, values)| values.contains(&tags.project(names)))
-    };
-    (0..table.end()).filter(|group| table.contains(*group)).filter(is_selected).collect()
 }

@@ -54,7 +54,7 @@ pub(super) fn unmatched_joins(evidence: &Evidence<'_>) -> Vec<String> {
             read.any(|name| evidence.samples(source).any(|sample| sample.fields.contains_key(name)))
         });
         let is_selective = |above: &usize| SELECTIVE.contains(&task.graph.nodes[*above].kind.name);
-        if filters_fields || evidence.above(at).iter().any(is_selective) {
+        if filters_fields || task.graph.above(at).iter().any(is_selective) {
             return None;
         }
         let by = &task.operators[at].as_ref()?.by_in;

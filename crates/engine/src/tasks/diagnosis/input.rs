@@ -12,6 +12,8 @@ const PERIODIC: [&str; 8] = ["cpu", "disk", "diskio", "mem", "net", "processes",
 /// The same for metrics of the node exporter.
 const PERIODIC_PREFIX: &str = "node_";
 
+const KEEPING_FIELDS: [&str; 4] = ["from", "groupBy", "where", "window"];
+
 /// Why a source that has had no point will get none.
 pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> Option<String> {
     let places: Vec<_> = task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)).collect();
@@ -23,8 +25,13 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
     }
     let is_similar = |one: &Ingress| places.iter().any(|(db, _)| **db == *one.db || is_typo(db, &one.db));
     let has_measurement = |one: &Ingress| wanted == Some(&one.measurement);
-    let candidates =
-        elsewhere.into_iter().filter(|one| has_measurement(one) || here.is_empty() && is_similar(one));
+    let is_periodic =
+        wanted.is_some_and(|wanted| PERIODIC.contains(&wanted) || wanted.starts_with(PERIODIC_PREFIX));
+    // A rare event may occur in another database first.
+    let candidates = elsewhere.into_iter().filter(|one| match has_measurement(one) {
+        true => here.is_empty() || is_periodic || is_similar(one),
+        false => here.is_empty() && is_similar(one),
+    });
     if let Some(Ingress { db, rp, .. }) = candidates.max_by_key(|one| (has_measurement(one), is_similar(one)))
     {
         let remedy = match rp.as_str() {
@@ -40,7 +47,7 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
             "{node} receives no points: no measurement {wanted:?} arrives; did you mean {near:?}?"
         ));
     }
-    (PERIODIC.contains(&wanted) || wanted.starts_with(PERIODIC_PREFIX)).then(|| {
+    is_periodic.then(|| {
         let Ingress { db, rp, measurement, .. } = other;
         format!(
             "{node} receives no points: \"{db}\".\"{rp}\" gets measurements such as {measurement:?}, but not {wanted:?}; \
@@ -49,7 +56,7 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
     })
 }
 
-/// The names that filters and failing nodes read, if no point has them but a similar one.
+/// The names that filters and failing nodes read, if no point has them.
 pub(super) fn misspelled_references(evidence: &Evidence<'_>) -> Vec<String> {
     let task = evidence.task;
     let idle = task.sources.iter().filter(|source| evidence.emitted(source.node) == 0);
@@ -64,14 +71,18 @@ pub(super) fn misspelled_references(evidence: &Evidence<'_>) -> Vec<String> {
         let sources = evidence.sources_above(node);
         let known: Vec<&str> =
             sources.iter().flat_map(|source| evidence.samples(source)).flat_map(names).collect();
-        let near = known.iter().find(|known| is_typo(&name, known)).copied();
-        // A filter may wait for a field that few points have.
-        let is_failing = evidence.view.failing_node() == Some(node);
-        let near =
-            near.or_else(|| tick::did_you_mean(&name, known.iter().copied()).filter(|_| is_failing))?;
-        let node = &task.names[node];
-        (!known.contains(&&*name))
-            .then(|| format!("{node} reads {name:?}, which no point has; did you mean {near:?}?"))
+        if known.contains(&&*name) {
+            return None;
+        }
+        let problem = format!("{} reads {name:?}, which no point has", task.names[node]);
+        if let Some(near) = known.iter().find(|known| is_typo(&name, known)) {
+            return Some(format!("{problem}; did you mean {near:?}?"));
+        }
+        // A filter may wait for a field that few points have, and other nodes may have replaced the fields.
+        let keeps_fields = |above: &usize| KEEPING_FIELDS.contains(&task.graph.nodes[*above].kind.name);
+        let is_certain =
+            evidence.view.failing_node() == Some(node) && task.graph.above(node).iter().all(keeps_fields);
+        (is_certain && !known.is_empty()).then(|| format!("{problem}; they have {}", known.join(", ")))
     };
     read.into_iter().filter_map(diagnosis).collect()
 }
@@ -84,7 +95,11 @@ fn names(measurement: &Measurement) -> impl Iterator<Item = &str> {
 fn missing_reference(evidence: &Evidence<'_>) -> Option<(usize, String)> {
     let node = evidence.view.failing_node()?;
     let reason = evidence.view.stats(evidence.task, node).failing_reason("")?;
-    Some((node, reason.split('"').nth(1)?.to_owned()))
+    let name = match reason.split_once("\" is missing") {
+        Some((before, _)) => before.rsplit('"').next(),
+        None => reason.split_once("missing")?.1.split('"').nth(1),
+    };
+    Some((node, name?.to_owned()))
 }
 
 /// True if two names differ in letter case, or by one typing error. Names that differ in a digit, such as `http_4xx` and

@@ -55,9 +55,9 @@ impl Clocks {
     }
 
     /// The highest level above `current` that is pending, as a row with the columns `time`, `id` and `level`.
-    pub fn pending(&self, current: Level) -> Option<Row> {
+    pub fn pending(&self, current: Level, is_complete: impl Fn(Time) -> bool) -> Option<Row> {
         let mut waiting = self.reached.iter().zip(&Level::ALL[1..]).filter(|(_, level)| **level > current);
-        let (since, level) = waiting.rfind(|(since, _)| since.is_some())?;
+        let (since, level) = waiting.rfind(|(since, _)| since.is_some_and(|since| !is_complete(since)))?;
         Some(Row {
             name: "pending".into(),
             tags: self.tags.clone(),

@@ -66,7 +66,7 @@ pub(super) const TIMELINES: Trailer<Memory> = Trailer {
     },
 };
 
-/// Gives an alert that starts from scratch the clocks of its predecessor. Its levels come from the topics, because its IDs may
+/// Gives an alert that starts from scratch the clocks of its predecessor, and what its groups need to expire. Its levels come from the topics, because its IDs may
 /// have changed.
 pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     let (old, new): (&dyn Any, &mut dyn Any) = (old, new);
@@ -76,6 +76,9 @@ pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     };
     for (group, memory) in old.iter() {
         new.get(group).timeline = memory.timeline;
+        if let Some(subject) = memory.subject().filter(|_| memory.level != Level::Ok) {
+            new.get(group).set_subject(subject.clone());
+        }
         if let Some(clocks) = memory.clocks() {
             new.get(group).clocks_mut(|| clocks.clone());
         }

@@ -100,7 +100,15 @@ enum Unit {
     Batch,
 }
 
-impl FeedContext<'_> {
+impl<'a> FeedContext<'a> {
+    fn new(cx: &Cx<'a>, states: &States<Memory>) -> FeedContext<'a> {
+        let restored = cx.restored;
+        let remembered = restored.0.get(&**cx.name).filter(|events| !events.is_empty());
+        let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
+        let departed = departed.is_some_and(|departed| !departed.is_empty());
+        FeedContext { remembered, resets: restored.resets(cx.name), departed, scratch: String::new() }
+    }
+
     /// True if a new group may have an earlier state.
     fn remembers(&self) -> bool {
         self.departed || self.remembered.is_some()
@@ -151,16 +159,11 @@ impl Node for Operator {
     const TRAILER: Option<Trailer<Memory>> = Some(TIMELINES);
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
-        let restored = cx.restored;
-        let remembered = restored.0.get(&**cx.name).filter(|events| !events.is_empty());
-        let departed = states.peek(0).and_then(|memory| memory.departed.as_ref());
-        let departed = departed.is_some_and(|departed| !departed.is_empty());
-        let mut context =
-            FeedContext { remembered, resets: restored.resets(cx.name), departed, scratch: String::new() };
+        let mut context = FeedContext::new(cx, states);
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => {
-                self.resolve_placeholder(cx, states, &run, &mut context);
+                self.resolve_placeholder(cx, states, &run, &context);
                 self.run(cx, states, run, &mut context)
             }
             Message::Batches(mut batches) => {
@@ -194,7 +197,7 @@ impl Node for Operator {
 
     /// The pending alerts, and one conflict between the series of a group.
     fn show(&self, states: &States<Memory>) -> Vec<Shown> {
-        let pending = states.iter().filter_map(|(_, memory)| memory.clocks()?.pending(memory.level));
+        let pending = states.iter().filter_map(|(_, memory)| self.pending_row(memory));
         let is_read = |tag: &str| self.rules.reads(tag);
         let conflict = states.iter().find_map(|(_, memory)| memory.conflict.as_ref()?.row(is_read));
         pending.chain(conflict).map(|row| Shown { since: (0, 0), row: Some(row.into()) }).collect()
@@ -247,9 +250,10 @@ impl Operator {
     ) -> Message {
         let events = cx.effects.events.len();
         let mut evaluation = Evaluation::new(&self.rules, &run.rows, cx, states);
-        let mut triggered = Vec::new();
+        let (mut triggered, mut late) = (Vec::new(), 0);
         for (row, &group) in run.groups.iter().enumerate() {
             if !self.accepts(cx, states, group, run.rows.times[row]) {
+                late += 1;
                 continue;
             }
             // Nearly all points of nearly all alerts end here.
@@ -262,6 +266,7 @@ impl Operator {
             }
         }
         evaluation.report(cx);
+        Operator::count_late(cx, late);
         if triggered.is_empty() {
             return Message::None;
         }
@@ -326,7 +331,11 @@ impl Operator {
         self.restore_earlier(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
         self.reset(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
         // An empty batch has no level, not even OK.
-        if batch.rows.is_empty() || !self.accepts(cx, states, batch.group, batch.time) {
+        if batch.rows.is_empty() {
+            return false;
+        }
+        if !self.accepts(cx, states, batch.group, batch.time) {
+            Operator::count_late(cx, 1);
             return false;
         }
         let before = level_of(states, batch.group);

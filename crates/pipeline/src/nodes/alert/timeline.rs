@@ -30,6 +30,8 @@ pub(super) enum Arrival {
 pub(crate) struct Timeline {
     /// The timestamp of the newest point, and the server's clock when it arrived.
     newest: Option<(Time, Time)>,
+    /// The server's clock at the first of the late points since then.
+    late_since: Option<Time>,
     /// Nanoseconds between the two newest timestamps.
     interval: i64,
     /// The gaps that have restarted the current pending period.
@@ -44,14 +46,21 @@ impl Timeline {
             self.newest = Some((time, now));
             return Arrival::InOrder;
         };
+        let is_ahead = |time: Time| time.saturating_sub(now) > SKEW_MAX;
         // If only older points arrive for long, the clock of their source was set back.
-        let is_current = newest.saturating_sub(now) <= SKEW_MAX && now.saturating_sub(arrived) <= GAP_MAX;
-        if time < newest && is_current {
+        if time < newest
+            && !is_ahead(newest)
+            && now.saturating_sub(*self.late_since.get_or_insert(now)) <= GAP_MAX
+        {
             return Arrival::Late;
         }
-        self.newest = Some((time, now));
+        (self.newest, self.late_since) = (Some((time, now)), None);
         let gap = time.saturating_sub(newest);
-        let gap_max = GAP_MAX.max(self.interval.max(latency).saturating_mul(INTERVALS_MAX));
+        let mut gap_max = GAP_MAX.max(self.interval.max(latency).saturating_mul(INTERVALS_MAX));
+        if is_ahead(time) {
+            // Time that has not passed yet was not observed.
+            gap_max = gap_max.min(now.saturating_sub(arrived).saturating_add(SKEW_MAX.max(latency)));
+        }
         if gap > 0 {
             self.interval = gap;
         }
@@ -62,6 +71,10 @@ impl Timeline {
     pub(super) fn restarts(&mut self) -> bool {
         self.restarts = self.restarts.saturating_add(1);
         self.restarts <= RESTARTS_MAX
+    }
+
+    pub(super) fn newest(&self) -> Option<Time> {
+        self.newest.map(|(time, _)| time)
     }
 
     pub(super) fn end_pending_period(&mut self) {
@@ -87,8 +100,18 @@ mod tests {
 
     #[test]
     fn a_clock_that_was_set_back_is_followed() {
-        let points = [(100, 100), (41, 101), (45, 105), (46, 106), (47, 107)];
+        let points = [(100, 100), (41, 101), (46, 106), (47, 107), (48, 108)];
         assert_eq!(arrivals(&points), [InOrder, Late, Late, AfterGap, InOrder]);
+    }
+
+    #[test]
+    fn a_near_future_is_not_observed_unless_the_clock_stays_ahead() {
+        assert_eq!(arrivals(&[(0, 0), (4, 0), (6, 2), (8, 4)]), [InOrder, AfterGap, InOrder, InOrder]);
+    }
+
+    #[test]
+    fn one_old_point_is_late_however_long_the_series_was_silent() {
+        assert_eq!(arrivals(&[(100, 100), (10, 150)]), [InOrder, Late]);
     }
 
     #[test]

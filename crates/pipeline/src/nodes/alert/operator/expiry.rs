@@ -43,7 +43,7 @@ impl Operator {
         cx: &mut Cx<'_>,
         states: &mut States<Memory>,
         run: &Run,
-        context: &mut FeedContext<'_>,
+        context: &FeedContext<'_>,
     ) {
         if run.rows.is_empty() || !stats::is_count(run.rows.origins.get(0)) || self.isolation.is_some() {
             return;
@@ -62,8 +62,8 @@ impl Operator {
         let space = &mut cx.spaces[cx.space_in];
         let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
         let Some(group) = group.filter(|group| !run.groups.contains(group)) else { return };
-        self.restore_earlier(cx, states, group, &name, &tags, context);
-        if level_of(states, group) != Level::Ok
+        let is_settled = states.peek(group).is_some_and(|memory| memory.looked_up) || !is_remembered;
+        if (level_of(states, group) != Level::Ok || !is_settled)
             && let Some(event) = self.end(cx, states, group, (name, tags), "points have arrived")
         {
             send(cx, event);
@@ -92,9 +92,13 @@ impl Operator {
         subject: (Name, TagSet),
         reason: &str,
     ) -> Option<Event> {
-        // A user may have resolved the alert since its last point.
-        let resets = cx.restored.resets(cx.name);
-        let mut context = FeedContext { remembered: None, resets, departed: false, scratch: String::new() };
+        // An edit may have reset the node since the last point, and a user may have resolved the alert.
+        let mut context = FeedContext::new(cx, states);
+        if level_of(states, group) == Level::Ok
+            && states.peek(group).is_none_or(|memory| memory.last().is_none())
+        {
+            self.restore_earlier(cx, states, group, &subject.0, &subject.1, &mut context);
+        }
         self.reset(cx, states, group, &subject.0, &subject.1, &mut context);
         let memory = states.get(group);
         let id = self.firing_id(cx, group, memory, &subject)?;

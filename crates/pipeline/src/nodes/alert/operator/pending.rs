@@ -7,7 +7,7 @@ use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::alert::timeline::Arrival;
 use crate::state::States;
-use model::{Level, Name, TagSet, Time};
+use model::{Level, Name, Row, TagSet, Time};
 
 impl Operator {
     /// Adds a point or batch to the timeline of its group, and restarts a pending period after a gap. Returns false if it is
@@ -23,6 +23,28 @@ impl Operator {
             memory.restart_clocks();
         }
         arrival != Arrival::Late
+    }
+
+    /// Counts the points or batches that were not accepted. They say nothing about the node's health.
+    pub(super) fn count_late(cx: &mut Cx<'_>, late: u64) {
+        if late > 0 {
+            let message =
+                "late point ignored: its group has had a newer one, and the alert has a pending period";
+            cx.error_of((cx.stats, cx.name), late, message.to_owned(), String::new);
+        }
+    }
+
+    /// The row of a group in the list of pending alerts.
+    pub(super) fn pending_row(&self, memory: &Memory) -> Option<Row> {
+        // Clocks that outlive an edit may be complete, while the level is not restored until the next point.
+        let is_complete = |since: Time| {
+            !memory.looked_up
+                && memory
+                    .timeline
+                    .newest()
+                    .is_some_and(|newest| newest.saturating_sub(since) >= self.delays.pending)
+        };
+        memory.clocks()?.pending(memory.level, is_complete)
     }
 
     /// Returns the level of a group whose conditions give `reached` at `time`. Its clocks exist only while they run.
