@@ -37,6 +37,8 @@ objects! {
         dot_view: DotView,
         /// Shows the task as this replay runs it
         replay_id: String,
+        /// `warnings` also has the problems that take longer to find
+        diagnose: bool,
         /// Forgets the state of all nodes
         reset: bool,
         /// `linearizable` knows all that was agreed on before the request
@@ -158,6 +160,8 @@ objects! {
         comment: Option<String>,
         /// Tasks forget the alerts' groups, and all groups that have the tags of the matchers, until they report again.
         forget: Option<bool>,
+        /// Has no effect.
+        undo: Option<bool>,
     }
     Selected { alerts: Vec<Value>, }
     /// It needs an end or a duration, such as `2h`.

@@ -22,6 +22,12 @@ const CHANGES: &[Change] = &[
     // A new cluster has one shard for each member.
     Change { release: "08c927d9", old: "grep -c ',.*,'\n6\n", new: "grep -c ',.*,'\n3\n" },
     Change { release: "9233c7a7", old: "grep -c ',.*,'\n16\n", new: "grep -c ',.*,'\n3\n" },
+    // The library has more templates. The lines of the released ones are unchanged.
+    Change {
+        release: "9233c7a7",
+        old: "$ kapacitor library list\n",
+        new: "$ kapacitor library list | grep -E '^(burn_rate|disk_full_soon|error_ratio|silent_host|threshold|week_over_week) '\n",
+    },
 ];
 
 #[test]

@@ -91,7 +91,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             let mut request = config::silence_file::read(&file.text, warnings)?;
             request.insert("id".to_owned(), id.into());
             Content::Silence(
-                crate::routes::silences::spec(&request.into()).map_err(|refused| reason(&refused))?,
+                crate::silence_request::spec(&request.into()).map_err(|refused| reason(&refused))?,
             )
         }
         (Kind::Flux, _) | (_, Format::Flux) => {

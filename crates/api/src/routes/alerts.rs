@@ -5,6 +5,7 @@ pub mod merged;
 use super::recordings::read;
 use super::tasks::failed;
 use crate::call::{Call, number};
+use crate::fields::texts;
 use crate::go_json::member;
 use crate::json::{pretty_list, rfc3339, strings};
 use crate::query;
@@ -275,16 +276,4 @@ pub fn select(call: &Call, body: &Value) -> Result<Selection, Reply> {
         json!({"id": state.id, "level": state.level.name(), "topics": alert.topics()})
     });
     Ok(Selection { alerts: alerts.collect(), shown: shown.collect(), tags, author, comment })
-}
-
-/// A list of texts; empty when it is missing.
-pub fn texts(body: &Value, name: &str) -> Result<Vec<String>, Reply> {
-    let wrong = || Reply::bad_request(&format!("{name} must be a list of strings"));
-    match member(body, name) {
-        None | Some(Value::Null) => Ok(Vec::new()),
-        Some(Value::Array(list)) => {
-            list.iter().map(|one| one.as_str().map(str::to_owned)).collect::<Option<_>>().ok_or_else(wrong)
-        }
-        Some(_) => Err(wrong()),
-    }
 }

@@ -1,8 +1,8 @@
 //! Shows the changes of alert levels.
 
 use super::alerts::{limit, long_list, matchers, show_lost, show_tags};
-use super::recordings::{moment, span};
 use crate::call::{Call, number};
+use crate::fields::{moment, span};
 use crate::json::{pretty_list, rfc3339, strings};
 use crate::query;
 use crate::reply::Reply;

@@ -2,6 +2,7 @@
 
 use super::tasks::detached;
 use crate::call::Call;
+use crate::fields::{instant, span};
 use crate::json::{link, rfc3339};
 use crate::listing;
 use crate::path::BASE;
@@ -14,7 +15,6 @@ use jobs::RecordingView;
 use model::Time;
 use serde_json::Value;
 use std::time::Duration;
-use tick::duration::parse_influx;
 
 const PREFIX: &str = "/kapacitor/v1/recordings/";
 
@@ -142,29 +142,4 @@ fn missing(name: &str) -> Reply {
 pub(super) fn range(body: &Value) -> Result<(Time, Time), Reply> {
     let start = instant(body, "start")?.ok_or_else(|| missing("start time"))?;
     Ok((start, instant(body, "stop")?.unwrap_or_else(engine::clock::wall)))
-}
-
-/// A time in RFC 3339. Go's zero time is none.
-pub(super) fn instant(body: &Value, name: &str) -> Result<Option<Time>, Reply> {
-    moment(&text(body, name)?, name)
-}
-
-pub(super) fn moment(given: &str, name: &str) -> Result<Option<Time>, Reply> {
-    if given.is_empty() {
-        return Ok(None);
-    }
-    let wrong =
-        || Reply::bad_request(&format!("{name} must be a time such as 2026-12-24T18:00:00Z, not {given}"));
-    let time: jiff::Timestamp = given.parse().map_err(|_| wrong())?;
-    Ok(Time::try_from(time.as_nanosecond()).ok())
-}
-
-/// A duration above zero; nothing for an empty text.
-pub(super) fn span(given: &str, name: &str) -> Result<Option<i64>, Reply> {
-    let wrong =
-        || Reply::bad_request(&format!("{name} must be a duration such as 90m, 2h or 1w, not {given}"));
-    match given {
-        "" => Ok(None),
-        text => parse_influx(text).ok().filter(|nanos| *nanos > 0).map(Some).ok_or_else(wrong),
-    }
 }

@@ -1,27 +1,21 @@
 //! Defines, lists, shows and ends silences.
 
-use super::alerts::{count, long_list, texts};
-use super::recordings::{instant, read, span};
+use super::alerts::{count, long_list};
+use super::recordings::read;
 use super::tasks::failed;
 use crate::call::Call;
 use crate::json::{link, pretty_list, rfc3339};
 use crate::path::BASE;
 use crate::reply::Reply;
-use crate::task_request::text;
-use alert::silence::{DAY, Zone};
+use crate::silence_request::spec;
 use alert::{Silence, SilenceSpec};
 use http::StatusCode;
-use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use model::Time;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::sync::Arc;
 use tick::duration::format_influx;
 
 const PREFIX: &str = "/kapacitor/v1/alerts/silences/";
-
-/// How far ahead a silence follows the changes of its zone's offset. After that it keeps the last one.
-const ZONE_HORIZON: i64 = 30 * 365 * DAY;
 
 /// GET /alerts/silences
 pub async fn list(call: Call) -> Result<Reply, Reply> {
@@ -85,70 +79,6 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     call.server.engine.put_silence(spec, call.user()).await.map_err(|error| failed(&error))?;
     let permit = call.server.cpu.acquire().await;
     Ok(permit.run(|| whole(&call, &id)))
-}
-
-pub fn new_id() -> String {
-    uuid::Uuid::new_v4().simple().to_string()[..8].to_owned()
-}
-
-/// Without an id it gets one, without a start it begins now.
-pub(crate) fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
-    let id = match text(body, "id")? {
-        id if id.is_empty() => new_id(),
-        id => id,
-    };
-    let start = instant(body, "start")?.unwrap_or_else(engine::clock::wall);
-    let end = match (instant(body, "end")?, duration(body, "duration")?) {
-        (Some(end), None) => end,
-        (None, Some(duration)) => start.saturating_add(duration),
-        _ => return Err(Reply::bad_request("must provide either end, a time, or duration, such as \"2h\"")),
-    };
-    let until = instant(body, "until")?.unwrap_or(Time::MAX);
-    let zone = match text(body, "time-zone")?.as_str() {
-        "" => None,
-        name => {
-            Some(Arc::new(offsets(&time_zone(name).map_err(|why| Reply::bad_request(&why))?, start, until)))
-        }
-    };
-    Ok(SilenceSpec {
-        id: id.into(),
-        matchers: texts(body, "matchers")?,
-        start,
-        end,
-        every: duration(body, "every")?.unwrap_or(0),
-        until,
-        zone,
-        author: text(body, "author")?,
-        comment: text(body, "comment")?,
-    })
-}
-
-pub fn time_zone(name: &str) -> Result<TimeZone, String> {
-    let zone = TimeZone::get(name).ok().filter(|zone| zone.iana_name().is_some());
-    zone.ok_or_else(|| format!("{} is not a time zone such as Europe/Berlin or UTC", tick::quote(name)))
-}
-
-pub fn timestamp(time: Time) -> Timestamp {
-    Timestamp::from_nanosecond(time.into())
-        .expect("timestamps have a wider range than 64 bits of nanoseconds")
-}
-
-/// Copies a zone's offsets for the lifetime of a silence.
-fn offsets(zone: &TimeZone, start: Time, until: Time) -> Zone {
-    let horizon = until.min(start.max(engine::clock::wall()).saturating_add(ZONE_HORIZON));
-    let transitions = zone.following(timestamp(start)).map_while(|transition| {
-        let at = Time::try_from(transition.timestamp().as_nanosecond()).ok().filter(|at| *at <= horizon)?;
-        Some((at, transition.offset().seconds()))
-    });
-    Zone {
-        name: zone.iana_name().unwrap_or_default().to_owned(),
-        offset: zone.to_offset(timestamp(start)).seconds(),
-        transitions: transitions.collect(),
-    }
-}
-
-fn duration(body: &Value, name: &str) -> Result<Option<i64>, Reply> {
-    span(&text(body, name)?, name)
 }
 
 /// DELETE /alerts/silences/ID

@@ -2,9 +2,9 @@
 
 use super::refused;
 use crate::call::Call;
+use crate::fields::instant;
 use crate::go_json::member;
 use crate::reply::{Content, Reply};
-use crate::routes::recordings::instant;
 use crate::routes::tasks::failed;
 use http::StatusCode;
 use model::{Event, EventState, Level, Name, TagSet, Time, Value as Field};

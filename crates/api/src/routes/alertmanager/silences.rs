@@ -2,13 +2,14 @@
 
 use super::{filters, list_pieces, refused};
 use crate::call::Call;
+use crate::fields::instant;
 use crate::go_json::member;
 use crate::json::time;
 use crate::reply::{Content, Reply};
 use crate::routes::alerts::{long_list, matchers};
-use crate::routes::recordings::{instant, read};
-use crate::routes::silences::new_id;
+use crate::routes::recordings::read;
 use crate::routes::tasks::failed;
+use crate::silence_request::new_id;
 use crate::task_request::text;
 use alert::labels::{self, Matcher};
 use alert::{Silence, SilenceSpec, SilenceState};

@@ -159,7 +159,7 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
     let lines = sent.form.all("match").collect::<Vec<_>>().join("\n");
     let preview = preview::of(&sent.server, &lines).await;
     let is_expired = stored.is_some_and(|spec| spec.state(engine::clock::wall()) == SilenceState::Expired);
-    let id = stored.map_or_else(api::new_id, |spec| spec.id.to_string());
+    let id = stored.map_or_else(crate::silence_request::new_id, |spec| spec.id.to_string());
     let body = match &preview.matches {
         None => Err("Enter at least one matcher.".to_owned()),
         Some(Err(_)) => Err("Correct the matchers.".to_owned()),

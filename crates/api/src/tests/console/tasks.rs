@@ -145,9 +145,9 @@ async fn scripts_are_checked_and_never_lost() {
     assert!(server.get("/console/tasks/t?saved=yes").await.text().contains(">Saved.<"));
     assert_eq!(server.post("/write?db=db", "m v=1").await.status, 204);
     let page = server.get("/console/tasks/t").await;
-    assert!(page.text().contains("Add dbrp &quot;db&quot;.&quot;&quot;"), "{}", page.text());
+    assert!(page.text().contains("written to &quot;db&quot;.&quot;&quot;"), "{}", page.text());
     let shown = server.get("/kapacitor/v1/tasks/t").await;
-    assert!(shown.text().contains(r#"Add dbrp \"db\".\"\""#), "{}", shown.text());
+    assert!(shown.text().contains(r#"written to \"db\".\"\""#), "{}", shown.text());
     assert_eq!(task().script, "stream|from()|log()");
     let running = server.engine.running_task("t").expect("it runs");
     assert_eq!(running.names.len(), 3, "it goes on with the new script");

@@ -1,7 +1,7 @@
 //! Converts between the times of a silence and the local times in its form.
 
 use crate::json::rfc3339;
-use crate::routes::silences::{time_zone, timestamp};
+use crate::silence_request::{time_zone, timestamp};
 use alert::SilenceSpec;
 use alert::silence::DAY;
 use console::url::Query;
