@@ -200,6 +200,7 @@ pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
         scopes: auth.oidc_scopes.clone(),
         user_claim: auth.oidc_user_claim.clone(),
         groups_claim: auth.oidc_groups_claim.clone(),
+        allowed_domains: auth.oidc_allowed_domains.clone(),
         ca: auth.oidc_ca.clone(),
     };
     let settings = api::AuthSettings {

@@ -126,9 +126,13 @@ impl Client {
     }
 
     /// Replaces the routing tree, or only has it checked. Returns whether it differs from the current one.
-    pub fn set_routes(&self, config: &Value, is_dry_run: bool) -> Result<bool, ClientError> {
+    pub fn set_routes(
+        &self,
+        config: &Value,
+        is_dry_run: bool,
+    ) -> Result<api_types::AppliedRoutes, ClientError> {
         let body = json!({ "config": config, "dry-run": is_dry_run });
-        Ok(self.ask(Method::PUT, &routes_path(), &body)?["changed"] == true)
+        Ok(serde_json::from_value(self.ask(Method::PUT, &routes_path(), &body)?).unwrap_or_default())
     }
 
     /// Merges rows into a table, or replaces its content.

@@ -206,7 +206,9 @@ fn compare(
         }
         // Only the server can tell whether a secret differs.
         if new.kind == What::Routes {
-            if !session.client.set_routes(&new.request.clone().into(), true)? {
+            let checked = session.client.set_routes(&new.request.clone().into(), true)?;
+            tell_warnings(session, &new.path, checked.notice.as_slice())?;
+            if !checked.changed {
                 continue;
             }
         } else if let Some(old) = &old {

@@ -73,12 +73,13 @@ fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), 
     let mut warnings = Vec::new();
     let document = handler::receivers::read(&read(path)?, Path::new(path), &mut warnings);
     tell_warnings(session, path, &warnings)?;
-    let result =
-        match session.client.set_routes(&document.map_err(|why| unusable(path, &why))?, is_dry_run)? {
-            false => "nothing to change",
-            true if is_dry_run => "the routing tree would change",
-            true => "applied the routing tree",
-        };
+    let applied = session.client.set_routes(&document.map_err(|why| unusable(path, &why))?, is_dry_run)?;
+    tell_warnings(session, path, applied.notice.as_slice())?;
+    let result = match applied.changed {
+        false => "nothing to change",
+        true if is_dry_run => "the routing tree would change",
+        true => "applied the routing tree",
+    };
     Ok(writeln!(session.out, "{result}")?)
 }
 

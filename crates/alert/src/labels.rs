@@ -5,7 +5,8 @@ use crate::pattern::Pattern;
 use model::{Event, Level, TagSet};
 use std::borrow::Cow;
 
-const MATCHER_BYTES_MAX: usize = 1000;
+const MATCHER_BYTES_MAX: usize = 16 << 10;
+const VERSION_3_MATCHER_BYTES_MAX: usize = 1000;
 
 /// Names that are no tags.
 const RESERVED: [&str; 3] = ["topic", "id", "level"];
@@ -45,6 +46,8 @@ pub struct Matcher {
     test: Test,
     /// Decides for alerts without the tag, in a matcher with [`LABEL_PREFIX`].
     fallback: Option<Box<Matcher>>,
+    /// Cluster version 3 refuses it for its length or its pattern.
+    pub needs_version_4: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,13 +90,14 @@ impl Matcher {
             .iter()
             .find_map(|(sign, negated, is_pattern)| Some((rest.strip_prefix(sign)?, *negated, *is_pattern)));
         let (value, negated, is_pattern) = found.ok_or_else(|| wrong("the operators are = != =~ !~"))?;
-        let name = name.trim();
+        let (name, is_long) = (name.trim(), text.len() > VERSION_3_MATCHER_BYTES_MAX);
         if let Some(reserved) = name.strip_prefix(LABEL_PREFIX).filter(|name| RESERVED.contains(name)) {
             let of_tag = Matcher::parse(&format!("tag:{reserved}{rest}"))?;
             // Only a value that is not a level can fail here. No level equals it.
             let fallback = Matcher::parse(&format!("{reserved}{rest}"))
                 .unwrap_or_else(|_| Matcher { label: Label::Level, ..of_tag.clone() });
-            return Ok(Matcher { fallback: Some(Box::new(fallback)), ..of_tag });
+            let needs_version_4 = is_long || of_tag.needs_version_4;
+            return Ok(Matcher { fallback: Some(Box::new(fallback)), needs_version_4, ..of_tag });
         }
         let label = match name {
             "" => return Err(wrong("the name is missing")),
@@ -114,7 +118,8 @@ impl Matcher {
         } else {
             Test::Equal(value.to_owned())
         };
-        Ok(Matcher { label, negated, test, fallback: None })
+        let needs_version_4 = is_long || matches!(&test, Test::Pattern(pattern) if pattern.needs_version_4());
+        Ok(Matcher { label, negated, test, fallback: None, needs_version_4 })
     }
 
     /// The name, the value or pattern, whether it is a pattern, and whether the matcher is negated.
@@ -201,11 +206,11 @@ impl Matcher {
 
 /// Rewrites a matcher of Alertmanager's API, in which no label name is reserved, so that it prefers the alert's tags.
 pub fn from_alertmanager(text: &str) -> String {
-    let name = text.split(['=', '!']).next().unwrap_or_default();
-    match RESERVED.contains(&name.trim()) {
-        true => format!("{LABEL_PREFIX}{}", text.trim_start()),
-        false => text.to_owned(),
-    }
+    let (written, test) = text.split_at(text.find(['=', '!']).unwrap_or(text.len()));
+    let name = written.trim();
+    let name = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')).unwrap_or(name);
+    let prefix = if RESERVED.contains(&name) { LABEL_PREFIX } else { "" };
+    format!("{prefix}{name}{test}")
 }
 
 /// Writes a matcher that [`Matcher::parse`] reads.

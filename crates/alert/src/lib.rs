@@ -7,6 +7,7 @@ pub mod delivery;
 pub mod error;
 mod handler;
 pub mod history;
+pub mod incident;
 pub mod inhibitors;
 pub mod json;
 pub mod labels;

@@ -1,5 +1,6 @@
 //! A group's notification, and the JSON of Alertmanager's webhooks.
 
+use crate::incident::Incident;
 use crate::{AlertKey, RECEIVER_PREFIX};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -7,6 +8,12 @@ use serde_json::Value as Json;
 
 /// The annotation that holds the link to the rule of a received alert.
 const GENERATOR_URL: &str = "generatorURL";
+
+/// The field of an event, and the annotation of an [`Alert`], with the seconds east of UTC in which a sender wrote its times.
+pub const UTC_OFFSET: &str = "startsAt offset";
+
+/// Annotations that receivers do not see as such.
+const INTERNAL: [&str; 2] = [GENERATOR_URL, UTC_OFFSET];
 
 /// Alerts whose summaries are in the plain message of a notification.
 const LISTED_MAX: usize = 10;
@@ -67,7 +74,14 @@ impl Alert {
     }
 
     pub fn own_annotations(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.annotations.iter().filter(|(name, _)| *name != GENERATOR_URL)
+        self.annotations.iter().filter(|(name, _)| !INTERNAL.contains(name))
+    }
+
+    /// Start and end in the sender's time zone. A firing alert ends at Go's zero time.
+    pub fn times(&self) -> [template::Time; 2] {
+        let offset = self.annotations.get(UTC_OFFSET).and_then(|seconds| seconds.parse().ok()).unwrap_or(0);
+        let local = |time| template::Time::from_unix_nanos(time).at_offset(offset);
+        [local(self.starts), self.ends.map_or(template::Time::ZERO, local)]
     }
 
     /// Prometheus' hash of the labels: FNV-1a, with the byte 255 after each name and value.
@@ -91,20 +105,58 @@ impl Alert {
     }
 
     pub fn json(&self) -> Json {
+        let [starts, ends] = self.times().map(|time| time.format("2006-01-02T15:04:05.999999999Z07:00"));
         Json::from_iter([
             ("status", Json::from(self.status())),
             ("labels", Json::from_iter(self.labels.iter())),
             ("annotations", Json::from_iter(self.own_annotations())),
-            ("startsAt", Json::from(rfc3339(Some(self.starts)))),
-            ("endsAt", Json::from(rfc3339(self.ends))),
+            ("startsAt", Json::from(starts)),
+            ("endsAt", Json::from(ends)),
             ("generatorURL", Json::from(self.generator_url())),
             ("fingerprint", Json::from(self.fingerprint())),
         ])
     }
 }
 
+/// Why a notification is sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Occasion {
+    #[default]
+    First,
+    NewAlerts,
+    SomeResolved,
+    AllResolved,
+    Reminder,
+    /// Only for the integrations that ask for it.
+    Acknowledged,
+}
+
+impl Occasion {
+    /// Alertmanager's `notification_reason`.
+    pub fn text(self) -> &'static str {
+        match self {
+            Occasion::First => "first notification",
+            Occasion::NewAlerts => "new alerts added",
+            Occasion::SomeResolved => "some alerts resolved",
+            Occasion::AllResolved => "all alerts resolved",
+            Occasion::Reminder => "repeat interval elapsed",
+            Occasion::Acknowledged => "all alerts acknowledged",
+        }
+    }
+}
+
+/// How urgent a notification is if its receiver sets no severity or priority.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Urgency {
+    /// A constant for most services.
+    #[default]
+    Alertmanager,
+    /// By the highest level of its alerts.
+    Level,
+}
+
 /// What a receiver is notified of.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {
     pub receiver: Name,
     /// Alertmanager's `groupKey`.
@@ -115,6 +167,11 @@ pub struct Notification {
     pub time: Time,
     /// The group counts as firing although these alerts have all ended, because it may have others.
     pub is_kept_open: bool,
+    pub occasion: Occasion,
+    /// All of its alerts came through the Alertmanager API.
+    pub is_received: bool,
+    pub urgency: Urgency,
+    pub incident: Incident,
 }
 
 impl Notification {
@@ -141,8 +198,7 @@ impl Notification {
                 && alert.generator_url().is_empty()
                 && let Some(url) = url(key, alert)
             {
-                alert.annotations =
-                    TagSet::new(alert.own_annotations().chain([(GENERATOR_URL, url.as_str())]));
+                alert.annotations = alert.annotations.with(GENERATOR_URL, &url);
             }
         }
     }
@@ -161,7 +217,7 @@ impl Notification {
     pub fn common(&self, of: impl Fn(&Alert) -> &TagSet) -> TagSet {
         let first = self.alerts.iter().take(1).flat_map(|(_, alert)| of(alert).iter());
         let is_common = |name, value| self.alerts.iter().all(|(_, alert)| of(alert).get(name) == Some(value));
-        TagSet::new(first.filter(|(name, value)| *name != GENERATOR_URL && is_common(*name, *value)))
+        TagSet::new(first.filter(|(name, value)| !INTERNAL.contains(name) && is_common(*name, *value)))
     }
 
     pub fn common_labels(&self) -> TagSet {
@@ -216,6 +272,7 @@ impl Notification {
             ("receiver", Json::from(&*self.receiver)),
             ("status", Json::from(self.status())),
             ("alerts", self.alerts.iter().take(alerts_max).map(|(_, alert)| alert.json()).collect::<Json>()),
+            ("notification_reason", Json::from(self.occasion.text())),
             ("groupLabels", Json::from_iter(self.labels.iter())),
             ("commonLabels", Json::from_iter(self.common_labels().iter())),
             ("commonAnnotations", Json::from_iter(self.common(|alert| &alert.annotations).iter())),
@@ -237,13 +294,4 @@ pub fn texts<'a>(pairs: impl Iterator<Item = (&'a Name, Option<&'a Value>)>) -> 
         (name, Some(Value::Str(text))) => Some((&**name, &**text)),
         _ => None,
     }))
-}
-
-/// An absent time is Go's zero time.
-pub fn go_time(time: Option<Time>) -> template::Time {
-    time.map_or(template::Time::ZERO, template::Time::from_unix_nanos)
-}
-
-fn rfc3339(time: Option<Time>) -> String {
-    go_time(time).format("2006-01-02T15:04:05.999999999Z07:00")
 }

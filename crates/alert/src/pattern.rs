@@ -1,19 +1,21 @@
-//! Patterns of matchers. Each is an automaton of limited size, so matching takes time in proportion to the value and no
+//! Patterns of matchers. Each is an automaton of limited size, so matching takes time in proportion to the value and keeps no
 //! memory. The caches of the `regex` crate would grow with each pattern that is in use.
 
 use regex_automata::dfa::{Automaton, StartKind, dense, sparse};
-use regex_automata::nfa::thompson;
+use regex_automata::nfa::thompson::{self, WhichCaptures, pikevm::PikeVM};
 use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input};
 use std::sync::Arc;
 
-/// Bytes of an automaton.
-const BYTES_MAX: usize = 64 << 10;
+/// Bytes of a DFA. Cluster version 3 accepts exactly the patterns that are within this and the next three limits.
+const DFA_BYTES_MAX: usize = 64 << 10;
 
-/// Limits of the steps before the automaton, which are larger. They also limit the time for a pattern to some milliseconds.
-const NFA_BYTES_MAX: usize = 256 << 10;
+/// Limits of the steps before a DFA, which are larger. They also limit the time for a pattern to some milliseconds.
+const DFA_SOURCE_BYTES_MAX: usize = 256 << 10;
 const DENSE_BYTES_MAX: usize = 512 << 10;
 const DETERMINIZE_BYTES_MAX: usize = 256 << 10;
+
+const NFA_BYTES_MAX: usize = 1 << 20;
 
 /// Characters that a list of literal values does not have.
 const SPECIAL: [char; 13] = ['\\', '.', '+', '*', '?', '(', ')', '[', ']', '{', '}', '^', '$'];
@@ -23,20 +25,30 @@ const SPECIAL: [char; 13] = ['\\', '.', '+', '*', '?', '(', ')', '[', ']', '{', 
 pub struct Pattern {
     text: String,
     ignores_case: bool,
-    /// `None` for literal values with `|` between them.
-    automaton: Option<Arc<sparse::DFA<Vec<u8>>>>,
+    engine: Engine,
+}
+
+#[derive(Clone, Debug)]
+enum Engine {
+    /// Values with `|` between them.
+    Literals,
+    Dfa(Arc<sparse::DFA<Vec<u8>>>),
+    /// Slower, for patterns whose DFA is too large.
+    Nfa(Arc<PikeVM>),
 }
 
 impl Pattern {
     pub fn compile(text: &str, ignores_case: bool) -> Result<Pattern, String> {
         let translated = tick::re2::translated(text).map_err(|error| error.to_string())?;
-        let automaton = if text.contains(SPECIAL) {
-            let automaton = automaton(&translated, ignores_case);
-            Some(Arc::new(automaton.ok_or("the pattern is too large; use a simpler one")?))
+        let engine = if text.contains(SPECIAL) {
+            let (whole, syntax) =
+                (format!("(?:{translated})$"), syntax::Config::new().case_insensitive(ignores_case));
+            let engine = dfa(&whole, syntax).or_else(|| nfa(&whole, syntax));
+            engine.ok_or("the pattern is too large: it compiles to more than 1 MiB; use a simpler one")?
         } else {
-            None
+            Engine::Literals
         };
-        Ok(Pattern { text: text.to_owned(), ignores_case, automaton })
+        Ok(Pattern { text: text.to_owned(), ignores_case, engine })
     }
 
     pub fn text(&self) -> &str {
@@ -45,33 +57,50 @@ impl Pattern {
 
     /// Bytes of the automaton.
     pub fn bytes(&self) -> usize {
-        self.automaton.as_ref().map_or(0, |automaton| size_of_val(&**automaton) + automaton.memory_usage())
+        match &self.engine {
+            Engine::Literals => 0,
+            Engine::Dfa(dfa) => size_of_val(&**dfa) + dfa.memory_usage(),
+            Engine::Nfa(vm) => vm.get_nfa().memory_usage(),
+        }
+    }
+
+    pub fn needs_version_4(&self) -> bool {
+        matches!(self.engine, Engine::Nfa(_))
     }
 
     pub fn matches(&self, value: &str) -> bool {
-        match &self.automaton {
-            Some(automaton) => {
-                let input = Input::new(value).anchored(Anchored::Yes);
-                matches!(automaton.try_search_fwd(&input), Ok(Some(_)))
+        let input = Input::new(value).anchored(Anchored::Yes);
+        match &self.engine {
+            Engine::Dfa(dfa) => matches!(dfa.try_search_fwd(&input), Ok(Some(_))),
+            Engine::Nfa(vm) => vm.is_match(&mut vm.create_cache(), input),
+            Engine::Literals if self.ignores_case => {
+                self.text.split('|').any(|one| one.eq_ignore_ascii_case(value))
             }
-            None if self.ignores_case => self.text.split('|').any(|one| one.eq_ignore_ascii_case(value)),
-            None => self.text.split('|').any(|one| one == value),
+            Engine::Literals => self.text.split('|').any(|one| one == value),
         }
     }
 }
 
 /// `None` if it would be too large.
-fn automaton(pattern: &str, ignores_case: bool) -> Option<sparse::DFA<Vec<u8>>> {
+fn dfa(pattern: &str, syntax: syntax::Config) -> Option<Engine> {
     let limits = dense::Config::new()
         .start_kind(StartKind::Anchored)
         .dfa_size_limit(Some(DENSE_BYTES_MAX))
         .determinize_size_limit(Some(DETERMINIZE_BYTES_MAX));
     let dense = dense::Builder::new()
         .configure(limits)
-        .syntax(syntax::Config::new().case_insensitive(ignores_case))
-        .thompson(thompson::Config::new().nfa_size_limit(Some(NFA_BYTES_MAX)))
-        .build(&format!("(?:{pattern})$"));
-    dense.ok()?.to_sparse().ok().filter(|automaton| automaton.memory_usage() <= BYTES_MAX)
+        .syntax(syntax)
+        .thompson(thompson::Config::new().nfa_size_limit(Some(DFA_SOURCE_BYTES_MAX)))
+        .build(pattern);
+    let dfa = dense.ok()?.to_sparse().ok().filter(|dfa| dfa.memory_usage() <= DFA_BYTES_MAX)?;
+    Some(Engine::Dfa(Arc::new(dfa)))
+}
+
+/// `None` if it would be too large.
+fn nfa(pattern: &str, syntax: syntax::Config) -> Option<Engine> {
+    let limits =
+        thompson::Config::new().nfa_size_limit(Some(NFA_BYTES_MAX)).which_captures(WhichCaptures::Implicit);
+    Some(Engine::Nfa(Arc::new(PikeVM::builder().syntax(syntax).thompson(limits).build(pattern).ok()?)))
 }
 
 #[cfg(test)]
@@ -90,6 +119,8 @@ mod tests {
             (r"\d+", &["12"], &["٣", "1a"]),
             (".", &["é", "a"], &["ab", ""]),
             ("(web|db)-[0-9]{1,3}", &["web-1", "db-123"], &["web-", "db-1234"]),
+            (".*dev.*|.*test.*|.*staging.*|.*qa.*", &["eu-staging-2", "qa", "édev"], &["prod", "de\nv", ""]),
+            ("[ab]*a[ab]{20}|b", &["b", "ababababababababababa"], &["bb", "ababababababababababac"]),
         ] {
             let pattern = Pattern::compile(pattern, false).expect("valid");
             for (values, expected) in [(matching, true), (others, false)] {
@@ -108,11 +139,10 @@ mod tests {
         let names: Vec<String> = (100..300).map(|number| number.to_string()).collect();
         for pattern in [format!("db({})", names.join("|")), r".*web-\d+.*\.example\.com.*".to_owned()] {
             let bytes = Pattern::compile(&pattern, false).expect("valid").bytes();
-            assert!((1..=BYTES_MAX + 2000).contains(&bytes), "{pattern}: {bytes}");
+            assert!((1..=DFA_BYTES_MAX + 2000).contains(&bytes), "{pattern}: {bytes}");
         }
         assert_eq!(Pattern::compile("db1|db2", false).expect("valid").bytes(), 0);
-        for pattern in ["[ab]*a[ab]{20}", r"(\pL{90}){90}"] {
-            assert!(Pattern::compile(pattern, false).is_err(), "{pattern}");
-        }
+        assert!(Pattern::compile("[ab]*a[ab]{20}", false).expect("valid").needs_version_4());
+        assert!(Pattern::compile(r"(\pL{90}){90}", false).is_err());
     }
 }

@@ -29,9 +29,12 @@ const EXPIRED_KEPT: i64 = 5 * 24 * 3600 * 1_000_000_000;
 
 pub const DAY: i64 = 24 * 3600 * 1_000_000_000;
 
-const MATCHERS_MAX: usize = 20;
+const MATCHERS_MAX: usize = 100;
 const AUTHOR_BYTES_MAX: usize = 200;
-const COMMENT_BYTES_MAX: usize = 2000;
+pub const COMMENT_BYTES_MAX: usize = 10_000;
+
+const VERSION_3_MATCHERS_MAX: usize = 20;
+const VERSION_3_COMMENT_BYTES_MAX: usize = 2000;
 
 /// A silence as a user defines it. Times are nanoseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -160,11 +163,11 @@ impl Silence {
         crate::check_new_name(&spec.id)?;
         if spec.matchers.len() > MATCHERS_MAX {
             return wrong(
-                "a silence has at most 20 matchers: use a pattern such as host=~a|b, or several silences",
+                "a silence has at most 100 matchers: use a pattern such as host=~a|b, or several silences",
             );
         }
         if spec.author.len() > AUTHOR_BYTES_MAX || spec.comment.len() > COMMENT_BYTES_MAX {
-            return wrong("the author is limited to 200 bytes and the comment to 2000");
+            return wrong("the author is limited to 200 bytes and the comment to 10000");
         }
         if spec.end <= spec.start {
             return wrong("the silence ends before it starts: set a later end time");
@@ -184,6 +187,19 @@ impl Silence {
             );
         }
         Ok(Silence { spec, matchers, sees_derived_labels: true })
+    }
+
+    /// [`Self::new`] with the limits of cluster version 3 and earlier.
+    pub fn of_version_3(spec: SilenceSpec) -> Result<Silence, Error> {
+        let silence = Silence::new(spec)?;
+        if silence.matchers.len() > VERSION_3_MATCHERS_MAX
+            || silence.spec.comment.len() > VERSION_3_COMMENT_BYTES_MAX
+            || silence.matchers.iter().any(|matcher| matcher.needs_version_4)
+        {
+            let why = "the silence's matchers or comment are too large before cluster version 4: upgrade all members";
+            return Err(Error::Silence(why.to_owned()));
+        }
+        Ok(Silence { sees_derived_labels: false, ..silence })
     }
 
     pub fn matchers(&self) -> &[Matcher] {
@@ -283,10 +299,9 @@ impl Silences {
         if self.unreadable >= UNREADABLE_MAX {
             return self.put(inert);
         }
-        match Silence::new(inert.spec.clone()) {
-            Ok(silence) if self.has_room(&silence).is_ok() => {
-                self.put(Silence { sees_derived_labels, ..silence })
-            }
+        let compile = if sees_derived_labels { Silence::new } else { Silence::of_version_3 };
+        match compile(inert.spec.clone()) {
+            Ok(silence) if self.has_room(&silence).is_ok() => self.put(silence),
             _ => {
                 self.unreadable += 1;
                 self.put(inert);

@@ -3,6 +3,7 @@
 use crate::Alert;
 use crate::indexed::{Changed, IndexedMap};
 use alert::Table;
+use alert::incident::{Acknowledgement, Incident};
 use model::{Level, Name, TagSet, Time};
 use routing::Timing;
 use serde::{Deserialize, Serialize};
@@ -86,6 +87,7 @@ pub struct Listing {
     pub timing: Timing,
     /// By [`fingerprint`].
     pub alerts: Vec<(u64, Listed)>,
+    pub incident: Incident,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,6 +127,10 @@ pub(crate) fn digest(seed: u64, value: u64) -> u64 {
 }
 
 impl Listing {
+    pub fn new(labels: TagSet, timing: Timing) -> Listing {
+        Listing { labels, timing, alerts: Vec::new(), incident: Incident::default() }
+    }
+
     pub fn get(&self, fingerprint: u64) -> Option<&Listed> {
         let at = self.alerts.binary_search_by_key(&fingerprint, |(key, _)| *key).ok()?;
         Some(&self.alerts[at].1)
@@ -138,8 +144,9 @@ impl Listing {
         self.alerts.shrink_to_fit();
     }
 
-    /// Notes that the receiver may or may not have the alerts as firing.
+    /// Notes that the receiver may or may not have the alerts as firing, and their acknowledgement.
     pub fn doubt(&mut self) {
+        self.incident.acknowledgement = self.incident.acknowledgement.min(Acknowledgement::Unknown);
         for (_, listed) in &mut self.alerts {
             (listed.is_confirmed, listed.alert.ends) = (false, None);
         }
@@ -171,6 +178,12 @@ impl LogEntry {
     /// When the interval between reminders began.
     pub(crate) fn notified_at(&self) -> Option<Time> {
         self.sent.map(|sent| sent.at).max(self.since)
+    }
+
+    /// A group without alerts has no incident, and its next one starts from scratch.
+    pub fn incident(&self) -> Incident {
+        let open = self.listing.as_ref().filter(|listing| !listing.alerts.is_empty());
+        open.map(|listing| listing.incident).unwrap_or_default()
     }
 
     pub fn listed(&self) -> &[(u64, Listed)] {

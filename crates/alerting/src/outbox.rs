@@ -112,6 +112,7 @@ pub enum Row {
 }
 
 /// A delivery to be made.
+#[derive(Clone)]
 pub struct New {
     pub topic: Name,
     pub handler: Arc<HandlerSpec>,

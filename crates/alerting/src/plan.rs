@@ -64,6 +64,8 @@ pub enum Reason {
     Resolved,
     Reminder,
     Escalation,
+    /// The receiver lacks the acknowledgement of its group.
+    Acknowledged,
 }
 
 /// A notification of the current state.
@@ -109,6 +111,7 @@ impl Reason {
             Reason::Resolved => "resolved",
             Reason::Reminder => "reminder",
             Reason::Escalation => "escalation",
+            Reason::Acknowledged => "acknowledged",
         }
     }
 

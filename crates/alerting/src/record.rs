@@ -2,8 +2,8 @@
 
 use crate::Hold;
 use crate::received::{self, RECEIVED};
-use alert::notification::texts;
-use alert::{Ack, Labels, event_bytes};
+use alert::notification::{UTC_OFFSET, texts};
+use alert::{Ack, HandlerSpec, Labels, event_bytes};
 use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
 use routing::Severities;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ pub struct Source {
     /// See [`Event::via`].
     pub via: Vec<Name>,
     pub recoverable: bool,
+    /// Seconds east of UTC in which another program has written its times.
+    pub utc_offset: i32,
 }
 
 /// The points of an alert's latest event.
@@ -69,6 +71,8 @@ pub struct Alert {
     /// The ID of the task's group.
     pub group: Name,
     pub tags: TagSet,
+    /// The tags with which it began to fire, if they differ. Those outside of a task's grouping may change with each point.
+    pub first_tags: Option<Box<TagSet>>,
     pub annotations: TagSet,
     /// Kept only where a notification may follow later.
     pub sample: Option<Arc<Sample>>,
@@ -116,6 +120,10 @@ impl Origin {
 
 impl Source {
     fn of(event: &Event) -> Source {
+        let utc_offset = event.fields.iter().find_map(|(name, value)| match value {
+            Value::Int(seconds) if **name == *UTC_OFFSET => i32::try_from(*seconds).ok(),
+            _ => None,
+        });
         Source {
             task: event.task.clone(),
             node: event.node.clone(),
@@ -124,6 +132,7 @@ impl Source {
             category: event.category.clone(),
             via: event.via.clone(),
             recoverable: event.recoverable,
+            utc_offset: utc_offset.unwrap_or(0),
         }
     }
 
@@ -150,6 +159,7 @@ impl Alert {
             state: Arc::new(event.state.clone()),
             group: event.group.clone(),
             tags: event.tags.clone(),
+            first_tags: None,
             sample: None,
             phase: Phase {
                 level: event.state.level,
@@ -193,6 +203,10 @@ impl Alert {
 
     /// Takes over what outlasts an event.
     pub(crate) fn succeed(&mut self, before: &Alert) {
+        if before.is_firing() && before.origin != Origin::Imported {
+            let first = before.first_tags.as_deref().unwrap_or(&before.tags);
+            self.first_tags = (*first != self.tags).then(|| Box::new(first.clone()));
+        }
         if before.level() == self.level() {
             self.phase = before.phase.clone();
             self.previous.clone_from(&before.previous);
@@ -256,6 +270,11 @@ impl Alert {
         }
     }
 
+    /// The tags that a handler gets instead of the current ones. Alertmanager identifies an alert by all of its labels.
+    pub(crate) fn pinned_tags(&self, handler: &HandlerSpec) -> Option<&TagSet> {
+        self.first_tags.as_deref().filter(|_| &*handler.kind == "alertmanager")
+    }
+
     /// The labels in routed notifications. Tags take precedence over `alertname` and `severity`.
     pub fn routed_labels(&self, severities: &Severities) -> TagSet {
         let tags = self.phase.routed.as_ref().unwrap_or(&self.tags);
@@ -268,7 +287,10 @@ impl Alert {
 
     pub fn routed_annotations(&self) -> TagSet {
         if self.source.is_received() {
-            return self.annotations.clone();
+            return match self.source.utc_offset {
+                0 => self.annotations.clone(),
+                seconds => self.annotations.with(UTC_OFFSET, &seconds.to_string()),
+            };
         }
         filled(
             [("summary", &self.state.message), ("description", self.state.description())],

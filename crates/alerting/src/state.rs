@@ -13,6 +13,7 @@ use crate::resets::PendingResets;
 use crate::scripts::Scripts;
 use crate::subscription::{Subscription, Tree};
 use crate::{Alert, Hold, Topics};
+use alert::notification::Urgency;
 use alert::{AlertKey, Delivery, Handler, History, Labels, Role};
 use model::{Level, Name, Time};
 use routing::Severities;
@@ -37,6 +38,8 @@ pub struct Alerting {
     pub scripts: Scripts,
     pub rejoins: Rejoins,
     pub tree: Option<Tree>,
+    /// The default urgency of received alerts. It outlasts the tree that chose it.
+    pub urgency: Urgency,
     pub groups: Groups,
     pub(crate) displaced: Displaced,
     pub(crate) changes: Changes,

@@ -292,7 +292,12 @@ objects! {
         warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
     }
     Tables { tables: Vec<String>, }
-    AppliedRoutes { changed: bool, }
+    AppliedRoutes {
+        changed: bool,
+        warnings: Vec<String> as "Option<Vec<String>>" omit "Vec::is_empty",
+        /// What the operator should know about the tree that is in force.
+        notice: Option<String> as "Option<String>" omit "Option::is_none",
+    }
     Silences { link: Link, silences: Vec<Silence>, }
 
     Topic { link: Link, id: String, level: String as "Level", collected: u64, events_link: Link, handlers_link: Link, }

@@ -75,7 +75,7 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::EndedSessions => value::<EndedSessions>,
         Key::Version => version,
         Key::Clock => value::<Time>,
-        Key::Tree => value::<(String, bool)>,
+        Key::Tree => value::<(Option<(String, bool)>, alert::notification::Urgency)>,
         Key::TopicDefinition(_) => value::<alerting::TopicDefinition>,
         Key::Alerts(..) => value::<Vec<alerting::Alert>>,
         Key::LabelSilence(_) => value::<(alert::SilenceSpec, Option<alert::silence::Zone>)>,

@@ -2,6 +2,7 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
+use alert::notification::Urgency;
 use catalog::Command;
 use routing::{Routes, secrets};
 use serde_json::Value;
@@ -9,31 +10,59 @@ use serde_json::Value;
 /// Bytes of a tree with its templates, as JSON.
 const BYTES_MAX: usize = 4 << 20;
 
+/// The cluster version that can read every key of a tree.
+const ROUTES_VERSION: u32 = 4;
+
+const KEPT_URGENCY: &str = "alerts from Prometheus keep the default severity and priority that follow from their level; \
+    add default_urgency: alertmanager to the file for those of Alertmanager";
+
+pub struct AppliedRoutes {
+    /// Whether the tree differs from the previous one.
+    pub differs: bool,
+    /// About the file.
+    pub warnings: Vec<String>,
+    /// About what the installation adds to the file.
+    pub notice: Option<&'static str>,
+}
+
 impl Engine {
-    /// Checks a tree, and replaces the current one unless `is_dry_run`. Returns whether the two differ.
-    pub async fn set_routes(&self, mut document: Value, is_dry_run: bool) -> Result<bool, TaskError> {
+    /// Checks a tree, and replaces the current one unless `is_dry_run`.
+    pub async fn set_routes(
+        &self,
+        mut document: Value,
+        is_dry_run: bool,
+    ) -> Result<AppliedRoutes, TaskError> {
         let _guard = self.defining.lock().await;
-        let stored = self.catalog().routes().cloned();
+        let (stored, urgency, version) = {
+            let catalog = self.catalog();
+            (catalog.routes().cloned(), catalog.alerting().urgency, catalog.version())
+        };
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
-        let mut problems = secrets::restore(&mut document, stored);
-        let (json, differs) = (document.to_string(), document != *stored);
-        if json.len() > BYTES_MAX {
+        let mut errors = secrets::restore(&mut document, stored);
+        let bytes = document.to_string().len();
+        if bytes > BYTES_MAX {
             return Err(TaskError::Invalid(format!(
-                "the tree has {} bytes, and {BYTES_MAX} are allowed",
-                json.len()
+                "the tree has {bytes} bytes, and {BYTES_MAX} are allowed"
             )));
         }
-        let (routes, found) = Routes::read(document);
-        problems.extend(found.into_iter().chain(handler::receivers::check(&routes).errors));
-        if !problems.is_empty() {
+        let (routes, findings) = Routes::read(document);
+        let findings = handler::receivers::check(&routes, findings);
+        errors.extend(findings.errors);
+        errors.extend(findings.of_version_4.into_iter().filter(|_| version < ROUTES_VERSION));
+        if !errors.is_empty() {
             return Err(TaskError::Invalid(
-                problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"),
+                errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"),
             ));
         }
+        let differs = routes.document != *stored;
         if differs && !is_dry_run {
-            self.propose(Command::SetRoutes { json: Some(json), now: self.now() }).await?;
+            self.propose(Command::SetRoutes { json: Some(routes.document.to_string()), now: self.now() })
+                .await?;
         }
-        Ok(differs)
+        let keeps_urgency =
+            urgency == Urgency::Level && routes.urgency.is_none() && version >= ROUTES_VERSION;
+        let warnings = findings.warnings.iter().map(ToString::to_string).collect();
+        Ok(AppliedRoutes { differs, warnings, notice: keeps_urgency.then_some(KEPT_URGENCY) })
     }
 
     /// Deletes the tree; a missing one is no error.

@@ -32,19 +32,12 @@ type Render = dyn Fn(AlertKey) -> Rendering + Send + Sync;
 pub struct ChartSource {
     render: Arc<OnceLock<Box<Render>>>,
     allowance: Arc<Mutex<Allowance>>,
-    /// Set for a routed notification, whose delivery names the group instead.
-    alert: Option<AlertKey>,
 }
 
 impl ChartSource {
     /// Only the first call has an effect.
     pub(crate) fn set(&self, render: Box<Render>) {
         let _ = self.render.set(render);
-    }
-
-    /// For a handler that sends only this alert.
-    pub(crate) fn of_alert(&self, alert: AlertKey) -> ChartSource {
-        ChartSource { alert: Some(alert), ..self.clone() }
     }
 
     /// `None` unless `chart-handlers` lists the kind.
@@ -69,15 +62,18 @@ pub(crate) struct Charts {
 impl Charts {
     /// Only a first attempt gets a chart, since the chart may be why it fails.
     pub async fn png(&self, delivery: &Delivery, retry: &Retry) -> Option<Vec<u8>> {
-        let ChartSource { render, allowance, alert } = &self.source;
+        let ChartSource { render, allowance } = &self.source;
         let render = render.get()?;
+        let alert = match &delivery.group {
+            Some(group) => group.only_alert()?.clone(),
+            None => (delivery.topic.clone(), delivery.event.state.id.as_str().into()),
+        };
         let is_late = span(delivery.created, wall_clock()) > QUEUED_MAX.saturating_add(self.timeout);
         let is_first = delivery.attempts == 0 && !retry.is_plain();
         if !is_first || is_late || is_summary(&delivery.event) || !allowance.lock().take(Instant::now()) {
             return None;
         }
-        let own = || (delivery.topic.clone(), delivery.event.state.id.as_str().into());
-        let rendered = tokio::time::timeout(self.timeout, render(alert.clone().unwrap_or_else(own))).await;
+        let rendered = tokio::time::timeout(self.timeout, render(alert)).await;
         rendered.unwrap_or_else(|_| {
             allowance.lock().pause(Instant::now());
             tracing::warn!(timeout = ?self.timeout, pause = ?PAUSE, "a chart missed chart-timeout; sending notifications without charts during the pause");

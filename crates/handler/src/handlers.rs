@@ -41,7 +41,6 @@ use crate::links::Links;
 use crate::mail::Mailer;
 use crate::message::MessageTemplates;
 use crate::options::Options;
-use crate::overlay::Overlay;
 use crate::service_test::{self, TestOption};
 use crate::settings;
 use crate::{DeliveryError, Error, OptionDef, Unusable};
@@ -184,7 +183,6 @@ pub struct Services {
     pub own_paths: Vec<PathBuf>,
     /// The routing tree, which has the settings of its receivers.
     pub routes: Arc<ArcSwapOption<Routes>>,
-    pub overlay: Overlay,
 }
 
 impl Services {

@@ -1,7 +1,7 @@
 //! Shared by HTTP handlers: clients, named endpoints, and the errors that responses stand for.
 
 use crate::{Cause, DeliveryError, Error};
-use http_client::{Tls, beginning, retry_after};
+use http_client::{Connection, Tls, beginning, retry_after};
 use parking_lot::Mutex;
 use reqwest::{Client, Response, StatusCode, header};
 use std::collections::BTreeMap;
@@ -26,24 +26,24 @@ pub struct Endpoint {
 
 pub type Endpoints = BTreeMap<String, Endpoint>;
 
-/// The HTTP clients, one for each set of certificates, made when they are first needed. All handlers share them and
+/// The HTTP clients, one for each kind of connection, made when they are first needed. All handlers share them and
 /// with them the connections.
 #[derive(Clone, Debug, Default)]
-pub struct Clients(Arc<Mutex<Vec<(Tls, Client)>>>);
+pub struct Clients(Arc<Mutex<Vec<(Connection, Client)>>>);
 
 impl Clients {
     /// The client that checks certificates, or the one that takes any.
     pub fn get(&self, skip_verification: bool) -> Result<Client, Error> {
-        self.with(&Tls { insecure_skip_verify: skip_verification, ..Tls::default() })
+        self.with(&Tls { insecure_skip_verify: skip_verification, ..Tls::default() }.into())
     }
 
-    pub fn with(&self, tls: &Tls) -> Result<Client, Error> {
+    pub fn with(&self, connection: &Connection) -> Result<Client, Error> {
         let mut clients = self.0.lock();
-        if let Some((_, client)) = clients.iter().find(|(known, _)| known == tls) {
+        if let Some((_, client)) = clients.iter().find(|(known, _)| known == connection) {
             return Ok(client.clone());
         }
-        let client = http_client::client_for_receivers(tls).map_err(Error::Invalid)?;
-        clients.push((tls.clone(), client.clone()));
+        let client = http_client::client_for_receivers(connection).map_err(Error::Invalid)?;
+        clients.push((connection.clone(), client.clone()));
         Ok(client)
     }
 }

@@ -3,6 +3,9 @@
 
 pub(crate) mod addresses;
 mod connect;
+mod server;
+
+pub(crate) use server::{Security, Server};
 
 use crate::http::{Clients, chain};
 use crate::web::FAILED;
@@ -34,14 +37,8 @@ impl Mailer {
         if let Some(pool) = self.0.get() {
             return Ok(pool.clone());
         }
-        let idle_timeout = Some(config.smtp.idle_timeout).filter(|timeout| !timeout.is_zero());
-        let pool = Pool {
-            connector: Connector::new(config, clients)?,
-            idle_timeout: idle_timeout.unwrap_or(IDLE_TIMEOUT),
-            idle: Mutex::default(),
-            reaper: Once::new(),
-        };
-        Ok(self.0.get_or_init(|| Arc::new(pool)).clone())
+        let pool = Pool::new(Server::configured(config)?, clients, config.smtp.idle_timeout)?;
+        Ok(self.0.get_or_init(|| pool).clone())
     }
 }
 
@@ -60,6 +57,20 @@ pub(crate) struct Pool {
 }
 
 impl Pool {
+    /// An `idle_timeout` of zero stands for the default.
+    pub fn new(server: Server, clients: &Clients, idle_timeout: Duration) -> Result<Arc<Pool>, Error> {
+        Ok(Arc::new(Pool {
+            connector: Connector::new(server, clients)?,
+            idle_timeout: if idle_timeout.is_zero() { IDLE_TIMEOUT } else { idle_timeout },
+            idle: Mutex::default(),
+            reaper: Once::new(),
+        }))
+    }
+
+    pub fn server(&self) -> &Server {
+        &self.connector.server
+    }
+
     pub async fn session(self: &Arc<Self>) -> Result<Session<'_>, DeliveryError> {
         self.reaper.call_once(|| drop(tokio::spawn(close_idle(Arc::downgrade(self), self.idle_timeout))));
         let idle = self.idle.lock().pop();

@@ -11,6 +11,8 @@ pub(crate) enum Markup {
     TelegramMarkdown,
     TelegramMarkdownV2,
     Discord,
+    /// Markdown in which `@name` notifies someone: Mattermost, Rocket.Chat and the content of Discord's messages.
+    Chat,
     /// Teams: a subset of CommonMark without code spans.
     AdaptiveCard,
     /// Teams: Markdown with HTML.
@@ -70,7 +72,7 @@ impl Markup {
             Markup::Plain | Markup::Jira => false,
             Markup::Html => has_tag(text),
             Markup::TelegramMarkdown | Markup::TelegramMarkdownV2 => has_markdown(text),
-            Markup::Slack | Markup::Discord | Markup::AdaptiveCard | Markup::MessageCard => {
+            Markup::Slack | Markup::Discord | Markup::Chat | Markup::AdaptiveCard | Markup::MessageCard => {
                 has_tag(text) || has_markdown(text)
             }
         }
@@ -81,7 +83,7 @@ impl Markup {
         match self {
             Markup::Slack => &[("<", ">")],
             Markup::TelegramMarkdown => &[("```", "```"), ("`", "`"), ("*", "*"), ("_", "_"), ("[", "]")],
-            Markup::Discord => &[("```", "```"), ("``", "``"), ("`", "`"), ("](", ")")],
+            Markup::Discord | Markup::Chat => &[("```", "```"), ("``", "``"), ("`", "`"), ("](", ")")],
             Markup::AdaptiveCard => &[("](", ")")],
             Markup::MessageCard => {
                 &[("```", "```"), ("`", "`"), ("](", ")"), ("<a ", ">"), ("<img ", ">"), ("<pre>", "</pre>")]
@@ -126,10 +128,22 @@ impl Markup {
             (Markup::TelegramMarkdown, _) => text.replace(closer, &format!("{closer}\\{closer}{closer}")),
             (Markup::Jira, _) => markdown(text, before, "*_^~+?!{}[]|"),
             (Markup::Discord, _) => markdown(text, before, "\\*_~`|[]<"),
+            (Markup::Chat, _) => without_mentions(&Markup::Discord.value(text, closer, before), before),
             (Markup::AdaptiveCard, _) => markdown(text, before, "\\*_~`[]<"),
             (Markup::MessageCard, _) => markdown(&entities(text), before, "\\*_~`[]"),
         }
     }
+}
+
+/// Puts a zero-width space after each `@` that begins a word. After the author's `@`, the value is meant as a name.
+fn without_mentions(text: &str, before: &str) -> String {
+    let (mut out, mut is_in_word) = (String::new(), before.ends_with(char::is_alphanumeric));
+    for c in text.chars() {
+        out.push(c);
+        out.extend((c == '@' && !is_in_word).then_some('\u{200b}'));
+        is_in_word = c.is_alphanumeric();
+    }
+    out
 }
 
 /// Finds `<b>` and `<@123>`, but not `a < 5`.
@@ -270,6 +284,7 @@ mod tests {
             (TelegramMarkdownV2, "§", r"1\.5", r"1\.5"),
             (TelegramMarkdownV2, "§", r"C:\dir\.", r"C:\\dir\\\."),
             (Discord, "**§**", "[a](http://b) <@1> c_d", r"**\[a\](http://b) \<@1> c\_d**"),
+            (Markup::Chat, "@here @§", "db @all a@b_c", "@here @db @\u{200b}all a@b\\_c"),
             (Discord, "§", "# a-b\n> c", "\\# a-b\n\\> c"),
             (Discord, "```§```", "a_b", "```a_b```"),
             (Discord, "see http://a/§", "b_c d_e", r"see http://a/b_c d\_e"),

@@ -67,15 +67,9 @@ type Lookup = dyn Fn(&str, &str) -> Option<AlertTemplates> + Send + Sync;
 #[derive(Clone, Default)]
 pub struct MessageTemplates {
     lookup: Arc<OnceLock<Box<Lookup>>>,
-    known: Option<Marked>,
 }
 
 impl MessageTemplates {
-    /// For a handler that sends only this message.
-    pub(crate) fn known(message: Marked) -> MessageTemplates {
-        MessageTemplates { known: Some(message), ..MessageTemplates::default() }
-    }
-
     /// Only the first call has an effect.
     pub(crate) fn set(&self, lookup: Box<Lookup>) {
         let _ = self.lookup.set(lookup);
@@ -83,7 +77,7 @@ impl MessageTemplates {
 
     /// The event's message with its values marked.
     pub(crate) fn marked(&self, event: &Event) -> Marked {
-        self.known.clone().or_else(|| self.origins(event).message).unwrap_or_else(|| searched(event))
+        self.origins(event).message.unwrap_or_else(|| searched(event))
     }
 
     /// The message for one attempt. In the fallback it has no markup, so all of it counts as a value.

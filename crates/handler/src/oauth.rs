@@ -1,4 +1,8 @@
-//! Access tokens from OAuth's client credentials flow, for Kafka and SMTP.
+//! Access tokens from OAuth's client credentials flow, or in exchange for a signed assertion.
+
+mod assertion;
+
+pub(crate) use assertion::Assertion;
 
 use crate::http::chain;
 use crate::secrets::HIDDEN;
@@ -16,7 +20,11 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// OAuth sets no limit, and JWTs with many claims are long.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
+/// How long before its end a token is renewed, unless a setting says otherwise.
+pub(crate) const MARGIN: Duration = Duration::from_secs(60);
+
 /// How to request a token.
+#[derive(Clone, Default)]
 pub(crate) struct Grant {
     /// The configuration key of `url`, for errors.
     pub setting: &'static str,
@@ -29,6 +37,8 @@ pub(crate) struct Grant {
     pub in_form: bool,
     /// A token is renewed this long before it expires.
     pub margin: Duration,
+    /// Replaces the secret.
+    pub assertion: Option<Assertion>,
 }
 
 pub(crate) struct Tokens {
@@ -43,6 +53,10 @@ impl Tokens {
         Tokens { client, grant, last: tokio::sync::Mutex::default() }
     }
 
+    pub async fn forget(&self) {
+        self.last.lock().await.take();
+    }
+
     pub async fn get(&self) -> Result<String, String> {
         let (grant, mut last) = (&self.grant, self.last.lock().await);
         if let Some((token, due)) = &*last
@@ -51,7 +65,9 @@ impl Tokens {
             return Ok(token.clone());
         }
         let (status, body) = match self.request(grant.in_form).await? {
-            (status, _) if status.is_client_error() && !grant.in_form => self.request(true).await?,
+            (status, _) if status.is_client_error() && !grant.in_form && grant.assertion.is_none() => {
+                self.request(true).await?
+            }
             response => response,
         };
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
@@ -64,14 +80,19 @@ impl Tokens {
             };
             return Err(format!("no token from {}: {status}: {why}", grant.setting));
         };
-        let lifetime = json["expires_in"].as_u64().map_or(LIFETIME, Duration::from_secs).min(LIFETIME_MAX);
+        let seconds = json["expires_in"].as_u64().or_else(|| json["expires_in"].as_str()?.parse().ok());
+        let lifetime = seconds.map_or(LIFETIME, Duration::from_secs).min(LIFETIME_MAX);
         *last = Some((token.to_owned(), Instant::now() + lifetime.saturating_sub(grant.margin)));
         Ok(token.to_owned())
     }
 
     async fn request(&self, in_form: bool) -> Result<(StatusCode, Vec<u8>), String> {
         let (grant, scope) = (&self.grant, self.grant.scopes.join(" "));
-        let mut pairs = vec![("grant_type", "client_credentials")];
+        let assertion = grant.assertion.as_ref().map(|assertion| assertion.sign(grant)).transpose()?;
+        let mut pairs = match &assertion {
+            Some(signed) => vec![("grant_type", Assertion::GRANT_TYPE), ("assertion", signed)],
+            None => vec![("grant_type", "client_credentials")],
+        };
         if !scope.is_empty() {
             pairs.push(("scope", &scope));
         }
@@ -79,7 +100,7 @@ impl Tokens {
         let mut request = self.client.post(&grant.url).header(CONTENT_TYPE, FORM).timeout(TIMEOUT);
         if in_form {
             pairs.extend([("client_id", grant.id.as_str()), ("client_secret", &grant.secret)]);
-        } else {
+        } else if assertion.is_none() {
             request = request.basic_auth(&grant.id, Some(&grant.secret));
         }
         let response = http_client::send(request.body(form(&pairs))).await;

@@ -4,13 +4,13 @@ use crate::charts::{Charts, log_refusal};
 use crate::destination::Destination;
 use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
 use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
-use crate::overlay::Overlay;
 use crate::secrets::HIDDEN;
+use crate::transport::{Transport, TransportSettings};
 use crate::{DeliveryError, Error, Unusable, multipart, service_test};
 use alert::Delivery;
 use http_client::{Tls, beginning, retry_after};
 use model::{Row, Time};
-use reqwest::{Client, Method, Response, Url};
+use reqwest::{Method, Response, StatusCode, Url};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,8 +60,9 @@ impl Request {
         Request { method, url, headers, body, encoding, attach: None, next: None, is_optional: false }
     }
 
-    pub fn form(url: impl Into<String>, pairs: &[(&str, &str)]) -> Request {
-        Request { encoding: Encoding::Form, ..Request::json(url, &pairs.iter().copied().collect()) }
+    /// `fields` is an object of strings.
+    pub fn form(url: impl Into<String>, fields: &Value) -> Request {
+        Request { encoding: Encoding::Form, ..Request::json(url, fields) }
     }
 
     pub fn raw(url: impl Into<String>, content_type: String, bytes: Vec<u8>) -> Request {
@@ -91,9 +92,16 @@ impl Request {
         Request { next: Some(Box::new(next)), ..self }
     }
 
-    /// Adds a PUT that follows a success. If the service rejects it for good, the notification still counts.
-    pub fn then_put(self, next: Request) -> Request {
-        self.then(move |_| Ok(Some(Request { method: Method::PUT, is_optional: true, ..next })))
+    /// Makes the requests one after the other, as long as they succeed. Only the last may have a next one of its own.
+    pub fn sequence(
+        requests: impl IntoIterator<Item = Request, IntoIter: DoubleEndedIterator>,
+    ) -> Option<Request> {
+        requests.into_iter().rev().reduce(|rest, request| request.then(|_| Ok(Some(rest))))
+    }
+
+    /// A PUT that amends what an earlier request has sent. If the service rejects it for good, the notification still counts.
+    pub fn update(url: impl Into<String>, body: &Value) -> Request {
+        Request { method: Method::PUT, is_optional: true, ..Request::json(url, body) }
     }
 
     pub fn header(mut self, name: &str, value: String) -> Request {
@@ -153,12 +161,18 @@ pub(crate) struct Rules {
     pub revise: Revise,
 }
 
+impl Default for Rules {
+    fn default() -> Rules {
+        Rules { serial: false, revise: Box::new(|_, _, _| {}) }
+    }
+}
+
 impl Web {
     pub fn build(self, services: &Services) -> Built {
-        self.build_with(services, Rules { serial: false, revise: Box::new(|_, _, _| {}) })
+        self.build_with(services, Rules::default())
     }
 
-    pub fn build_with(mut self, services: &Services, rules: Rules) -> Built {
+    pub fn build_with(self, services: &Services, rules: Rules) -> Built {
         if !self.enabled {
             return disabled(self.table);
         }
@@ -168,17 +182,28 @@ impl Web {
         if let Some(Err(error)) = url.as_deref().map(Url::parse) {
             return unusable(format!("its URL cannot be used: {error}; write it as https://host/path"));
         }
-        let overlay = services.overlay.clone();
-        let client = services.clients.with(overlay.tls.as_ref().unwrap_or(&self.tls))?;
-        let credentials = overlay.headers.iter().filter(|(name, _)| name == "Authorization");
-        self.secrets.extend(credentials.filter_map(|(_, value)| Some(value.rsplit(' ').next()?.to_owned())));
-        let mut key = vec![self.table, url.as_deref().unwrap_or_default()];
+        let transport =
+            TransportSettings { connection: self.tls.clone().into(), ..TransportSettings::default() };
+        self.connect(services, rules, transport, url.as_deref().unwrap_or_default())
+    }
+
+    /// `url` identifies the receiver whose rate limit applies.
+    pub fn connect(
+        mut self,
+        services: &Services,
+        rules: Rules,
+        transport: TransportSettings,
+        url: &str,
+    ) -> Built {
+        self.secrets.extend(transport.secrets());
+        let transport = transport.open(&services.clients)?;
+        let mut key = vec![self.table, url];
         if !rules.serial {
             key.extend(self.secrets.iter().map(String::as_str));
         }
         let destination = services.destinations.get(&key, rules.serial);
         let charts = services.charts.for_kind(self.table, &services.config);
-        Ok(Arc::new(Ready { web: self, client, destination, revise: rules.revise, overlay, charts }))
+        Ok(Arc::new(Ready { web: self, transport, destination, revise: rules.revise, charts }))
     }
 }
 
@@ -229,24 +254,21 @@ impl Handler for Unusable {
 
 struct Ready {
     web: Web,
-    client: Client,
+    transport: Transport,
     destination: Arc<Destination>,
     revise: Revise,
-    overlay: Overlay,
     charts: Option<Charts>,
 }
 
 impl Handler for Ready {
     fn limits(&self) -> Limits {
-        Limits { timeout: self.overlay.timeout.unwrap_or(LIMITS.timeout), ..LIMITS }
+        Limits { timeout: self.transport.timeout.unwrap_or(LIMITS.timeout), ..LIMITS }
     }
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let hide = |error: DeliveryError| DeliveryError { error: self.hide(error.error), ..error };
             let Some(mut request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
-            self.overlay.apply(&mut request.body, retry.is_plain());
-            request.headers.extend(self.overlay.headers.iter().cloned());
             if let Some(upload) = self.with_chart(&request, delivery, retry).await {
                 match self.send(upload, ANSWER_BYTES_MAX).await.map_err(hide) {
                     // Only after a definite refusal is it certain that nobody has the notification.
@@ -261,7 +283,7 @@ impl Handler for Ready {
                 let response = match self.send(request, bytes_max).await.map_err(hide) {
                     Err(error) if is_optional && !error.retryable => {
                         tracing::warn!(service = self.web.table, err = %error, "a notification was sent, but an update was rejected");
-                        return Ok(());
+                        Value::Null
                     }
                     response => response?,
                 };
@@ -300,7 +322,7 @@ impl Ready {
         let url = Url::parse(&request.url)
             .map_err(|error| DeliveryError::lasting(FAILED, format!("the URL of the service: {error}")))?;
         let address = url.host_str().unwrap_or_default().to_owned();
-        let post = self.client.request(request.method, url);
+        let post = self.transport.client.request(request.method, url);
         let mut post = match (request.encoding, &request.body) {
             (Encoding::Raw(content_type, bytes), _) => post.header("Content-Type", content_type).body(bytes),
             (_, Value::Null) => post,
@@ -311,7 +333,7 @@ impl Ready {
             }
             (_, json) => post.header("Content-Type", "application/json").body(json.to_string()),
         };
-        for (name, value) in request.headers {
+        for (name, value) in self.transport.headers(request.headers).await? {
             post = post.header(name, value);
         }
         // The URL may hold a secret.
@@ -320,6 +342,9 @@ impl Ready {
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));
             DeliveryError { retryable, cause, ..failed.with("address", address) }
         })?;
+        if answer.status() == StatusCode::UNAUTHORIZED {
+            self.transport.forget_token().await;
+        }
         self.check(answer, bytes_max).await
     }
 

@@ -193,7 +193,7 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
         labels,
         alerts: alerts.collect(),
         time: 1,
-        is_kept_open: false,
+        ..Notification::default()
     };
     let id = &routes.receivers["ops"][0].id;
     let handler = spec(id, alert::RECEIVER, json!({ "receiver": "ops", "integration": &**id }));

@@ -1,16 +1,18 @@
 //! HTTP clients for everything that Farad calls: certificates, proxies, and what failed calls say.
 
 mod blocked;
+mod connection;
 mod listed;
 pub mod reachability;
 mod tls;
 
 pub use blocked::{block, send};
-pub use tls::Tls;
+pub use connection::{Connection, Proxy};
+pub use tls::{Tls, Versions, read as read_pem};
 
 use blocked::{Resolver, names_blocked};
 use reqwest::redirect::{Action, Attempt, Policy};
-use reqwest::{Client, ClientBuilder, Proxy, Response, header};
+use reqwest::{Client, ClientBuilder, Response, header};
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +27,7 @@ const REDIRECTS_MAX: usize = 10;
 /// Makes a client whose requests fail when the server is silent for `silence_max`. The error names the file that
 /// cannot be used.
 pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, String> {
-    let mut builder = builder(tls, Policy::custom(follow))?;
+    let mut builder = builder(tls.config()?, Policy::custom(follow));
     if let Some(silence_max) = silence_max {
         builder = builder.read_timeout(silence_max);
     }
@@ -33,8 +35,10 @@ pub fn client(tls: &Tls, silence_max: Option<Duration>) -> Result<Client, String
 }
 
 /// Makes a client that notices early when a server becomes [unreachable](reachability), even on an open connection.
-pub fn client_for_receivers(tls: &Tls) -> Result<Client, String> {
-    let builder = builder(tls, Policy::custom(follow))?;
+pub fn client_for_receivers(connection: &Connection) -> Result<Client, String> {
+    let redirects = if connection.ignores_redirects { Policy::none() } else { Policy::custom(follow) };
+    let builder =
+        connection.proxy.configure(builder(connection.tls.config_for(connection.versions)?, redirects))?;
     #[cfg(target_os = "linux")]
     let builder = builder.tcp_user_timeout(reachability::TIMEOUT);
     finish(builder.connector_layer(tower::util::MapFutureLayer::new(reachability::limit_http)))
@@ -43,21 +47,20 @@ pub fn client_for_receivers(tls: &Tls) -> Result<Client, String> {
 /// Makes a client for requests without a body. It follows all redirects. `proxy` is a URL, or empty for what the environment
 /// says (`HTTPS_PROXY`).
 pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, String> {
-    let mut builder = builder(tls, Policy::custom(follow_all))?;
+    let mut builder = builder(tls.config()?, Policy::custom(follow_all));
     if !proxy.is_empty() {
         let wrong = |error| format!("the proxy's URL {proxy:?}: {}", root_cause(&error));
-        builder = builder.proxy(Proxy::all(proxy).map_err(wrong)?);
+        builder = builder.proxy(reqwest::Proxy::all(proxy).map_err(wrong)?);
     }
     finish(builder)
 }
 
 /// Makes a client that returns redirects as they are.
 pub fn client_without_redirects(tls: &Tls) -> Result<Client, String> {
-    finish(builder(tls, Policy::none())?)
+    finish(builder(tls.config()?, Policy::none()))
 }
 
-fn builder(tls: &Tls, redirects: Policy) -> Result<ClientBuilder, String> {
-    let mut config = tls.config()?;
+fn builder(mut config: rustls::ClientConfig, redirects: Policy) -> ClientBuilder {
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     let mut builder = Client::builder()
         .user_agent(AGENT)
@@ -72,7 +75,7 @@ fn builder(tls: &Tls, redirects: Policy) -> Result<ClientBuilder, String> {
     if let Some(resolver) = Resolver::if_needed() {
         builder = builder.dns_resolver(Arc::new(resolver));
     }
-    Ok(builder)
+    builder
 }
 
 fn finish(builder: ClientBuilder) -> Result<Client, String> {

@@ -10,7 +10,7 @@ use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, Signatur
 use rustls_platform_verifier::Verifier;
 use std::sync::Arc;
 
-/// The `ssl-*` settings of a table of the configuration. The texts are paths of PEM files, or empty.
+/// The `ssl-*` settings of a table of the configuration. The texts are paths of PEM files, their contents, or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
     /// Certificate authorities to trust in place of the system's.
@@ -24,12 +24,30 @@ pub struct Tls {
     pub server_name: String,
 }
 
+/// The versions of TLS that a client offers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Versions {
+    #[default]
+    All,
+    Only12,
+    Only13,
+}
+
 impl Tls {
     /// The error names the file that cannot be used.
     pub fn config(&self) -> Result<ClientConfig, String> {
+        self.config_for(Versions::All)
+    }
+
+    pub(crate) fn config_for(&self, versions: Versions) -> Result<ClientConfig, String> {
         let provider = Arc::new(ring::default_provider());
+        let versions = match versions {
+            Versions::All => rustls::DEFAULT_VERSIONS,
+            Versions::Only12 => &[&rustls::version::TLS12][..],
+            Versions::Only13 => &[&rustls::version::TLS13][..],
+        };
         let builder = ClientConfig::builder_with_provider(provider.clone())
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(versions)
             .map_err(|error| error.to_string())?;
         let builder = match self.certificate_check(provider)? {
             Some(check) => builder.dangerous().with_custom_certificate_verifier(Arc::new(check)),
@@ -42,7 +60,11 @@ impl Tls {
             _ => return Err("a client certificate and its key must be given together".to_owned()),
         }
         let unusable = |error: String| {
-            format!("{} and {} are not a certificate and its key: {error}", self.cert, self.key)
+            format!(
+                "{} and {} are not a certificate and its key: {error}",
+                label(&self.cert),
+                label(&self.key)
+            )
         };
         let (cert, key) = (certificates(&self.cert)?, read(&self.key)?);
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
@@ -71,8 +93,8 @@ impl Tls {
             let mut roots = RootCertStore::empty();
             roots.add_parsable_certificates(check.listed.iter().cloned());
             let listed = WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build();
-            let listed =
-                listed.map_err(|_| format!("{} holds no certificate authority in PEM form", self.ca))?;
+            let listed = listed
+                .map_err(|_| format!("{} holds no certificate authority in PEM form", label(&self.ca)))?;
             check.authorities = Some(listed);
         }
         if !self.server_name.is_empty() {
@@ -88,10 +110,23 @@ impl Tls {
 fn certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let pem = read(path)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-    all.map_err(|error| format!("{path} is not a PEM file: {error}"))
+    all.map_err(|error| format!("{} is not a PEM file: {error}", label(path)))
 }
 
-fn read(path: &str) -> Result<Vec<u8>, String> {
+fn is_inline(source: &str) -> bool {
+    source.contains("-----BEGIN")
+}
+
+/// What errors call a source, which may be a private key.
+fn label(source: &str) -> &str {
+    if is_inline(source) { "the inline PEM" } else { source }
+}
+
+/// The PEM that one of the texts in [`Tls`] stands for.
+pub fn read(path: &str) -> Result<Vec<u8>, String> {
+    if is_inline(path) {
+        return Ok(path.into());
+    }
     files::read_pem(path).map_err(|error| format!("cannot read {path}: {error}"))
 }
 

@@ -1,7 +1,5 @@
 //! The errors of a write, with Kapacitor's texts.
 
-use std::fmt::Write as _;
-
 /// Bounds on one write.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
@@ -24,10 +22,11 @@ pub enum Error {
         /// `unable to parse '<line>': <reason>`, one a line.
         message: String,
         count: u64,
+        listed: Vec<BadLine>,
     },
     /// The valid lines are kept. Telegraf and other clients of InfluxDB recognize the wording.
     #[error("partial write: {message} dropped={count}")]
-    Partial { message: String, count: u64 },
+    Partial { message: String, count: u64, listed: Vec<BadLine> },
     #[error("line {line} is longer than {max} bytes; write shorter lines")]
     LineTooLong {
         /// Counted from 1.
@@ -37,6 +36,16 @@ pub enum Error {
     /// More points than an ordinal can number.
     #[error("more than {max} points in one write; split it")]
     TooManyPoints { max: u64 },
+}
+
+/// A line that the message of an [`Error`] lists.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BadLine {
+    /// Counted from 1.
+    pub number: u64,
+    /// A long line is cut.
+    pub text: String,
+    pub message: String,
 }
 
 /// The reason why one line was refused. The texts are Kapacitor's.
@@ -87,9 +96,10 @@ pub(crate) enum Reason {
 /// Collects the bad lines in one message of bounded length.
 #[derive(Debug, Default)]
 pub(crate) struct BadLines {
-    message: String,
+    listed: Vec<BadLine>,
+    /// Of the message.
+    bytes: usize,
     count: u64,
-    left_out: u64,
 }
 
 impl BadLines {
@@ -98,44 +108,39 @@ impl BadLines {
     }
 
     /// Adds a line; what does not fit into `max` bytes is cut or only counted.
-    pub(crate) fn push(&mut self, line: &[u8], reason: &Reason, max: usize) {
+    pub(crate) fn push(&mut self, number: u64, line: &[u8], reason: &Reason, max: usize) {
         self.count += 1;
-        if self.message.len() >= max {
-            self.left_out += 1;
+        if self.bytes >= max {
             return;
         }
-        if !self.message.is_empty() {
-            self.message.push('\n');
-        }
-        let room = max - self.message.len();
-        self.message.push_str("unable to parse '");
-        match line.get(..room) {
-            Some(head) if head.len() < line.len() => {
-                self.message.push_str(&String::from_utf8_lossy(head));
-                self.message.push_str("...");
-            }
-            _ => self.message.push_str(&String::from_utf8_lossy(line)),
-        }
-        // Writing to a String cannot fail.
-        let _ = write!(self.message, "': {reason}");
+        self.bytes += usize::from(!self.listed.is_empty());
+        let text = match line.get(..max - self.bytes) {
+            Some(head) if head.len() < line.len() => format!("{}...", String::from_utf8_lossy(head)),
+            _ => String::from_utf8_lossy(line).into_owned(),
+        };
+        let mut message = format!("unable to parse '{text}': {reason}");
         if line.contains(&b'\r') && !line.contains(&b'\n') {
-            self.message.push_str(" (a carriage return alone does not end a line: use LF or CRLF)");
+            message.push_str(" (a carriage return alone does not end a line: use LF or CRLF)");
         }
+        self.bytes += message.len();
+        self.listed.push(BadLine { number, text, message });
     }
 
     pub(crate) fn into_error(self) -> Error {
-        Error::BadLines { count: self.count, message: self.into_message() }
+        Error::BadLines { count: self.count, message: self.message(), listed: self.listed }
     }
 
     pub(crate) fn into_partial(self) -> Error {
-        Error::Partial { count: self.count, message: self.into_message() }
+        Error::Partial { count: self.count, message: self.message(), listed: self.listed }
     }
 
-    fn into_message(mut self) -> String {
-        if self.left_out > 0 {
-            let _ = write!(self.message, "\nand {} more lines that could not be parsed", self.left_out);
+    fn message(&self) -> String {
+        let mut lines: Vec<String> = self.listed.iter().map(|line| line.message.clone()).collect();
+        let left_out = self.count - self.listed.len() as u64;
+        if left_out > 0 {
+            lines.push(format!("and {left_out} more lines that could not be parsed"));
         }
-        self.message
+        lines.join("\n")
     }
 }
 
@@ -146,10 +151,10 @@ mod tests {
     #[test]
     fn message_is_bounded() {
         let mut bad = BadLines::default();
-        for _ in 0..1000 {
-            bad.push(&[b'x'; 300], &Reason::MissingFields, 1000);
+        for number in 1..=1000 {
+            bad.push(number, &[b'x'; 300], &Reason::MissingFields, 1000);
         }
-        let Error::BadLines { message, count } = bad.into_error() else { panic!("other error") };
+        let Error::BadLines { message, count, .. } = bad.into_error() else { panic!("other error") };
         assert_eq!(count, 1000);
         assert!(message.len() < 1300, "{} bytes", message.len());
         assert!(message.ends_with("and 997 more lines that could not be parsed"), "{message}");

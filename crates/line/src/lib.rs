@@ -28,7 +28,7 @@ mod strict;
 mod text;
 
 pub use builder::{Builder, Taken};
-pub use error::{Error, Limits};
+pub use error::{BadLine, Error, Limits};
 pub use index::SeriesIndex;
 pub use parser::{Parser, Summary};
 pub use precision::Precision;

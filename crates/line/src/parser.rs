@@ -277,7 +277,7 @@ impl Parser {
         // A line can end with a newline only if a backslash precedes that newline.
         let line = line.strip_suffix(b"\n").unwrap_or(line);
         if let Err(reason) = self.strict_point(line, bench) {
-            self.bad.push(line, &reason, self.limits.message_bytes_max);
+            self.bad.push(self.lines, line, &reason, self.limits.message_bytes_max);
         }
     }
 

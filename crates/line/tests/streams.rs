@@ -156,7 +156,7 @@ fn keys_have_a_greatest_length() {
 fn a_message_does_not_grow_with_the_body() {
     let mut bench = Bench::new(1);
     let error = bench.write([&b"bad\n".repeat(100_000)[..]], Precision::Nano).unwrap_err();
-    let Error::BadLines { message, count } = error else { panic!("{error}") };
+    let Error::BadLines { message, count, .. } = error else { panic!("{error}") };
     assert_eq!(count, 100_000);
     assert!(message.len() < 66_000, "{} bytes", message.len());
 }

@@ -14,6 +14,6 @@ pub use alert::notification::{Alert, Notification};
 pub use inhibition::Rule;
 pub use matchers::parse_label;
 pub use routes::{Integration, Routes};
-pub use section::{Problem, Problems, Section};
+pub use section::{Findings, Problem, Problems, Section, duration};
 pub use severities::Severities;
 pub use tree::{Route, Timing};

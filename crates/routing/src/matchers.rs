@@ -62,7 +62,13 @@ impl Matchers {
     /// Reads `matchers` and its predecessors `match` and `match_re`, each with `prefix` before it.
     pub fn read(section: &Section<'_>, prefix: &str) -> Matchers {
         let parse = |text: &str| split(text).into_iter().map(Matcher::parse).collect::<Result<Vec<_>, _>>();
-        let mut all = section.list(&format!("{prefix}matchers"), parse).unwrap_or_default().concat();
+        let key = format!("{prefix}matchers");
+        let mut all = section.list(&key, parse).unwrap_or_default().concat();
+        for (at, text) in section.texts(&key).unwrap_or_default().iter().enumerate() {
+            for why in split(text).into_iter().filter_map(typing_error) {
+                section.warn(&[&key, &at.to_string()], why);
+            }
+        }
         for (key, is_pattern) in [("match", false), ("match_re", true)] {
             let pairs = section.section(&format!("{prefix}{key}"));
             for name in pairs.keys() {
@@ -72,6 +78,9 @@ impl Matchers {
                     Matcher::new(name, &format!("{}{}", operator(is_pattern, false), quoted(&value)));
                 all.extend(matcher.map_err(|why| pairs.report(&[name], why)));
             }
+        }
+        if all.iter().any(|matcher| matcher.test.needs_version_4) {
+            section.needs_version_4(&[&key]);
         }
         all.sort_by_cached_key(|matcher| {
             let (_, value, is_pattern, negated) = matcher.test.parts();
@@ -97,6 +106,21 @@ impl Matchers {
     pub fn key(&self) -> String {
         format!("{{{}}}", self.texts().join(","))
     }
+}
+
+/// Finds the quotes that would become a part of the value, so that the matcher never does what was meant.
+fn typing_error(matcher: &str) -> Option<String> {
+    let value = matcher[matcher.find(['=', '!'])?..].trim_start_matches(['=', '!', '~']).trim();
+    let quotes = value.replace(r"\\", "").replace(r#"\""#, "").matches('"').count();
+    let is_enclosed = |quote: char| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
+    let cause = match quotes {
+        0 if is_enclosed('\'') => "values take double quotes",
+        0 => return None,
+        2 if is_enclosed('"') => return None,
+        1 => "a quote is missing",
+        _ => "a comma may be missing between two matchers",
+    };
+    Some(format!("the quotes in {} are taken as a part of the value: {cause}", matcher.trim()))
 }
 
 /// Splits `{a="1", b="2,3"}` at the commas outside of quotes.

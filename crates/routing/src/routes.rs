@@ -3,7 +3,8 @@
 use crate::inhibition::Rule;
 use crate::intervals::Interval;
 use crate::tree::{Known, Route};
-use crate::{Problem, Problems, Section, Severities, templates};
+use crate::{Findings, Problems, Section, Severities, templates};
+use alert::notification::Urgency;
 use model::{Name, TagSet, Time};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -11,7 +12,13 @@ use std::sync::Arc;
 use template::Library;
 
 /// The integrations whose `send_resolved` is false by default.
-const WITHOUT_RECOVERIES: [&str; 2] = ["slack", "email"];
+const WITHOUT_RECOVERIES: [&str; 4] = ["slack", "email", "rocketchat", "wechat"];
+
+/// The integrations that have the setting `send_acknowledged`.
+const PAGERS: [&str; 3] = ["pagerduty", "opsgenie", "victorops"];
+
+/// Sections that concern only Alertmanager's own operation. They may hold secrets, and are not stored.
+const IGNORED: [&str; 2] = ["tracing", "event_recorder"];
 
 #[derive(Debug)]
 pub struct Routes {
@@ -20,6 +27,8 @@ pub struct Routes {
     pub root: Route,
     pub receivers: BTreeMap<Name, Vec<Integration>>,
     pub severities: Severities,
+    /// `None` keeps that of the installation.
+    pub urgency: Option<Urgency>,
     pub library: Arc<Library>,
     /// How long a received alert without an end lasts, in nanoseconds.
     pub resolve_timeout: Option<i64>,
@@ -35,6 +44,7 @@ pub struct Integration {
     /// Its list without `_configs`.
     pub kind: String,
     pub send_resolved: bool,
+    pub send_acknowledged: bool,
     /// Its place in [`Routes::document`].
     pub path: Vec<String>,
 }
@@ -48,7 +58,7 @@ impl Integration {
 
 impl Routes {
     /// Leaves out the parts that have problems, so that a tree that another release accepted still loads.
-    pub fn read(document: Value) -> (Routes, Vec<Problem>) {
+    pub fn read(mut document: Value) -> (Routes, Findings) {
         let problems = Problems::default();
         let file = Section::new(&document, Vec::new(), &problems);
         let receivers = named(file.sections("receivers"), integrations);
@@ -62,6 +72,15 @@ impl Routes {
         let root = Route::read_root(&file.section("route"), &known);
         let inhibit_rules = file.sections("inhibit_rules").iter().map(Rule::read).collect();
         let severities = Severities::read(&file.section("severities"));
+        let urgency = file.parsed("default_urgency", |text| {
+            file.needs_version_4(&["default_urgency"]);
+            match text {
+                "alertmanager" => Ok(Urgency::Alertmanager),
+                "level" => Ok(Urgency::Level),
+                _ => Err("expected alertmanager or level".to_owned()),
+            }
+        });
+        IGNORED.iter().for_each(|key| file.ignore(key, "it does not affect notifications"));
         let mut library = templates::library();
         for template in file.sections("templates") {
             if let Err(error) =
@@ -74,12 +93,16 @@ impl Routes {
         let resolve_timeout = global.duration("resolve_timeout");
         global.accept_all();
         drop((global, file));
+        if let Some(sections) = document.as_object_mut() {
+            sections.retain(|key, _| !IGNORED.contains(&key.as_str()));
+        }
         let library = Arc::new(library);
         let routes = Routes {
             document,
             root,
             receivers,
             severities,
+            urgency,
             library,
             resolve_timeout,
             inhibit_rules,
@@ -124,13 +147,21 @@ fn named<'a, T>(
 }
 
 fn integrations(receiver: &Section<'_>) -> Vec<Integration> {
+    receiver.ignore("labels", "the API cannot select receivers by label");
     let mut all = Vec::new();
     for (key, kind) in receiver.keys().filter_map(|key| Some((key, key.strip_suffix("_configs")?))) {
         for (at, settings) in receiver.sections(key).into_iter().enumerate() {
             let send_resolved = settings.flag("send_resolved").unwrap_or(!WITHOUT_RECOVERIES.contains(&kind));
+            let send_acknowledged = settings.flag("send_acknowledged").unwrap_or(false);
+            if send_acknowledged && !PAGERS.contains(&kind) {
+                settings.report(
+                    &["send_acknowledged"],
+                    "only PagerDuty, Opsgenie and VictorOps take acknowledgements",
+                );
+            }
             settings.accept_all();
             let (id, path) = (format!("{kind}{at}").into(), settings.path().to_vec());
-            all.push(Integration { id, kind: kind.to_owned(), send_resolved, path });
+            all.push(Integration { id, kind: kind.to_owned(), send_resolved, send_acknowledged, path });
         }
     }
     all

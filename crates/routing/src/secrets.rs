@@ -6,6 +6,9 @@ use serde_json::Value;
 /// Stands for a secret in responses, errors and logs.
 pub const HIDDEN: &str = "(hidden)";
 
+/// What Alertmanager shows instead of a secret. Its tools accept it in place of a URL.
+const ALERTMANAGER_HIDDEN: &str = "<secret>";
+
 /// Keys that end like this hold secrets. So does any key of an HTTP header.
 const ENDINGS: [&str; 9] = [
     "_key",
@@ -23,6 +26,7 @@ const ENDINGS: [&str; 9] = [
 pub fn is_secret(list: &str, key: &str) -> bool {
     match (list, key) {
         ("slack_configs", "api_url") | ("webhook_configs" | "incidentio_configs", "url") => true,
+        ("tls_config" | "smtp_tls_config", "key") | ("proxy_connect_header", _) => true,
         (_, "secrets" | "values") => true,
         _ => ENDINGS.iter().any(|ending| key.ends_with(ending)),
     }
@@ -69,6 +73,44 @@ pub fn hidden(document: &Value) -> Value {
     let mut document = document.clone();
     each_secret(&mut document, |_, value| *value = hidden_like(value));
     document
+}
+
+/// The file without secrets and without Farad's own keys, so that Alertmanager's tools can read it.
+pub fn for_alertmanager(document: &Value) -> Value {
+    let mut document = document.clone();
+    each_secret(&mut document, |path, value| {
+        *value = match path.last().map(String::as_str) {
+            // Alertmanager does not count it as a secret.
+            Some("proxy_url") => "http://hidden.invalid".into(),
+            Some("url") if path.iter().any(|key| key == "incidentio_configs") => {
+                "http://hidden.invalid".into()
+            }
+            _ if value.is_array() => vec![ALERTMANAGER_HIDDEN].into(),
+            _ => ALERTMANAGER_HIDDEN.into(),
+        };
+    });
+    let receivers = document.get_mut("receivers").and_then(Value::as_array_mut).into_iter().flatten();
+    let lists = receivers.filter_map(Value::as_object_mut).flat_map(|receiver| receiver.values_mut());
+    for integration in lists.filter_map(Value::as_array_mut).flatten().filter_map(Value::as_object_mut) {
+        integration.shift_remove("send_acknowledged");
+    }
+    if let Some(sections) = document.as_object_mut() {
+        sections.retain(|key, _| !["severities", "default_urgency", "templates"].contains(&key.as_str()));
+    }
+    document
+}
+
+/// Finds the secrets that look like placeholders which nothing has replaced.
+pub fn placeholders(document: &Value) -> Vec<Problem> {
+    let mut found = Vec::new();
+    each_secret(&mut document.clone(), |path, value| {
+        let text = value.as_str().unwrap_or_default();
+        if text == ALERTMANAGER_HIDDEN || text.starts_with("${") && text.ends_with('}') {
+            let message = "this looks like a placeholder, and is sent as it is written".to_owned();
+            found.push(Problem { path: path.to_vec(), message });
+        }
+    });
+    found
 }
 
 /// The entry of the list `stored` that the entry `at` of `new` continues. Both are as responses show them. A secret must not

@@ -20,7 +20,16 @@ impl Display for Problem {
     }
 }
 
-pub type Problems = RefCell<Vec<Problem>>;
+/// What is wrong with a file. Only errors keep it from being applied.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Findings {
+    pub errors: Vec<Problem>,
+    pub warnings: Vec<Problem>,
+    /// The settings that members of cluster version 3 would misread.
+    pub of_version_4: Vec<Problem>,
+}
+
+pub type Problems = RefCell<Findings>;
 
 /// One mapping. When it is dropped, it reports the keys that nobody has asked for. Null counts as absent.
 pub struct Section<'a> {
@@ -28,28 +37,74 @@ pub struct Section<'a> {
     path: Vec<String>,
     asked: RefCell<Vec<String>>,
     problems: &'a Problems,
+    /// Its errors are only warnings, because a release has accepted anything here.
+    is_lenient: bool,
 }
 
 impl<'a> Section<'a> {
     pub fn new(value: &'a Value, path: Vec<String>, problems: &'a Problems) -> Section<'a> {
-        let section = Section { values: value.as_object(), path, asked: RefCell::default(), problems };
+        Section { values: None, path, asked: RefCell::default(), problems, is_lenient: false }
+            .child(value, &[])
+    }
+
+    fn child(&self, value: &'a Value, keys: &[&str]) -> Section<'a> {
+        let section =
+            Section { values: value.as_object(), path: self.below(keys), asked: RefCell::default(), ..*self };
         if !value.is_object() && !value.is_null() {
             section.report(&[], "expected a mapping of keys to values");
         }
         section
     }
 
+    /// The same mapping, in which errors are only warnings. It is for one key, and does not report the others.
+    pub fn lenient(&self, key: &str) -> Section<'a> {
+        self.value(key);
+        let lenient =
+            Section { path: self.path.clone(), asked: RefCell::default(), is_lenient: true, ..*self };
+        lenient.accept_all();
+        lenient
+    }
+
     fn below(&self, keys: &[&str]) -> Vec<String> {
         self.path.iter().cloned().chain(keys.iter().map(|key| (*key).to_owned())).collect()
     }
 
+    fn note(&self, list: fn(&mut Findings) -> &mut Vec<Problem>, keys: &[&str], message: impl Display) {
+        let problem = Problem { path: self.below(keys), message: message.to_string() };
+        let mut findings = self.problems.borrow_mut();
+        if !list(&mut findings).contains(&problem) {
+            list(&mut findings).push(problem);
+        }
+    }
+
     /// Reports a problem with what `keys` lead to.
     pub fn report(&self, keys: &[&str], message: impl Display) {
-        let problem = Problem { path: self.below(keys), message: message.to_string() };
-        let mut problems = self.problems.borrow_mut();
-        if !problems.contains(&problem) {
-            problems.push(problem);
+        if self.is_lenient { self.warn(keys, message) } else { self.refuse(keys, message) }
+    }
+
+    /// Reports an error, even in a lenient section.
+    pub fn refuse(&self, keys: &[&str], message: impl Display) {
+        self.note(|findings| &mut findings.errors, keys, message);
+    }
+
+    pub fn warn(&self, keys: &[&str], message: impl Display) {
+        self.note(|findings| &mut findings.warnings, keys, message);
+    }
+
+    /// Accepts a key that cannot affect a notification.
+    pub fn ignore(&self, key: &str, why: &str) {
+        if self.value(key).is_some_and(|value| *value != false) {
+            self.warn(&[key], format_args!("ignored: {why}"));
         }
+    }
+
+    /// Notes the use of settings that members of cluster version 3 would misread.
+    pub fn needs_version_4(&self, keys: &[&str]) {
+        self.note(
+            |findings| &mut findings.of_version_4,
+            keys,
+            "needs cluster version 4: upgrade all members first",
+        );
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
@@ -134,12 +189,12 @@ impl<'a> Section<'a> {
 
     /// Empty if the key is absent.
     pub fn section(&self, key: &str) -> Section<'a> {
-        Section::new(self.value(key).unwrap_or(&Value::Null), self.below(&[key]), self.problems)
+        self.child(self.value(key).unwrap_or(&Value::Null), &[key])
     }
 
     pub fn sections(&self, key: &str) -> Vec<Section<'a>> {
         let items = self.items(key).into_iter().flatten();
-        items.map(|(at, item)| Section::new(item, self.below(&[key, &at]), self.problems)).collect()
+        items.map(|(at, item)| self.child(item, &[key, &at])).collect()
     }
 
     pub fn path(&self) -> &[String] {
@@ -160,7 +215,7 @@ impl Drop for Section<'_> {
 }
 
 /// Prometheus' durations: whole numbers with units in descending order.
-fn duration(text: &str) -> Option<i64> {
+pub fn duration(text: &str) -> Option<i64> {
     const DAY: i64 = 86_400_000;
     const MILLIS: [(&str, i64); 7] = [
         ("y", 365 * DAY),

@@ -3,7 +3,7 @@
 mod functions;
 
 use crate::{Alert, Notification};
-use alert::notification::go_time;
+use alert::notification::Urgency;
 use functions::Arenas;
 use model::{TagSet, Time};
 use std::sync::Arc;
@@ -22,6 +22,9 @@ pub fn library() -> Library {
 pub struct Data {
     receiver: String,
     status: &'static str,
+    reason: &'static str,
+    is_received: bool,
+    urgency: Urgency,
     alerts: Alerts,
     firing: Alerts,
     resolved: Alerts,
@@ -45,6 +48,9 @@ impl Data {
         Data {
             receiver: notification.receiver.to_string(),
             status: notification.status(),
+            reason: notification.occasion.text(),
+            is_received: notification.is_received,
+            urgency: notification.urgency,
             alerts: Alerts(alerts, Alerts::ALL),
             firing: Alerts(firing, Alerts::SOME),
             resolved: Alerts(resolved, Alerts::SOME),
@@ -78,6 +84,9 @@ impl Object for Data {
             "Receiver" => Value::from(self.receiver.as_str()),
             "Status" => Value::from(self.status),
             "Alerts" => Value::list(&self.alerts),
+            "NotificationReason" => Value::from(self.reason),
+            "FromPrometheus" => Value::Bool(self.is_received),
+            "UrgencyByLevel" => Value::Bool(self.urgency == Urgency::Level),
             "GroupLabels" => Value::Map(&self.group_labels),
             "CommonLabels" => Value::Map(&self.common_labels),
             "CommonAnnotations" => Value::Map(&self.common_annotations),
@@ -96,6 +105,7 @@ impl Object for Data {
             keyed("Receiver", "receiver"),
             keyed("Status", "status"),
             keyed("Alerts", "alerts"),
+            keyed("NotificationReason", "notification_reason"),
             keyed("GroupLabels", "groupLabels"),
             keyed("CommonLabels", "commonLabels"),
             keyed("CommonAnnotations", "commonAnnotations"),
@@ -143,8 +153,8 @@ impl Object for AlertView {
             "Status" => Value::from(self.alert.status()),
             "Labels" => Value::Map(&self.labels),
             "Annotations" => Value::Map(&self.annotations),
-            "StartsAt" => Value::time(self.alert.starts),
-            "EndsAt" => Value::Time(go_time(self.alert.ends)),
+            "StartsAt" => Value::Time(self.alert.times()[0]),
+            "EndsAt" => Value::Time(self.alert.times()[1]),
             "GeneratorURL" => Value::from(self.alert.generator_url()),
             "Fingerprint" => Value::Str(self.alert.fingerprint().into()),
             _ => return None,
@@ -198,6 +208,10 @@ impl Map for Labels {
 
     fn element(&self) -> Element {
         Element::Text
+    }
+
+    fn string(&self) -> Option<String> {
+        Some(functions::joined(&Value::Map(self)))
     }
 }
 

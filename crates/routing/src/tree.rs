@@ -125,6 +125,13 @@ impl Route {
         if route.group_by.iter().flatten().any(|name| name == "...") {
             section.report(&["group_by"], "'...' cannot be combined with other labels");
         }
+        let names = section.texts("group_by").unwrap_or_default();
+        if let Some(name) = names.iter().find(|name| name.contains([',', ' '])) {
+            section.warn(
+                &["group_by"],
+                format_args!("{name:?} is taken as one label: write a list such as [a, b]"),
+            );
+        }
         for child in section.sections("routes") {
             if depth == DEPTH_MAX {
                 child.report(&[], format_args!("routes can be nested {DEPTH_MAX} levels deep"));

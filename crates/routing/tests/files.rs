@@ -2,7 +2,7 @@
 
 use crate::{labels, routes};
 use model::Level;
-use routing::{Routes, secrets};
+use routing::{Findings, Routes, secrets};
 use serde_json::{Value, json};
 
 fn file(more: Value) -> Value {
@@ -31,12 +31,12 @@ fn an_alert_ends_in_the_first_match_unless_that_continues() {
 
 #[test]
 fn all_problems_are_reported_with_their_places() {
-    let (_, problems) = Routes::read(file(json!({
+    let (_, Findings { errors: problems, .. }) = Routes::read(file(json!({
         "route": { "receiver": "a", "group_wiat": "1s", "routes": [
             { "receiver": "c", "repeat_interval": "5m1h", "matchers": ["team"], "mute_time_intervals": ["night"] },
         ] },
         "time_intervals": [{ "name": "x", "time_intervals": [{ "location": "Mars", "weekdays": ["friday:monday"] }] }],
-        "tracing": {},
+        "tracking": {},
     })));
     let mut paths: Vec<String> = problems.iter().map(|problem| problem.path.join(".")).collect();
     paths.sort();
@@ -48,7 +48,7 @@ fn all_problems_are_reported_with_their_places() {
         "route.routes.0.repeat_interval",
         "time_intervals.0.time_intervals.0.location",
         "time_intervals.0.time_intervals.0.weekdays.0",
-        "tracing",
+        "tracking",
     ];
     assert_eq!(paths, expected);
     assert!(problems.iter().any(|problem| problem.message.ends_with("did you mean group_wait?")));

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 fn routes(document: Value) -> Routes {
     let (routes, problems) = Routes::read(document);
-    assert_eq!(problems, []);
+    assert_eq!(problems.errors, []);
     routes
 }
 

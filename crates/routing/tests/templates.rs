@@ -20,7 +20,7 @@ fn notification() -> Notification {
         labels: labels("alertname=Down"),
         alerts,
         time: 9,
-        is_kept_open: false,
+        ..Notification::default()
     }
 }
 

@@ -6,7 +6,7 @@ mod signature;
 
 use crate::servers::{Answer, send};
 use crate::{Environment, Failure, Tls};
-use credentials::Credentials;
+use credentials::{Cache, Credentials, Keys, OfRole, STS};
 use jiff::Timestamp;
 use reqwest::{Client, Url};
 
@@ -48,6 +48,14 @@ impl Api {
     }
 }
 
+/// A role that is assumed with the credentials of [`Settings`].
+#[derive(Clone, Debug)]
+pub struct Role {
+    pub arn: String,
+    /// Empty if the role requires none.
+    pub external_id: String,
+}
+
 /// An API in one region.
 pub struct Aws {
     api: Api,
@@ -55,6 +63,7 @@ pub struct Aws {
     url: Url,
     client: Client,
     credentials: Credentials,
+    role: Option<(Role, Cache)>,
 }
 
 impl Aws {
@@ -66,20 +75,51 @@ impl Aws {
             region,
             client: http_client::client(&Tls::default(), None)?,
             credentials: Credentials::new(settings, environment),
+            role: None,
         })
+    }
+
+    #[must_use]
+    pub fn with_client(self, client: Client) -> Aws {
+        Aws { client, ..self }
+    }
+
+    #[must_use]
+    pub fn with_role(self, role: Option<Role>) -> Aws {
+        Aws { role: role.map(|role| (role, Cache::default())), ..self }
     }
 
     /// The XML of the answer.
     pub async fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
-        let keys = self.credentials.get(&self.client).await.map_err(Failure::Lasting)?;
-        let body = self.api.form(&self.url, action, parameters);
-        let mut request = self.client.post(self.url.clone());
-        let to = signature::Scope { region: &self.region, service: self.api.service };
-        for (name, value) in signature::headers(&self.url, &body, &keys, to, Timestamp::now()) {
+        let mut keys = self.credentials.get(&self.client).await.map_err(Failure::Lasting)?;
+        if let Some((role, cache)) = &self.role {
+            keys = cache.get(self.assume(role, &keys)).await.map_err(Failure::Lasting)?;
+        }
+        self.post((self.api, &self.url), &keys, action, parameters).await
+    }
+
+    async fn assume(&self, role: &Role, keys: &Keys) -> Result<OfRole, String> {
+        let mut parameters = vec![("RoleArn", &*role.arn), ("RoleSessionName", "farad")];
+        parameters.extend((!role.external_id.is_empty()).then_some(("ExternalId", &*role.external_id)));
+        let response = self.post((STS, &self.credentials.sts_url()?), keys, "AssumeRole", &parameters).await;
+        OfRole::from_sts(response).map_err(|why| format!("cannot assume the role {}: {why}", role.arn))
+    }
+
+    async fn post(
+        &self,
+        (api, url): (Api, &Url),
+        keys: &Keys,
+        action: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<String, Failure> {
+        let body = api.form(url, action, parameters);
+        let mut request = self.client.post(url.clone());
+        let to = signature::Scope { region: &self.region, service: api.service };
+        for (name, value) in signature::headers(url, &body, keys, to, Timestamp::now()) {
             request = request.header(name, value);
         }
         let answer = send(request.body(body)).await;
-        let answer = answer.map_err(|why| Failure::Passing(format!("{}: {why}", self.url)))?;
+        let answer = answer.map_err(|why| Failure::Passing(format!("{url}: {why}")))?;
         text(&answer)
     }
 }

@@ -140,10 +140,10 @@ impl<'r> State<'r, '_> {
         receiver: &Value<'r>,
         boxed: bool,
     ) -> Run<Value<'r>> {
-        if let Some(extension) = self.extension.filter(|extension| extension.has_method(receiver, name)) {
+        if let Some((extension, built)) = self.extension.filter(|(one, _)| one.has_method(receiver, name)) {
             let (mut values, _) = self.arguments(dot, Function::Call, &given)?;
             values.insert(0, receiver.clone());
-            let result = extension.call_method(name, &values);
+            let result = extension.call_method(name, &values, built);
             return result.or_else(|why| self.fail(format_args!("error calling {name}: {why}")));
         }
         match receiver {
@@ -269,7 +269,7 @@ impl<'r> State<'r, '_> {
             }
             Function::Slice => builtin::slice(&values, boxed),
             Function::Extended(name) => match self.extension {
-                Some(extension) => extension.call(name, &values),
+                Some((extension, built)) => extension.call(name, &values, built),
                 None => Err("the data does not provide it".into()),
             },
             _ => builtin::call(function, &values, self.html, self.limits.output_bytes),
@@ -277,8 +277,17 @@ impl<'r> State<'r, '_> {
         match result {
             Ok(value) => {
                 self.charge_text(value.text().map_or(0, str::len))?;
+                if let (Function::Extended(_), Value::List(built)) = (function, &value) {
+                    // A list stays in memory until the end of the rendering.
+                    self.charge(built.len() / 2)?;
+                }
                 if let (Some(marker), Some(text)) = (&mut self.marker, value.text()) {
                     marker.called(function, given.args.first(), &values, text);
+                }
+                if let (Some(marker), Function::Extended(name), Some((extension, _))) =
+                    (&mut self.marker, function, self.extension)
+                {
+                    marker.extension_called(extension, name, given.args, &values, &value);
                 }
                 Ok(value)
             }

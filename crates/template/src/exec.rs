@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use jiff::tz::TimeZone;
 
 use crate::ast::{Action, Arg, Branch, Call, Command, Node, Pipe, Pos, Tree};
+use crate::collections::Collections;
 use crate::error::Error;
 use crate::format;
 use crate::library::{Extension, Library};
@@ -57,7 +58,7 @@ pub(crate) struct State<'r, 'o> {
     pub name: &'r str,
     pub trees: &'r [Tree],
     pub library: Option<&'r Library>,
-    pub extension: Option<&'r dyn Extension>,
+    pub extension: Option<(&'r dyn Extension, &'r Collections<'r>)>,
     pub tree: &'r Tree,
     /// `json` returns a safe string instead of a plain one.
     pub html: bool,

@@ -31,6 +31,7 @@
 mod address;
 mod ast;
 mod builtin;
+mod collections;
 mod compare;
 mod duration;
 mod error;
@@ -54,6 +55,7 @@ mod text;
 mod time;
 mod value;
 
+pub use collections::Collections;
 pub use error::Error;
 pub use jiff::tz::TimeZone;
 pub use library::{Extension, Library};

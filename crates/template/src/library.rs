@@ -1,21 +1,37 @@
 //! Templates that share definitions from several files, and call functions that their data provides.
 
 use crate::ast::Tree;
+use crate::collections::Collections;
 use crate::error::Error;
 use crate::function::Functions;
+use crate::marked::Marked;
 use crate::parse;
 use crate::value::Value;
 
 /// The functions and methods of a [`Library`]. The root object of a rendering provides them. As with Go's option
 /// `missingkey=zero`, a key that a map of strings lacks is empty.
 pub trait Extension {
-    fn call<'a>(&'a self, function: &str, args: &[Value<'a>]) -> Result<Value<'a>, String>;
+    fn call<'a>(
+        &'a self,
+        function: &str,
+        args: &[Value<'a>],
+        built: &'a Collections<'a>,
+    ) -> Result<Value<'a>, String>;
+
+    /// The string that a call has returned, with the origins of its parts. `origins` has those of the string arguments.
+    /// `None` if all of it is a value.
+    fn mark(&self, function: &str, args: &[Value<'_>], origins: &[Marked]) -> Option<Marked>;
 
     /// Whether a list or map has this method.
     fn has_method(&self, receiver: &Value<'_>, name: &str) -> bool;
 
     /// The first argument is the receiver.
-    fn call_method<'a>(&'a self, name: &str, args: &[Value<'a>]) -> Result<Value<'a>, String>;
+    fn call_method<'a>(
+        &'a self,
+        name: &str,
+        args: &[Value<'a>],
+        built: &'a Collections<'a>,
+    ) -> Result<Value<'a>, String>;
 }
 
 /// Files of `define` blocks. A later definition replaces an earlier one.

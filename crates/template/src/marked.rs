@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use crate::ast::Arg;
 use crate::function::Function;
+use crate::library::Extension;
 use crate::value::Value;
 
 /// Where a part of a rendered text came from.
@@ -17,6 +18,8 @@ pub enum Origin {
     Value,
     /// A value that went through `urlquery`.
     UrlEncoded,
+    /// A value that went through `toJson`.
+    Json,
 }
 
 /// A text and the origin of each of its parts.
@@ -40,6 +43,16 @@ impl Marked {
         self.text.push_str(text);
         if origin != Origin::Author && !text.is_empty() {
             self.values.push((start..self.text.len(), origin));
+        }
+    }
+
+    /// Appends the bytes `range` of another text, with their origins.
+    pub fn push_part(&mut self, other: &Marked, range: Range<usize>) {
+        let mut start = 0;
+        for (origin, text) in other.parts() {
+            let clamp = |offset: usize| offset.saturating_sub(start).min(text.len());
+            self.push(origin, &text[clamp(range.start)..clamp(range.end)]);
+            start += text.len();
         }
     }
 
@@ -139,9 +152,37 @@ impl Marker {
             (Function::Raw | Function::Extended("safeHtml" | "safeUrl"), _) => {
                 self.produced(Marked::new(Origin::Author, result))
             }
+            (Function::Extended("toJson"), _) => self.produced(Marked::new(Origin::Json, result)),
             (Function::UrlQuery, _) => self.produced(Marked::new(Origin::UrlEncoded, result)),
             (Function::Printf, Some(Arg::Str { text, .. })) => self.formatted(text, arguments, result),
             _ => {}
+        }
+    }
+
+    /// Notes the result of an extension's function. The constants that enter a list or a map remain the author's.
+    pub fn extension_called(
+        &mut self,
+        extension: &dyn Extension,
+        function: &str,
+        written: &[Arg],
+        arguments: &[Value<'_>],
+        result: &Value<'_>,
+    ) {
+        let origin = |(index, argument): (usize, &Value<'_>)| {
+            let text = argument.text().unwrap_or_default();
+            match written.get(index) {
+                Some(Arg::Str { .. }) => Marked::new(Origin::Author, text),
+                _ => self.find(text).cloned().unwrap_or_else(|| Marked::new(Origin::Value, text)),
+            }
+        };
+        let origins: Vec<Marked> = arguments.iter().enumerate().map(origin).collect();
+        if matches!(result, Value::List(_) | Value::Map(_)) {
+            origins
+                .into_iter()
+                .filter(|one| one.values.is_empty())
+                .for_each(|constant| self.produced(constant));
+        } else if let Some(marked) = extension.mark(function, arguments, &origins) {
+            self.produced(marked);
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::ast::Tree;
+use crate::collections::Collections;
 use crate::error::Error;
 use crate::exec::{At, State};
 use crate::flat::Flat;
@@ -188,12 +189,14 @@ impl Template {
             return Ok(());
         };
         let start = out.len();
+        let extension = if let Value::Object(root) = data { root.extension() } else { None };
+        let collections = extension.map(|_| Collections::default());
         let mut state = State {
             source: &self.source,
             name: &self.name,
             trees: &self.trees,
             library: self.library.as_deref(),
-            extension: if let Value::Object(root) = data { root.extension() } else { None },
+            extension: extension.zip(collections.as_ref()),
             tree,
             html: self.html,
             out_max: start.saturating_add(self.limits.output_bytes),

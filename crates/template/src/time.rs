@@ -60,6 +60,17 @@ impl Time {
         Time { local, ..self }
     }
 
+    /// The same moment, `seconds` east of UTC. As in Go, such a zone is named like `+0800`.
+    pub fn at_offset(self, seconds: i32) -> Time {
+        if seconds == 0 {
+            return Time { local: None, ..self };
+        }
+        let minutes = seconds.unsigned_abs() / 60;
+        let mut abbreviation = [if seconds < 0 { b'-' } else { b'+' }, 0, 0, 0, 0, 0];
+        put_digits(&mut abbreviation[1..5], minutes / 60 * 100 + minutes % 60);
+        Time { local: Some(Local { offset: seconds, is_dst: false, abbreviation }), ..self }
+    }
+
     /// Go's `Time.Format`.
     pub fn format(self, layout: &str) -> String {
         let mut out = String::new();

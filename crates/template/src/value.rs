@@ -117,6 +117,10 @@ pub trait List {
     fn type_name(&self) -> &str {
         "[]interface {}"
     }
+    /// The result of its type's `String` method, if there is one.
+    fn string(&self) -> Option<String> {
+        None
+    }
     fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -138,6 +142,10 @@ pub trait Map {
     /// The entry at `index` in key order.
     fn entry(&self, index: usize) -> Option<(&str, Value<'_>)>;
     fn element(&self) -> Element;
+    /// The result of its type's `String` method, if there is one.
+    fn string(&self) -> Option<String> {
+        None
+    }
     fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -241,6 +249,15 @@ impl<'a> Span<'a> {
     /// The number of elements from the start of this part to the end of the list.
     pub(crate) fn capacity(&self) -> usize {
         Span::whole(self.list).len() - self.start as usize
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = Value<'a>> + use<'a> {
+        let span = *self;
+        (0..span.len()).filter_map(move |index| span.get(index))
+    }
+
+    pub(crate) fn string(&self) -> Option<String> {
+        self.list.string().filter(|_| self.len() == self.list.len())
     }
 
     pub(crate) fn type_name(&self) -> &'a str {

@@ -9,7 +9,7 @@ use crate::received::RECEIVED;
 use crate::record::{self, Origin};
 use crate::{Alert, Alerting, Hold, Order};
 use alert::{DeliveryId, Handler, NO_SHARD, Role, Source};
-use model::{Event, Level, Name, Purpose, Time};
+use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -23,8 +23,16 @@ struct Publication<'a> {
     alert: Alert,
     /// Each topic gets the event once, whatever paths lead there, so it cannot circulate.
     reached: Vec<Name>,
-    /// Each with the occurrence of its alert.
-    deliveries: Vec<(New, u64)>,
+    deliveries: Vec<Admitted>,
+}
+
+/// A delivery that enters its queue.
+struct Admitted {
+    new: New,
+    /// See [`Alert::occurrence`].
+    occurrence: u64,
+    /// What replaces the event's tags.
+    tags: Option<TagSet>,
 }
 
 impl Alerting {
@@ -124,15 +132,21 @@ impl Alerting {
         let mut publication = Publication { event, alert, reached: Vec::new(), deliveries: Vec::new() };
         let topics = self.spread(&mut publication, reason);
         self.note_change(event, reason, &topics);
-        let (deliveries, occurrences): (Vec<New>, Vec<u64>) = publication.deliveries.into_iter().unzip();
-        let ids = self.outbox.push(event.clone(), deliveries, self.clock);
-        for (DeliveryId(id), occurrence) in
-            ids.into_iter().zip(occurrences).filter(|(_, number)| *number != 0)
-        {
-            self.outbox.variants.insert(id, occurrence);
-        }
+        self.enqueue(event, publication.deliveries);
         topics.iter().for_each(|decision| self.bound_recovered(&decision.topic));
         (reason, topics)
+    }
+
+    /// Consecutive deliveries with the same tags share one event.
+    fn enqueue(&mut self, event: &Arc<Event>, deliveries: Vec<Admitted>) {
+        for alike in deliveries.chunk_by(|one, next| one.tags == next.tags) {
+            let retagged = alike[0].tags.clone().map(|tags| Arc::new(Event { tags, ..Event::clone(event) }));
+            let new = alike.iter().map(|one| one.new.clone()).collect();
+            let ids = self.outbox.push(retagged.unwrap_or_else(|| event.clone()), new, self.clock);
+            for (DeliveryId(id), one) in ids.into_iter().zip(alike).filter(|(_, one)| one.occurrence != 0) {
+                self.outbox.variants.insert(id, one.occurrence);
+            }
+        }
     }
 
     fn spread(&mut self, publication: &mut Publication<'_>, reason: Reason) -> Vec<TopicDecision> {
@@ -268,9 +282,10 @@ impl Alerting {
             }
             Role::Deliver | Role::Aggregate(_) => match self.admit(handler, step, alert) {
                 Ok(previous_level) => {
-                    let delivery =
+                    let new =
                         New { topic: step.topic.clone(), handler: handler.spec.clone(), previous_level };
-                    publication.deliveries.push((delivery, alert.occurrence));
+                    let tags = alert.pinned_tags(&handler.spec).cloned();
+                    publication.deliveries.push(Admitted { new, occurrence: alert.occurrence, tags });
                     Verdict::Notify
                 }
                 Err(verdict) => verdict,

@@ -262,6 +262,7 @@ impl Alerting {
         };
         let concurrent = self.concurrent(key, &theirs, fork);
         let mut ours = self.log.get(key).listed().to_vec();
+        listing.incident.merge(self.log.get(key).incident());
         if concurrent.is_some_and(|ours| (ours.level, ours.history) != (theirs.level, theirs.history)) {
             listing.include(ours);
             listing.doubt();

@@ -145,6 +145,7 @@ impl Alerting {
         self.log.edit(key, |entry| match content.listing.clone() {
             Some(mut listing) => {
                 listing.doubt();
+                listing.incident.merge(entry.incident());
                 listing.include(entry.listed().to_vec());
                 entry.listing = Some(listing);
             }
@@ -169,6 +170,7 @@ impl Alerting {
         }
         self.log.edit(key, |entry| {
             let mut listing = changed.clone();
+            listing.incident.merge(entry.incident());
             listing.include(entry.listing.take().map(|older| older.alerts).unwrap_or_default());
             listing.alerts.retain(|(_, listed)| listed.alert.ends.is_none());
             entry.listing = Some(Box::new(listing));

@@ -78,6 +78,7 @@ impl Alerting {
         {
             return;
         }
+        self.urgency = routes.as_ref().and_then(|routes| routes.urgency).unwrap_or(self.urgency);
         let new = routes.map(|routes| Tree::new(routes, true));
         let mut moved = Vec::new();
         for (old, new) in successors(endpoints(self.tree.as_ref()), endpoints(new.as_ref())) {

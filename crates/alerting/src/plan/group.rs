@@ -4,10 +4,13 @@
 use super::{Action, Context, Plan, Planned, Reason};
 use crate::groups::Group;
 use crate::log::{GroupKey, Listed, Listing, LogEntry, MemberKey, digest, fingerprint};
+use crate::received::RECEIVED;
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
 use crate::{Alert, Alerting, Hold};
 use alert::RECEIVER_PREFIX;
+use alert::incident::{Acknowledgement, Incident};
+use alert::notification::{Occasion, Urgency};
 use model::{Identity, Level, Name, TagSet, Time};
 use routing::{Integration, Notification, Timing};
 use std::borrow::Cow;
@@ -43,6 +46,8 @@ struct Survey<'a> {
     timing: &'a Timing,
     revision: u64,
     is_isolated: bool,
+    /// That of received alerts.
+    urgency: Urgency,
     context: Context<'a>,
 }
 
@@ -58,13 +63,13 @@ pub(super) fn plan(
         return Plan::held(hold);
     }
     let (mut holds, send_resolved) = (survey.holds(), integration.send_resolved);
-    let plan = match survey.next(send_resolved) {
+    let plan = match survey.next(integration) {
         Some((due, Reason::Unwanted)) => context.at(due, Reason::Unwanted, || survey.forget(send_resolved)),
         Some((_, Reason::Resolved)) if survey.recoveries_wait(integration) => {
             holds.push(Hold::Unconfirmed);
             Plan::nothing(Reason::Held)
         }
-        Some((due, reason)) => context.at(due, reason, || survey.send(topic, key)),
+        Some((due, reason)) => context.at(due, reason, || survey.send(topic, key, reason)),
         None if holds.is_empty() => Plan::nothing(Reason::UpToDate),
         None => Plan::nothing(Reason::Held),
     };
@@ -187,6 +192,7 @@ impl<'a> Survey<'a> {
             timing,
             revision: state.revision,
             is_isolated: state.rejoins.fork.is_some(),
+            urgency: state.urgency,
             context,
         })
     }
@@ -233,10 +239,35 @@ impl<'a> Survey<'a> {
                 .any(|(listed, hold)| !listed.is_confirmed && *hold == Some(Hold::Unconfirmed))
     }
 
+    /// Whether all alerts came through the Alertmanager API.
+    fn is_received(&self) -> bool {
+        self.members.values().all(|member| member.alert.source.is_received())
+            && self.former.values().all(|(listed, fate)| match fate {
+                Fate::Ended(Some(alert)) => alert.source.is_received(),
+                _ => listed.key.task.is_empty() && *listed.key.topic == *RECEIVED,
+            })
+    }
+
+    /// An isolated member cannot know whether the group has other alerts, which still need to page.
+    fn needs_acknowledgement(&self) -> bool {
+        !self.is_isolated
+            && self.entry.incident().acknowledgement != Acknowledgement::Sent
+            && self.members.values().all(|member| member.alert.ack.is_some())
+            && self.still_listed().next().is_some()
+            && self.still_listed().all(|(_, hold)| *hold == Some(Hold::Acknowledged))
+    }
+
     /// The next thing to do. Of those that are due together, the first in this list counts.
-    fn next(&self, send_resolved: bool) -> Option<(Time, Reason)> {
-        let now = self.context.now;
-        let news = self.members.values().filter(|member| member.is_news(self.is_isolated));
+    fn next(&self, integration: &Integration) -> Option<(Time, Reason)> {
+        let (now, send_resolved) = (self.context.now, integration.send_resolved);
+        // An alert whose acknowledgement was taken back pages again.
+        let was_acknowledged = self.entry.incident().may_be_acknowledged();
+        let is_news = |member: &&Member<'_>| {
+            member.is_news(self.is_isolated) || was_acknowledged && member.hold.is_none()
+        };
+        let news = self.members.values().filter(is_news);
+        // As in Alertmanager, an alert that flaps beside a firing one is no news to a receiver that gets no recoveries.
+        let ignores_recoveries = !send_resolved && self.has_unheld() && self.is_received();
         let recoveries = self.former.values().filter_map(|(_, fate)| match fate {
             Fate::Ended(next) => {
                 Some(next.map_or(Time::MIN, |alert| self.context.plausible(alert.phase.since)))
@@ -248,13 +279,21 @@ impl<'a> Survey<'a> {
         let has_silent = self.former.values().any(|(_, fate)| matches!(fate, Fate::EndedSilently));
         let candidates = [
             (news.map(|member| self.ready_at(member.alert)).min(), Reason::Firing),
-            (recoveries.min(), if send_resolved { Reason::Resolved } else { Reason::Unwanted }),
+            (
+                recoveries.min().filter(|_| !ignores_recoveries),
+                if send_resolved { Reason::Resolved } else { Reason::Unwanted },
+            ),
             (reminder, Reason::Reminder),
         ];
         let candidates = candidates
             .into_iter()
             .filter_map(|(ready, reason)| Some((self.flush_after(ready?).max(now), reason)));
-        candidates.chain(has_silent.then_some((now, Reason::Unwanted))).min_by_key(|(due, _)| *due)
+        let acknowledges = integration.send_acknowledged && self.needs_acknowledgement();
+        let immediate =
+            [has_silent.then_some(Reason::Unwanted), acknowledges.then_some(Reason::Acknowledged)];
+        candidates
+            .chain(immediate.into_iter().flatten().map(|reason| (now, reason)))
+            .min_by_key(|(due, _)| *due)
     }
 
     /// When the open incident had its last notification.
@@ -282,10 +321,10 @@ impl<'a> Survey<'a> {
         first.saturating_add(intervals.saturating_mul(interval))
     }
 
-    fn content(&self, alerts: Vec<(u64, Listed)>) -> Content {
+    fn content(&self, alerts: Vec<(u64, Listed)>, incident: Incident) -> Content {
         Content::of_group(
             self.revision,
-            Listing { labels: self.labels.clone(), timing: self.timing.clone(), alerts },
+            Listing { labels: self.labels.clone(), timing: self.timing.clone(), alerts, incident },
         )
     }
 
@@ -296,7 +335,7 @@ impl<'a> Survey<'a> {
         };
         let unwanted = self.former.iter().filter(|(_, (_, fate))| is_unwanted(fate));
         let alerts = unwanted.map(|(id, (listed, _))| (*id, self.ended(listed, None)));
-        Action::Record(Outcome::Skipped(self.content(alerts.collect())))
+        Action::Record(Outcome::Skipped(self.content(alerts.collect(), self.entry.incident())))
     }
 
     fn ended(&self, listed: &Listed, next: Option<&Alert>) -> Listed {
@@ -351,8 +390,28 @@ impl<'a> Survey<'a> {
         parts.fold(self.entry.history(), digest)
     }
 
-    fn send(&self, topic: &str, key: &GroupKey) -> Action {
-        let alerts = self.listing();
+    fn occasion(&self, reason: Reason) -> Occasion {
+        let is_open = self.is_kept_open() || self.has_unheld() || self.still_listed().next().is_some();
+        match reason {
+            Reason::Acknowledged => Occasion::Acknowledged,
+            Reason::Reminder => Occasion::Reminder,
+            Reason::Resolved if is_open => Occasion::SomeResolved,
+            Reason::Resolved => Occasion::AllResolved,
+            _ if self.entry.sent.is_none_or(|sent| sent.level == Level::Ok) => Occasion::First,
+            _ => Occasion::NewAlerts,
+        }
+    }
+
+    fn send(&self, topic: &str, key: &GroupKey, reason: Reason) -> Action {
+        let (mut alerts, mut incident, is_received) =
+            (self.listing(), self.entry.incident(), self.is_received());
+        if reason == Reason::Acknowledged {
+            incident.acknowledgement = Acknowledgement::Sent;
+            // It reports no recoveries, so they stay due.
+            alerts.retain(|(_, listed)| listed.alert.ends.is_none());
+        } else if self.has_unheld() {
+            incident = incident.paged();
+        }
         let mut shown: Vec<&(u64, Listed)> =
             alerts.iter().filter(|(_, listed)| listed.is_confirmed).collect();
         shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
@@ -366,11 +425,15 @@ impl<'a> Survey<'a> {
             alerts: shown.iter().map(entry).collect(),
             time: self.context.now,
             is_kept_open: self.is_kept_open(),
+            occasion: self.occasion(reason),
+            is_received,
+            urgency: if is_received { self.urgency } else { Urgency::Level },
+            incident,
         };
         let (level, time, history) = (notification.level(), notification.time, self.history(&shown));
         let previous_level =
             self.entry.listed().iter().map(|(_, listed)| listed.alert.level).max().unwrap_or(Level::Ok);
-        let mut content = Content { level, time, history, ..self.content(alerts) };
+        let mut content = Content { level, time, history, ..self.content(alerts, incident) };
         if let Some(listing) = content.listing.as_mut().filter(|_| notification.is_kept_open) {
             // The notification that closes the group needs them again.
             listing.doubt();

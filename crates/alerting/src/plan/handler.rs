@@ -127,7 +127,11 @@ impl Case<'_> {
     }
 
     fn send(&self, alert: &Alert, previous_level: Level, needs_new_key: bool) -> Action {
-        let (event, content) = (Arc::new(alert.event(self.subscription.topic)), self.content());
+        let mut event = alert.event(self.subscription.topic);
+        if let Some(tags) = alert.pinned_tags(&self.subscription.handler.spec) {
+            event.tags = tags.clone();
+        }
+        let (event, content) = (Arc::new(event), self.content());
         let variant = if needs_new_key { content.history } else { alert.occurrence };
         Action::Send(Box::new(Planned { event, previous_level, variant, group: None, content }))
     }

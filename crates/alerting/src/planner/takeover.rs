@@ -52,11 +52,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
             };
             let keys = state.log.keys(&receiver, &name).into_iter();
             for key in keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key)) {
-                let empty = || Listing {
-                    labels: group.labels.clone(),
-                    timing: group.timing.clone(),
-                    alerts: Vec::new(),
-                };
+                let empty = || Listing::new(group.labels.clone(), group.timing.clone());
                 listings
                     .entry(key)
                     .or_insert_with(empty)

@@ -41,6 +41,7 @@ pub struct OidcSettings {
     pub scopes: Vec<String>,
     pub user_claim: String,
     pub groups_claim: String,
+    pub allowed_domains: Vec<String>,
     pub ca: String,
 }
 
@@ -121,6 +122,23 @@ impl Attempt {
 pub struct Identity {
     pub name: String,
     pub groups: Vec<String>,
+    /// Entra leaves the groups out if there are more than 200.
+    pub has_too_many_groups: bool,
+}
+
+impl Identity {
+    /// For the error of a user without permissions.
+    pub fn describe_groups(&self) -> String {
+        const LISTED_MAX: usize = 30;
+        match self.groups.len() {
+            0 if self.has_too_many_groups => {
+                "the provider left out the groups because there are too many: have it send only those of this application".to_owned()
+            }
+            0 => "the provider sent no groups: check oidc-scopes and oidc-groups-claim".to_owned(),
+            count if count > LISTED_MAX => format!("the provider sent {:?} and {} more", &self.groups[..LISTED_MAX], count - LISTED_MAX),
+            _ => format!("the provider sent {:?}", self.groups),
+        }
+    }
 }
 
 impl Oidc {
@@ -182,14 +200,16 @@ impl Oidc {
         })?;
         // Sign-ons are rare, and without a cache the provider can rotate its keys at any time.
         let keys: id_token::Keys = self.transport.get(&metadata.jwks_uri, None).await?;
-        let OidcSettings { client_id, user_claim, groups_claim, .. } = &self.settings;
+        let OidcSettings { client_id, user_claim, groups_claim, allowed_domains, .. } = &self.settings;
         let expected = id_token::Expected { issuer: &metadata.issuer, client_id, nonce: &attempt.nonce() };
         let claims = id_token::verify(&tokens.extra_fields().id_token, &keys, &expected)
             .map_err(|error| format!("the ID token is invalid: {error}"))?;
         // Many providers put only the subject into the ID token.
         let mut info = Value::Null;
+        let needed =
+            [user_claim.as_str(), groups_claim].into_iter().chain(allowed_domains.first().map(|_| "email"));
         if let Some(endpoint) = &metadata.userinfo_endpoint
-            && [user_claim, groups_claim].iter().any(|name| claim(&claims, name).is_none())
+            && needed.clone().any(|name| claim(&claims, name).is_none())
         {
             info = self.transport.get(endpoint, Some(tokens.access_token().secret().as_str())).await?;
             if info["sub"] != claims["sub"] {
@@ -199,6 +219,7 @@ impl Oidc {
         let find = |name: &str| claim(&claims, name).or_else(|| claim(&info, name));
         let name = [user_claim.as_str(), "email", "sub"].into_iter().find_map(|name| find(name)?.as_str());
         let name = name.filter(|name| is_valid_name(name)).ok_or("the provider sent no valid user name")?;
+        check_domain(allowed_domains, &metadata.issuer, find)?;
         let groups = match find(groups_claim) {
             Some(Value::Array(groups)) => {
                 groups.iter().filter_map(Value::as_str).map(str::to_owned).collect()
@@ -206,7 +227,9 @@ impl Oidc {
             Some(Value::String(group)) => vec![group.clone()],
             _ => Vec::new(),
         };
-        Ok(Identity { name: name.to_owned(), groups })
+        let has_too_many_groups =
+            claims["_claim_names"].get(groups_claim).is_some() || claims["hasgroups"] == true;
+        Ok(Identity { name: name.to_owned(), groups, has_too_many_groups })
     }
 
     fn client(&self, metadata: &Metadata, origin: &str) -> Result<Client<EndpointSet>, String> {
@@ -263,6 +286,33 @@ fn is_protected(url: &Url) -> bool {
     url.scheme() == "https" || url.scheme() == "http" && is_loopback
 }
 
+/// Anyone can register a Google account with an address of any domain, so Google names the organization in `hd`.
+fn check_domain<'c>(
+    allowed: &[String],
+    issuer: &str,
+    find: impl Fn(&str) -> Option<&'c Value>,
+) -> Result<(), String> {
+    if allowed.is_empty() {
+        return Ok(());
+    }
+    if find("email_verified").is_some_and(|verified| *verified != true && *verified != "true") {
+        return Err("the provider has not verified your e-mail address".to_owned());
+    }
+    let domain = match issuer.trim_end_matches('/') {
+        "https://accounts.google.com" => find("hd").and_then(Value::as_str),
+        _ => find("email").and_then(|address| Some(address.as_str()?.rsplit_once('@')?.1)),
+    };
+    match domain {
+        Some(domain)
+            if allowed.iter().any(|one| one.trim_start_matches('@').eq_ignore_ascii_case(domain)) =>
+        {
+            Ok(())
+        }
+        Some(domain) => Err(format!("the domain {domain:?} is not in [auth] oidc-allowed-domains")),
+        None => Err("the provider sent no domain, which [auth] oidc-allowed-domains requires".to_owned()),
+    }
+}
+
 /// The claim with exactly this name, which may be a URL, or else the nested claim that its dots select.
 fn claim<'c>(claims: &'c Value, name: &str) -> Option<&'c Value> {
     let nested = || name.split('.').try_fold(claims, |value, key| value.get(key));
@@ -284,6 +334,23 @@ mod tests {
             let settings = OidcSettings { issuer, client_id, redirect_url, ..OidcSettings::default() };
             let error = Oidc::new(settings).expect_err(expected);
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn only_verified_addresses_of_an_allowed_domain_sign_on() {
+        use serde_json::json;
+        let (own, google) = ("https://id.example", "https://accounts.google.com");
+        for (issuer, claims, is_allowed) in [
+            (own, json!({ "email": "ann@Example.com", "email_verified": true }), true),
+            (own, json!({ "email": "ann@example.com", "email_verified": false }), false),
+            (own, json!({ "email": "\"a@example.com\"@notexample.com" }), false),
+            (own, json!({}), false),
+            (google, json!({ "email": "ann@example.com", "email_verified": true }), false),
+            (google, json!({ "email": "ann@example.com", "hd": "example.com" }), true),
+        ] {
+            let checked = check_domain(&["example.com".to_owned()], issuer, |name| claim(&claims, name));
+            assert_eq!(checked.is_ok(), is_allowed, "{claims}");
         }
     }
 

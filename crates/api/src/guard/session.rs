@@ -3,7 +3,6 @@
 //! The cookie of an OpenID Connect user also has their groups, since no member stores them.
 
 use super::{cookies, know_users, known};
-use crate::auth::oidc::Identity;
 use crate::reply::Reply;
 use crate::state::Server;
 use base64::Engine;
@@ -52,9 +51,9 @@ impl Session {
     }
 
     /// A session of a user of the OpenID provider, with the permissions that their groups have in the configuration.
-    pub fn begin_external(server: &Server, Identity { name, groups }: Identity) -> Session {
+    pub fn begin_external(server: &Server, name: &str, groups: Vec<String>) -> Session {
         let auth = &server.settings.auth;
-        let user = Arc::new(auth.groups.user(&name, &groups));
+        let user = Arc::new(auth.groups.user(name, &groups));
         let issuer = auth.oidc.as_ref().map(|oidc| oidc.issuer().to_owned()).unwrap_or_default();
         let external = Some(External { issuer, groups: auth.groups.relevant(groups) });
         Session { external, ..Session::begin(user) }
@@ -72,7 +71,7 @@ impl Session {
         let unverified = match groups {
             Some(groups) => {
                 know_users(server).await?;
-                Some(Session::begin_external(server, Identity { name, groups }))
+                Some(Session::begin_external(server, &name, groups))
             }
             None => known(server, &name).await?.map(Session::begin),
         };

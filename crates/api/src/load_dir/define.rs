@@ -133,7 +133,10 @@ impl Content {
             }
             Content::Table { name, rows } => engine.change_table(&name, &rows, true).await,
             Content::Silence(spec) => define_silence(engine, spec).await,
-            Content::Routes(document) => engine.set_routes(document, false).await.map(drop),
+            Content::Routes(document) => engine
+                .set_routes(document, false)
+                .await
+                .map(|applied| applied.notice.into_iter().for_each(|notice| tracing::info!("{notice}"))),
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
                 match before {

@@ -16,6 +16,7 @@ use alert::labels::Matcher;
 use alerting::groups::{Group, GroupName};
 use alerting::{Alert, Alerting, Hold};
 use bytes::Bytes;
+use http::StatusCode;
 use model::{EventState, Level, Name, TagSet, Time};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,16 +32,31 @@ pub async fn healthy(_call: Call) -> Reply {
     Reply::json(&json!("OK"))
 }
 
+/// POST /-/reload: reloads the load directory. As in Alertmanager, the status says whether all files are in force.
+pub async fn reload(call: Call) -> Reply {
+    let reply = super::load::reload(call).await;
+    let report: api_types::Loaded = serde_json::from_slice(&reply.body).unwrap_or_default();
+    if report.failed.is_empty() {
+        reply
+    } else {
+        Reply { status: StatusCode::INTERNAL_SERVER_ERROR, ..reply }
+    }
+}
+
 /// GET /api/v2/status
 pub async fn status(call: Call) -> Reply {
     let engine = &call.server.engine;
     let catalog = engine.catalog();
     let members = catalog.members().map(|member| json!({"name": &*member.name, "address": member.gossip}));
-    let peers: Vec<Value> = members.collect();
+    // JSON is YAML as well.
+    let original = catalog
+        .routes()
+        .map(|routes| format!("{:#}\n", routing::secrets::for_alertmanager(&routes.document)));
+    let (original, peers) = (original.unwrap_or_default(), members.collect::<Vec<Value>>());
     let uptime = i64::try_from(engine.stats().uptime.as_nanos()).unwrap_or(0);
     Reply::json(&json!({
         "cluster": {"status": if peers.is_empty() { "disabled" } else { "ready" }, "peers": peers},
-        "config": {"original": ""},
+        "config": {"original": original},
         "versionInfo": {
             "version": call.server.settings.version,
             "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": "",
@@ -70,7 +86,7 @@ pub async fn alerts(call: Call) -> Reply {
 
 /// GET /api/v2/alerts/groups: the groups of the routing tree, and one for each topic with other alerts.
 pub async fn groups(call: Call) -> Reply {
-    let with_muted = call.param("muted") != "false";
+    let with_muted = !is_excluded(&call, "muted");
     long_list(call, selected, |alerts| grouped(alerts, with_muted)).await.unwrap_or_else(refused)
 }
 
@@ -151,6 +167,11 @@ struct Shown {
     end: Time,
 }
 
+/// Whether a parameter is false, in any of Go's spellings.
+fn is_excluded(call: &Call, name: &str) -> bool {
+    ["false", "f", "0"].contains(&&*call.param(name).to_ascii_lowercase())
+}
+
 /// The matchers in the `filter` parameters.
 fn filters(call: &Call) -> Vec<String> {
     query::all(call.query(), "filter").map(|text| alert::labels::from_alertmanager(&text)).collect()
@@ -164,8 +185,8 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     };
     let is_receiver = |name: &str| receiver.as_ref().is_none_or(|receiver| receiver.matches_value(name));
     let matchers: Vec<Matcher> = matchers(&filters(call))?;
-    let is_wanted = |name: &str| call.param(name) != "false";
-    let [active, silenced, inhibited] = ["active", "silenced", "inhibited"].map(is_wanted);
+    let [active, silenced, inhibited] =
+        ["active", "silenced", "inhibited"].map(|name| !is_excluded(call, name));
     let (catalog, now) = (call.server.engine.catalog_in_turn(), engine::clock::wall());
     let found = find(&catalog, Level::Info, |labels, alert| {
         let groups = || groups_of(catalog.alerting(), labels.topic, alert);

@@ -146,7 +146,8 @@ fn show(catalog: &Catalog, alert: &Merged<'_>, now: Time) -> Shown {
 impl Shown {
     fn bytes(&self) -> usize {
         // Each has the comment of a silence.
-        alert_bytes(&self.state, &self.tags) + self.suppressed.len() * 2500
+        alert_bytes(&self.state, &self.tags)
+            + self.suppressed.len() * (alert::silence::COMMENT_BYTES_MAX + 500)
     }
 
     fn into_alert(self) -> api_types::Alert {

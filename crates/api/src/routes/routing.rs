@@ -33,8 +33,10 @@ pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
         Value::Null => false,
         other => other.as_bool().ok_or_else(|| Reply::bad_request("dry-run must be true or false"))?,
     };
-    let changed = call.server.engine.set_routes(config.clone(), is_dry_run).await;
-    Ok(Reply::object(AppliedRoutes { changed: changed.map_err(|error| failed(&error))? }))
+    let applied =
+        call.server.engine.set_routes(config.clone(), is_dry_run).await.map_err(|error| failed(&error))?;
+    let notice = applied.notice.map(str::to_owned);
+    Ok(Reply::object(AppliedRoutes { changed: applied.differs, warnings: applied.warnings, notice }))
 }
 
 /// DELETE /alerts/routes

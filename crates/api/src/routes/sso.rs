@@ -59,10 +59,12 @@ fn sign_on<'a>(
         if !error.is_empty() {
             return Err(format!("the provider reported {error} {description}").trim_end().to_owned());
         }
-        let session = Session::begin_external(&server, provider.identify(attempt, &origin, &code).await?);
+        let identity = provider.identify(attempt, &origin, &code).await?;
+        let groups = identity.describe_groups();
+        let session = Session::begin_external(&server, &identity.name, identity.groups.clone());
         let name = &*session.user.name;
         if !session.user.admin && session.user.permissions.is_empty() {
-            return Err(format!("{name} is in no group that has a permission in [auth.groups]"));
+            return Err(format!("{name} is in no group that has a permission in [auth.groups]; {groups}"));
         }
         let cookie = session.first_cookie(&server, is_secure).await.map_err(|error| error.to_string())?;
         tracing::info!(service = "audit", user = name, %client, "single sign-on");

@@ -93,7 +93,10 @@ async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
 #[tokio::test(flavor = "multi_thread")]
 async fn influxdb_3_writes_are_partial_by_default() {
     let server = Fixture::start(0).await;
-    let (body, detail) = ("m v=1\ncpu\n", json!({"error_message": "unable to parse 'cpu': missing fields"}));
+    let (body, detail) = (
+        "m v=1\ncpu\n",
+        json!({"error_message": "unable to parse 'cpu': missing fields", "line_number": 2, "original_line": "cpu"}),
+    );
     for (query, error, data, points) in [
         ("db=d&accept_partial=false", "parsing failed for write_lp endpoint", detail.clone(), 0),
         ("db=d", "partial write of line protocol occurred", json!([detail]), 1),

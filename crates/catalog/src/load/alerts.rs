@@ -3,6 +3,7 @@
 use super::filled;
 use crate::key::Key;
 use crate::{Error, codec};
+use alert::notification::Urgency;
 use alert::silence::Zone;
 use alert::{SilenceSpec, Source};
 use alerting::log::GroupKey;
@@ -100,10 +101,12 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
     };
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
-        Key::Tree => state
-            .tree
-            .as_ref()
-            .map(|tree| codec::encode(&(tree.routes.document.to_string(), tree.sees_derived_labels))),
+        Key::Tree => {
+            let tree =
+                state.tree.as_ref().map(|tree| (tree.routes.document.to_string(), tree.sees_derived_labels));
+            (tree.is_some() || state.urgency != Urgency::default())
+                .then(|| codec::encode(&(tree, state.urgency)))
+        }
         Key::TopicDefinition(name) => Some(codec::encode(&topics.get(&name)?.definition())),
         Key::TopicCount(name) => {
             Some(topics.get(&name)?.collected()).filter(|count| *count > 0).as_ref().map(codec::encode)
@@ -143,8 +146,10 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,
         Key::Tree => {
-            let (json, sees_derived_labels): (String, _) = decode("the routing tree", value)?;
-            state.tree = Some(Tree::new(compile_routes(&json), sees_derived_labels));
+            let (tree, urgency): (Option<(String, bool)>, _) = decode("the routing tree", value)?;
+            state.tree =
+                tree.map(|(json, sees_derived_labels)| Tree::new(compile_routes(&json), sees_derived_labels));
+            state.urgency = urgency;
         }
         Key::TopicDefinition(name) => {
             let definition: TopicDefinition = decode("a topic", value)?;

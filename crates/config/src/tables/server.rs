@@ -69,6 +69,8 @@ tables! {
         oidc_user_claim "oidc-user-claim": String = "preferred_username", own, filled;
         /// Claim with the user's groups. Dots select a nested claim, as in realm_access.roles.
         oidc_groups_claim "oidc-groups-claim": String = "groups", own, filled;
+        /// Domains of the e-mail addresses that may sign on. If empty, any user of the provider may.
+        oidc_allowed_domains "oidc-allowed-domains": Vec<String> = Vec::new(), own, commas;
         /// Path of the CA certificates (PEM) of the provider. If empty, those of the system are used.
         oidc_ca "oidc-ca": String = "", own;
         /// Permissions of single sign-on users by group, such as sre = ["on_call"]. "admin" makes an

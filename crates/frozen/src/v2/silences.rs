@@ -44,13 +44,12 @@ impl Silencing {
 
 impl Machine<'_> {
     pub(super) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Rejection> {
-        let mut silence = Silence::new(spec.clone())?;
+        let silence = Silence::of_version_3(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
             return Err(alert::Error::Silence("the silence has already expired".into()).into());
         }
         self.topics.silences.prune(now, &silence);
         self.topics.silences.has_room(&silence)?;
-        silence.sees_derived_labels = false;
         self.topics.silences.put(silence);
         self.suppressed.release(&spec.id, now);
         Ok(())

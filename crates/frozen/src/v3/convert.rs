@@ -3,6 +3,8 @@
 
 use super::dispatcher::group_id;
 use super::{Machine, Timers, Topic, Wake, rows};
+use alert::incident::Incident;
+use alert::notification::Urgency;
 use alert::{AlertKey, ESCALATE, NO_SHARD, RECEIVER_PREFIX, Role};
 use alerting::log::{self, Has, Listed, Listing, LogEntry, MemberKey, fingerprint};
 use alerting::record::Origin;
@@ -30,7 +32,8 @@ impl Machine<'_> {
             use Key::*;
             match key {
                 Routes => {
-                    view.install_tree(self.routes().map(|routes| self::Tree::new(routes.clone(), false)))
+                    view.install_tree(self.routes().map(|routes| self::Tree::new(routes.clone(), false)));
+                    view.urgency = self.routes().map_or(Urgency::Alertmanager, |_| Urgency::Level);
                 }
                 Topic(name) | Handler(name, _) => _ = topics.insert(name),
                 EventState(topic, id)
@@ -271,7 +274,7 @@ impl Machine<'_> {
             let Some(group) = view.log.key(name, handler, key) else { continue };
             let (sent, queued) =
                 (topic.log.get(key, handler), Vec::from_iter(self.outbox.pending(name, handler, key)));
-            let mut listing = Listing { labels: labels.clone(), timing: timing.clone(), alerts: Vec::new() };
+            let mut listing = Listing::new(labels.clone(), timing.clone());
             listing.include(open.clone());
             if is_isolated && !queued.is_empty() {
                 let alerts = queued.iter().flat_map(|delivery| rows::decode(&delivery.event).alerts);
@@ -280,6 +283,9 @@ impl Machine<'_> {
             }
             if queued.is_empty() && sent.is_none_or(|sent| sent.level == Level::Ok) {
                 listing.doubt();
+            }
+            if !listing.alerts.is_empty() {
+                listing.incident = Incident::OF_VERSION_3;
             }
             let is_needed = is_isolated || !listing.alerts.is_empty();
             if let Some(closed) = sent.filter(|_| !is_needed) {

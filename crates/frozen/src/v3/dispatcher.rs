@@ -344,8 +344,14 @@ impl Dispatcher {
         let due = now.saturating_add(group.timing.interval);
         self.put_group(id, (!is_last).then(|| Group { due, was_flushed: true, ..group.clone() }));
         let Group { receiver, key, labels, timing, .. } = group;
-        let notification =
-            Notification { receiver, key, labels, alerts: ordered(&alerts), time: now, is_kept_open: false };
+        let notification = Notification {
+            receiver,
+            key,
+            labels,
+            alerts: ordered(&alerts),
+            time: now,
+            ..Notification::default()
+        };
         let has_resolved = has_ended && (has_open || has_new);
         Some(Flush {
             notification,

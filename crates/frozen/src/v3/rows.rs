@@ -1,7 +1,8 @@
 //! Version 3 queues the notification of a group as an event with a data row for each alert.
 
 use alert::AlertKey;
-use alert::notification::{Alert, Notification, texts};
+use alert::incident::Incident;
+use alert::notification::{Alert, Notification, Occasion, Urgency, texts};
 use model::{Event, Identity, Level, Name, Row, TagSet, Value};
 
 /// The columns of an alert's row. Its annotations follow.
@@ -58,5 +59,21 @@ pub fn decode(event: &Event) -> Notification {
         alerts.push((AlertKey::default(), alert));
     }
     let (receiver, key, labels) = (event.name.clone(), event.state.id.clone(), event.tags.clone());
-    Notification { receiver, key, labels, alerts, time: event.state.time, is_kept_open: false }
+    let occasion = match (event.previous_level, event.state.level) {
+        (_, Level::Ok) => Occasion::AllResolved,
+        (Level::Ok, _) => Occasion::First,
+        _ => Occasion::NewAlerts,
+    };
+    let (time, urgency, incident) = (event.state.time, Urgency::Level, Incident::OF_VERSION_3);
+    Notification {
+        receiver,
+        key,
+        labels,
+        alerts,
+        time,
+        occasion,
+        urgency,
+        incident,
+        ..Notification::default()
+    }
 }

@@ -7,7 +7,7 @@ pub const ACKS_MAX: usize = 10_000;
 
 impl Machine<'_> {
     pub(crate) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<Outcome, Rejection> {
-        let mut silence = Silence::new(spec.clone())?;
+        let silence = Silence::of_version_3(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
             return Err(alert::Error::Silence(
                 "the silence has already expired: set a later end time".into(),
@@ -17,7 +17,6 @@ impl Machine<'_> {
         let silences = &mut self.topics.silences;
         silences.prune(now, &silence);
         silences.has_room(&silence)?;
-        silence.sees_derived_labels = false;
         silences.put(silence);
         self.silence_changed(&spec.id);
         Ok(Outcome::Done)

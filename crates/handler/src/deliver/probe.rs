@@ -36,7 +36,7 @@ impl Deliverer {
                 labels,
                 alerts,
                 time: now,
-                is_kept_open: false,
+                ..Notification::default()
             })
         });
         let event = match &group {

@@ -1,17 +1,15 @@
 //! `discord`: an embed in the colour of the level, by a webhook.
 
 use super::{Built, Kind, Method, Services};
-use crate::charts::FILE_NAME;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
+use crate::services::discord::{DESCRIPTION_CHARS_MAX, Embed, Message, TITLE_CHARS_MAX, color, escaped};
 use crate::settings::chosen;
 use crate::template_data::{TemplateData, Text};
-use crate::web::{Request, Web, by_status, clip, no_workspace, time, without_empty};
+use crate::web::{Web, by_status, no_workspace, time};
 use http_client::Tls;
-use model::Level;
-use serde_json::{Value, json};
-use template::Marked;
+use serde_json::Value;
 
 pub(super) static KIND: Kind = Kind {
     name: "discord",
@@ -48,9 +46,6 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const TITLE_CHARS_MAX: usize = 256;
-const DESCRIPTION_CHARS_MAX: usize = 4096;
-
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let workspace = options.text("workspace")?;
     let Some(table) =
@@ -80,43 +75,26 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![table.url.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
-            let color = match state.level {
-                Level::Critical => 0xF9_5F53,
-                Level::Warning => 0xF4_8D38,
-                _ => 0x7A_65F2,
-            };
-            // Escapes count towards Discord's limits.
-            let escaped =
-                |text: &Marked, chars_max| clip(&Markup::Discord.escape(text, chars_max), chars_max);
             let message = messages.with_runbook(&delivery.event, retry);
             let description = links
                 .append(delivery, (Markup::Discord, DESCRIPTION_CHARS_MAX), |max| escaped(&message, max));
+            let mut embed = Embed { color: Some(color(state.level)), description, ..Embed::default() };
             if retry.is_plain() {
-                let body = json!({ "embeds": [{ "color": color, "description": description }] });
-                return Ok(Some(Request::json(&table.url, &body)));
+                return Ok(Some(Message { embeds: vec![embed], ..Message::default() }.request(&table.url)));
             }
             let origins = messages.origins(&delivery.event);
             let title = title.marked_with(&TemplateData::new(&delivery.event), &origins.given)?;
-            let embed = json!({
-                "color": color,
-                "title": escaped(&title, TITLE_CHARS_MAX),
-                "description": description,
-                "timestamp": if table.timestamp { time(state.time) } else { Value::Null },
-            });
-            // Discord refuses empty names, URLs and times.
-            let body = json!({
-                "username": username,
-                "avatar_url": avatar,
-                "embeds": [without_empty(embed)],
-            });
-            Ok(Some(Request::json(&table.url, &without_empty(body)).or_with_chart(embed_image)))
+            embed.title = escaped(&title, TITLE_CHARS_MAX);
+            embed.timestamp = if table.timestamp { time(state.time) } else { Value::Null };
+            let message = Message {
+                content: String::new(),
+                username: username.clone(),
+                avatar_url: avatar.clone(),
+                embeds: vec![embed],
+            };
+            Ok(Some(message.request(&table.url)))
         }),
         refusal: by_status,
     }
     .build(services)
-}
-
-fn embed_image(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
-    body.pointer_mut("/embeds/0")?["image"] = json!({ "url": format!("attachment://{FILE_NAME}") });
-    Some(Request::multipart(url, &json!({ "payload_json": body }), "files[0]", png))
 }

@@ -77,6 +77,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
 /// JSON cannot carry a file. The file is then the body, and all else is in the URL.
 fn upload(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
+    // In a URL, ntfy takes `\n` for a line break, and has no way to escape it.
+    if body["message"].as_str()?.contains(r"\n") {
+        return None;
+    }
     body["tags"] = body["tags"][0].take();
     body["filename"] = FILE_NAME.into();
     let fields = body.as_object_mut()?;

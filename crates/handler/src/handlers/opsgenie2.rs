@@ -5,9 +5,11 @@ use crate::fallback::summary;
 use crate::links::FIELD;
 use crate::options::{Options, switch, text, texts};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, below, by_status, clip, data, short_id, without_empty};
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE;
+use crate::services::opsgenie::{
+    Alert, Api, DESCRIPTION_CHARS_MAX, MESSAGE_CHARS_MAX, NOTE_CHARS_MAX, Remark, Responder, alias, bounded,
+    priority,
+};
+use crate::web::{Request, Web, by_status, clip, data};
 use http_client::Tls;
 use model::{Event, Level};
 use serde_json::{Map, Value, json};
@@ -41,11 +43,6 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-/// Base64 makes them the 512 characters that an alias may have.
-const ID_BYTES_MAX: usize = 384;
-const MESSAGE_CHARS_MAX: usize = 130;
-const DESCRIPTION_CHARS_MAX: usize = 15_000;
-const NOTE_CHARS_MAX: usize = 25_000;
 /// For all names and values together.
 const DETAILS_CHARS_MAX: usize = 8000;
 
@@ -57,9 +54,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let action = actions.into_iter().find(|action| ["notes", "close"].contains(&action.as_str()));
     let action = action.unwrap_or_default();
     let describes = options.flag("details")? || table.details;
-    let teams = teams.iter().map(|name| json!({ "name": name, "type": "team" }));
-    let people = recipients.iter().map(|name| json!({ "username": name, "type": "user" }));
-    let responders: Vec<Value> = teams.chain(people).collect();
+    let teams =
+        teams.into_iter().map(|name| Responder { name, r#type: "team".to_owned(), ..Responder::default() });
+    let people = recipients.into_iter().map(|username| Responder {
+        username,
+        r#type: "user".to_owned(),
+        ..Responder::default()
+    });
+    let responders: Vec<Responder> = teams.chain(people).collect();
     let links = services.links();
     Web {
         table: "opsgenie2",
@@ -68,57 +70,34 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![table.api_key.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
-            let alias = URL_SAFE.encode(bounded(&state.id));
-            let request = |url: &str, body: Value| {
-                Request::json(url, &body).header("Authorization", format!("GenieKey {}", table.api_key))
-            };
-            let existing =
-                |action| below(&table.url, &[&alias, action]).map(|url| url + "?identifierType=alias");
+            let (api, alias) = (Api { url: &table.url, key: &table.api_key }, alias(&state.id));
             if state.level == Level::Ok {
-                return Ok(Some(request(
-                    &existing(&action)?,
-                    json!({ "note": summary(state, NOTE_CHARS_MAX) }),
-                )));
+                let remark = Remark { note: summary(state, NOTE_CHARS_MAX), ..Remark::default() };
+                return api.act(&alias, &action, &remark).map(Some);
             }
-            let mut body = json!({
-                "entity": bounded(&state.id),
-                "alias": alias,
-                "message": summary(state, MESSAGE_CHARS_MAX),
-                "priority": priority(state.level),
-                "responders": responders,
-            });
+            let mut alert = Alert {
+                entity: bounded(&state.id),
+                alias,
+                message: summary(state, MESSAGE_CHARS_MAX),
+                priority: priority(state.level).to_owned(),
+                responders: responders.clone(),
+                ..Alert::default()
+            };
             if !retry.is_plain() {
                 let details = describes && !state.details.is_empty();
                 let description = if details { state.details.clone() } else { data(delivery).to_string() };
-                body["description"] = clip(&description, DESCRIPTION_CHARS_MAX).into();
-                body["details"] = details_of(&delivery.event, links.page(delivery)).into();
+                alert.description = clip(&description, DESCRIPTION_CHARS_MAX);
+                alert.details = details_of(&delivery.event, links.page(delivery));
             }
-            let create = request(&table.url, without_empty(body));
-            if delivery.previous_level == Level::Ok || delivery.previous_level >= state.level {
-                return Ok(Some(create));
+            let mut requests = vec![api.create(&alert)];
+            if delivery.previous_level != Level::Ok && delivery.previous_level < state.level {
+                requests.push(api.update(&alert.alias, "priority", &alert.priority)?);
             }
-            // While the alert is open, creating it again only increments its count.
-            Ok(Some(
-                create
-                    .then_put(request(&existing("priority")?, json!({ "priority": priority(state.level) }))),
-            ))
+            Ok(Request::sequence(requests))
         }),
         refusal: by_status,
     }
     .build(services)
-}
-
-fn bounded(id: &str) -> String {
-    // A character has up to four bytes.
-    if id.len() <= ID_BYTES_MAX { id.to_owned() } else { short_id(id, ID_BYTES_MAX / 4) }
-}
-
-fn priority(level: Level) -> &'static str {
-    match level {
-        Level::Critical => "P1",
-        Level::Warning => "P3",
-        Level::Ok | Level::Info => "P5",
-    }
 }
 
 /// Values by which OpsGenie can filter.

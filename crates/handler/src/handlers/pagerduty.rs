@@ -1,15 +1,13 @@
 //! `pagerduty`: an incident, by version 1 of PagerDuty's events.
 
 use super::{Built, Kind, Method, Services};
-use crate::Cause;
 use crate::fallback::summary;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Rules, Web, by_status, clip, short_id};
+use crate::services::pagerduty::{Action, Event, KEY_CHARS_MAX, Payload, TEXT_CHARS_MAX, Version, rules};
+use crate::web::{Web, by_status, clip, short_id};
 use http_client::Tls;
 use model::Level;
-use serde_json::json;
-use std::time::Duration;
 
 pub(super) static KIND: Kind = Kind {
     name: "pagerduty",
@@ -27,25 +25,8 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const KEY_CHARS_MAX: usize = 255;
-const DESCRIPTION_CHARS_MAX: usize = 1024;
 /// An event may have 512 KB, and a character takes up to six bytes in JSON.
 const DETAILS_CHARS_MAX: usize = 80_000;
-/// The interval that PagerDuty asks for between retries.
-const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(30);
-
-/// `status` is the one by which a version of the API reports its rate limit, besides 429.
-pub(super) fn rate_limit(status: u16) -> Rules {
-    Rules {
-        serial: false,
-        revise: Box::new(move |got, _, error| {
-            if got == status || got == 429 {
-                (error.retryable, error.cause) = (true, Cause::RateLimit);
-                error.retry_after.get_or_insert(RATE_LIMIT_PAUSE);
-            }
-        }),
-    }
-}
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pagerduty.clone();
@@ -58,23 +39,27 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![service_key.clone()],
         request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
-            let event_type = match state.level {
-                Level::Ok => "resolve",
+            let action = match state.level {
+                Level::Ok => Action::Resolve,
                 Level::Info => return Ok(None),
-                Level::Warning | Level::Critical => "trigger",
+                Level::Warning | Level::Critical => Action::Trigger,
             };
-            let body = json!({
-                "service_key": service_key,
-                "event_type": event_type,
-                "description": summary(state, DESCRIPTION_CHARS_MAX),
-                "incident_key": short_id(&state.id, KEY_CHARS_MAX),
-                "client": "kapacitor",
-                "client_url": links.page(delivery).as_ref().unwrap_or(&member_url),
-                "details": clip(&state.details, DETAILS_CHARS_MAX),
-            });
-            Ok(Some(Request::json(&table.url, &body)))
+            let event = Event {
+                routing_key: service_key.clone(),
+                action,
+                incident_key: short_id(&state.id, KEY_CHARS_MAX),
+                payload: Payload {
+                    summary: summary(state, TEXT_CHARS_MAX),
+                    custom_details: clip(&state.details, DETAILS_CHARS_MAX).into(),
+                    ..Payload::default()
+                },
+                client: "kapacitor".to_owned(),
+                client_url: links.page(delivery).unwrap_or_else(|| member_url.clone()),
+                ..Event::default()
+            };
+            Ok(Some(event.request(Version::One, &table.url)))
         }),
         refusal: by_status,
     }
-    .build_with(services, rate_limit(403))
+    .build_with(services, rules(Version::One))
 }

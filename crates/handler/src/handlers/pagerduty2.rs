@@ -1,13 +1,16 @@
 //! `pagerduty2`: an incident, by version 2 of PagerDuty's events. The event's id is the key that recognises repeats.
 
-use super::pagerduty::rate_limit;
 use super::{Built, Kind, Method, Services};
 use crate::fallback::{last_point, summary};
 use crate::options::{Options, objects, push, text};
 use crate::service_test::{Start, Target};
+use crate::services::pagerduty::{
+    Action, DETAILS_BYTES_MAX, Event, KEY_CHARS_MAX, Link, Payload, TEXT_CHARS_MAX, Version, rules, severity,
+};
 use crate::template_data::{TemplateData, Text};
-use crate::web::{Request, Web, by_status, clip, data, rows, short_id, time};
+use crate::web::{Web, by_status, clip, data, rows, short_id, time};
 use crate::{DeliveryError, Error};
+use alert::Delivery;
 use http_client::Tls;
 use model::Level;
 use pipeline::args::{Args, Refused};
@@ -59,12 +62,6 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const KEY_CHARS_MAX: usize = 255;
-const SUMMARY_CHARS_MAX: usize = 1024;
-const SOURCE_CHARS_MAX: usize = 1024;
-/// An event may have 512 KB.
-const DATA_BYTES_MAX: usize = 480_000;
-
 fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
     let (href, texts) = (a.get::<String>(0)?, a.rest::<String>(1)?);
     push(links, [json!({ "href": href, "text": texts.into_iter().next().unwrap_or_default() })]);
@@ -87,51 +84,52 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![routing_key.clone()],
         request: Box::new(move |delivery, retry| {
             let (event, state) = (&delivery.event, &delivery.event.state);
-            let mut body = json!({
-                "routing_key": routing_key,
-                "event_action": if state.level == Level::Ok { "resolve" } else { "trigger" },
-                "dedup_key": short_id(&state.id, KEY_CHARS_MAX),
-                "payload": {
-                    "summary": summary(state, SUMMARY_CHARS_MAX),
-                    "source": clip(event.tags.get("host").filter(|host| !host.is_empty()).unwrap_or("unknown"), SOURCE_CHARS_MAX),
-                    "severity": severity(state.level),
-                    "timestamp": time(state.time),
-                    "class": &*event.task,
+            let host = event.tags.get("host").filter(|host| !host.is_empty()).unwrap_or("unknown");
+            let mut sent = Event {
+                routing_key: routing_key.clone(),
+                action: if state.level == Level::Ok { Action::Resolve } else { Action::Trigger },
+                incident_key: short_id(&state.id, KEY_CHARS_MAX),
+                payload: Payload {
+                    summary: summary(state, TEXT_CHARS_MAX),
+                    source: clip(host, TEXT_CHARS_MAX),
+                    severity: severity(state.level).to_owned(),
+                    timestamp: time(state.time),
+                    class: Some(event.task.to_string()),
+                    ..Payload::default()
                 },
-                "client": "kapacitor",
-                "client_url": console.page(delivery).as_ref().unwrap_or(&member_url),
-            });
-            if retry.is_plain() {
-                return Ok(Some(Request::json(&table.url, &body)));
-            }
-            let about = TemplateData::new(event);
-            let links = links.iter().map(|(href, text)| {
-                Ok(json!({ "href": href.marked(&about)?.to_url(), "text": text.render(&about)? }))
-            });
-            let own = console.buttons(delivery).into_iter().map(|(text, url)| Ok(json!({ "href": url, "text": text })));
-            body["links"] = links.chain(own).collect::<Result<Vec<Value>, DeliveryError>>()?.into();
-            if state.level != Level::Ok {
-                let result = data(delivery);
-                body["payload"]["custom_details"] = match result.to_string().len() {
-                    ..=DATA_BYTES_MAX => json!({ "result": result }),
-                    _ => json!({ "result": rows(&last_point(&event.data)), "truncated": true }),
-                };
-                for (name, text) in event.annotations() {
-                    body["payload"]["custom_details"]["annotations"][name] = text.into();
+                client: "kapacitor".to_owned(),
+                client_url: console.page(delivery).unwrap_or_else(|| member_url.clone()),
+                ..Event::default()
+            };
+            if !retry.is_plain() {
+                let about = TemplateData::new(event);
+                let links = links.iter().map(|(href, text)| {
+                    Ok(Link { href: href.marked(&about)?.to_url(), text: text.render(&about)? })
+                });
+                let own = console
+                    .buttons(delivery)
+                    .into_iter()
+                    .map(|(text, href)| Ok(Link { href, text: text.to_owned() }));
+                sent.links = Some(links.chain(own).collect::<Result<_, DeliveryError>>()?);
+                if state.level != Level::Ok {
+                    sent.payload.custom_details = details(delivery);
                 }
             }
-            Ok(Some(Request::json(&table.url, &body)))
+            Ok(Some(sent.request(Version::Two, &table.url)))
         }),
         refusal: by_status,
     }
-    .build_with(services, rate_limit(429))
+    .build_with(services, rules(Version::Two))
 }
 
-/// PagerDuty asks for one in recoveries, too.
-fn severity(level: Level) -> &'static str {
-    match level {
-        Level::Ok | Level::Info => "info",
-        Level::Warning => "warning",
-        Level::Critical => "critical",
+fn details(delivery: &Delivery) -> Value {
+    let result = data(delivery);
+    let mut details = match result.to_string().len() {
+        ..=DETAILS_BYTES_MAX => json!({ "result": result }),
+        _ => json!({ "result": rows(&last_point(&delivery.event.data)), "truncated": true }),
+    };
+    for (name, text) in delivery.event.annotations() {
+        details["annotations"][name] = text.into();
     }
+    details
 }

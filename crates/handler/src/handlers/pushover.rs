@@ -6,12 +6,10 @@ use crate::links::LABEL;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Rules, Web, by_status};
-use crate::{Cause, DeliveryError};
+use crate::services::pushover::{MESSAGE_CHARS_MAX, Message, rules};
+use crate::web::{Web, by_status};
 use http_client::Tls;
 use model::Level;
-use serde_json::Value;
-use std::time::Duration;
 
 pub(super) static KIND: Kind = Kind {
     name: "pushover",
@@ -40,26 +38,19 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const MESSAGE_CHARS_MAX: usize = 1024;
-/// Pushover blocks addresses that retry sooner or cause many errors.
-const ERROR_PAUSE: Duration = Duration::from_secs(5);
-/// 429 means that the monthly quota is used up.
-const QUOTA_PAUSE: Duration = Duration::from_secs(300);
-
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pushover.clone();
     let user = options.text_or("user-key", &table.user_key)?;
-    let mut given = Vec::new();
-    for (option, field) in [
-        ("device", "device"),
-        ("title", "title"),
-        ("url", "url"),
-        ("url-title", "url_title"),
-        ("sound", "sound"),
-    ] {
-        given.push((field, options.text(option)?));
-    }
-    given.retain(|(_, value)| !value.is_empty());
+    let given = Message {
+        token: Some(table.token.clone()),
+        user: Some(user.clone()),
+        device: options.text("device")?,
+        title: options.text("title")?,
+        url: options.text("url")?,
+        url_title: options.text("url-title")?,
+        sound: options.text("sound")?,
+        ..Message::default()
+    };
     let links = services.links();
     Web {
         table: "pushover",
@@ -69,7 +60,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             // A notification has one URL. If another link takes it, the page goes into the message.
-            let has_url = given.iter().any(|(field, _)| *field == "url");
+            let has_url = !given.url.is_empty();
             let (runbook, page) = (delivery.event.runbook(), links.page(delivery));
             let link = runbook.map(|url| (url, "Runbook")).or(page.as_deref().map(|url| (url, LABEL)));
             let message = if has_url || runbook.is_some() || retry.is_plain() {
@@ -77,34 +68,19 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             } else {
                 summary(state, MESSAGE_CHARS_MAX)
             };
-            let mut form = vec![
-                ("token", table.token.as_str()),
-                ("user", user.as_str()),
-                ("message", message.as_str()),
-                ("priority", priority(state.level)),
-            ];
-            let wanted = given.iter().filter(|(field, _)| !retry.is_plain() || *field == "device");
-            form.extend(wanted.map(|(field, value)| (*field, value.as_str())));
-            if let Some((url, title)) = link.filter(|_| !retry.is_plain() && !has_url) {
-                form.extend([("url", url), ("url_title", title)]);
+            let mut sent = Message { message, priority: priority(state.level).to_owned(), ..given.clone() };
+            if retry.is_plain() {
+                [&mut sent.title, &mut sent.url, &mut sent.url_title, &mut sent.sound]
+                    .into_iter()
+                    .for_each(String::clear);
+            } else if let Some((url, title)) = link.filter(|_| !has_url) {
+                (sent.url, sent.url_title) = (url.to_owned(), title.to_owned());
             }
-            let request = Request::form(&table.url, &form);
-            Ok(Some(
-                request
-                    .or_with_chart(|url, form, png| Some(Request::multipart(url, &form, "attachment", png))),
-            ))
+            Ok(Some(sent.request(&table.url)))
         }),
         refusal: by_status,
     }
-    .build_with(services, Rules { serial: true, revise: Box::new(revise) })
-}
-
-fn revise(status: u16, response: &Value, error: &mut DeliveryError) {
-    // The response names the invalid parameter.
-    if response.get("token").is_some() || response.get("user").is_some() {
-        error.cause = Cause::Other;
-    }
-    error.retry_after = error.retry_after.max(Some(if status == 429 { QUOTA_PAUSE } else { ERROR_PAUSE }));
+    .build_with(services, rules())
 }
 
 /// From no notification at all to one that ignores quiet hours.

@@ -1,16 +1,16 @@
 //! `slack`: a message with an attachment in the colour of the level, by an incoming webhook or `chat.postMessage`.
 
 use super::{Built, Kind, Method, Services};
+use crate::DeliveryError;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
+use crate::services::slack::{Attachment, CHANNEL_ERRORS, CHARS_MAX, Field, Message, refusal, rules};
 use crate::settings::chosen;
 use crate::template_data::{TemplateData, Text};
-use crate::web::{FAILED, Request, Rules, Web, no_workspace};
-use crate::{Cause, DeliveryError};
+use crate::web::{Web, no_workspace};
 use http_client::Tls;
 use model::Level;
-use serde_json::{Value, json};
 
 pub(super) static KIND: Kind = Kind {
     name: "slack",
@@ -35,13 +35,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-/// Slack truncates longer messages.
-const CHARS_MAX: usize = 40_000;
 const TITLE_CHARS_MAX: usize = 200;
-const CONTENT_ERRORS: [&str; 4] =
-    ["msg_too_long", "no_text", "invalid_attachments", "attachment_payload_limit_exceeded"];
-const CHANNEL_ERRORS: [&str; 4] =
-    ["channel_not_found", "channel_is_archived", "is_archived", "not_in_channel"];
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let workspace = options.text("workspace")?;
@@ -86,46 +80,34 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 Level::Warning => "warning",
                 _ => "good",
             };
-            let mut attachment = json!({
-                "fallback": message,
-                "color": color,
-                "text": message,
-                "mrkdwn_in": if plain { json!([]) } else { json!(["text"]) },
-            });
-            if !plain && delivery.event.annotations().next().is_some() {
-                let field = |(name, text)| json!({ "title": name, "value": Markup::Slack.escape_value(text, CHARS_MAX) });
-                attachment["fields"] = delivery.event.annotations().map(field).collect();
+            let mut attachment = Attachment {
+                fallback: Some(message.clone()),
+                color: color.to_owned(),
+                text: Some(message),
+                mrkdwn_in: Some(if plain { Vec::new() } else { vec!["text".to_owned()] }),
+                ..Attachment::default()
+            };
+            for (name, text) in delivery.event.annotations().filter(|_| !plain) {
+                let value = Some(Markup::Slack.escape_value(text, CHARS_MAX));
+                attachment.fields.push(Field { title: name.to_owned(), value, short: None });
             }
             if let Some(url) = links.page(delivery).filter(|_| !plain) {
-                attachment["title"] = Markup::Slack.escape_value(&state.id, TITLE_CHARS_MAX).into();
-                attachment["title_link"] = url.into();
+                attachment.title = Markup::Slack.escape_value(&state.id, TITLE_CHARS_MAX);
+                attachment.title_link = url;
             }
-            let request = Request::json(
-                &table.url,
-                &json!({
-                    "channel": channel,
-                    "text": "",
-                    "attachments": [attachment],
-                    "username": username.render(&about, plain)?,
-                    "icon_emoji": icon_emoji.render(&about, plain)?,
-                }),
-            );
-            Ok(Some(request.bearer(&table.token)))
+            let message = Message {
+                channel: Some(channel),
+                text: Some(String::new()),
+                attachments: vec![attachment],
+                username: Some(username.render(&about, plain)?),
+                icon_emoji: Some(icon_emoji.render(&about, plain)?),
+                ..Message::default()
+            };
+            Ok(Some(message.request(&table.url, &table.token)))
         }),
         refusal,
     }
-    .build_with(
-        services,
-        Rules {
-            serial: false,
-            revise: Box::new(move |_, _, error| {
-                let code = error.error.as_str();
-                if CONTENT_ERRORS.contains(&code) || (channel_varies && CHANNEL_ERRORS.contains(&code)) {
-                    error.cause = Cause::Content;
-                }
-            }),
-        },
-    )
+    .build_with(services, rules(channel_varies))
 }
 
 /// An option that is a template, or any literal string as in Kapacitor.
@@ -155,15 +137,4 @@ impl Varying {
         let text = template.map(|template| template.render(about)).transpose()?.unwrap_or_default();
         Ok(if text.trim_matches(['#', '@', ':', ' ']).is_empty() { self.default.clone() } else { text })
     }
-}
-
-/// `chat.postMessage` answers 200 whatever happened.
-fn refusal(answer: &Value) -> Option<DeliveryError> {
-    if answer.get("ok") != Some(&Value::Bool(false)) {
-        return None;
-    }
-    let error = answer.get("error").and_then(Value::as_str).unwrap_or("unknown error");
-    let passes = ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable"];
-    let cause = if error.starts_with("rate") { Cause::RateLimit } else { Cause::Other };
-    Some(DeliveryError { retryable: passes.contains(&error), cause, ..DeliveryError::lasting(FAILED, error) })
 }

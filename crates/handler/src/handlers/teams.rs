@@ -6,7 +6,8 @@ use crate::links::LABEL;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status, clip};
+use crate::services::teams::{Card, escaped, paragraphs};
+use crate::web::{Request, Web, by_status};
 use http_client::Tls;
 use model::{EventState, Level};
 use serde_json::{Value, json};
@@ -34,16 +35,14 @@ pub(super) static KIND: Kind = Kind {
 };
 
 const SUMMARY_CHARS_MAX: usize = 70;
-/// Teams limits a card to 28 KB of UTF-16, and a flow fails on a larger one without a response that says so.
-const TEXT_CHARS_MAX: usize = 10_000;
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = &services.config.teams;
     let url = options.text_or("channel-url", &table.channel_url)?;
-    let card = match options.text("card")?.as_str() {
-        "adaptive" => adaptive_card,
-        "" if url.contains("/workflows/") => adaptive_card,
-        "" | "message" => message_card,
+    let is_adaptive = match options.text("card")?.as_str() {
+        "adaptive" => true,
+        "" => url.contains("/workflows/"),
+        "message" => false,
         other => {
             return Err(Error::Invalid(format!(
                 "card {other:?} is not valid: use \"adaptive\" or \"message\""
@@ -60,7 +59,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let message = messages.with_runbook(&delivery.event, retry);
             let page = links.page(delivery).filter(|_| !retry.is_plain());
             let title = title(delivery.event.state.level, &messages.id(&delivery.event));
-            Ok(Some(Request::json(&url, &card(&delivery.event.state, &title, &message, page))))
+            let state = &delivery.event.state;
+            if !is_adaptive {
+                return Ok(Some(Request::json(&url, &message_card(state, &title, &message, page))));
+            }
+            let [title, text] = [title, message].map(|text| escaped(Markup::AdaptiveCard, &text));
+            let card =
+                Card { title, text: paragraphs(&text), level: state.level, summary: String::new(), page };
+            Ok(Some(card.request(&url)))
         }),
         refusal: by_status,
     }
@@ -72,40 +78,6 @@ fn title(level: Level, id: &Marked) -> Marked {
     id.parts().into_iter().for_each(|(origin, text)| title.push(origin, text));
     title.push(Origin::Author, "]");
     title
-}
-
-/// Escapes count towards the size of a card.
-fn escaped(markup: Markup, text: &Marked) -> String {
-    clip(&markup.escape(text, TEXT_CHARS_MAX), TEXT_CHARS_MAX)
-}
-
-fn adaptive_card(state: &EventState, title: &Marked, message: &Marked, page: Option<String>) -> Value {
-    let [title, message] = [title, message].map(|text| escaped(Markup::AdaptiveCard, text));
-    let color = match state.level {
-        Level::Critical => "Attention",
-        Level::Warning => "Warning",
-        _ => "Good",
-    };
-    let mut card = json!({
-        "type": "message",
-        "attachments": [{
-            "contentType": "application/vnd.microsoft.card.adaptive",
-            "content": {
-                "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
-                "type": "AdaptiveCard",
-                "version": "1.2",
-                "body": [
-                    { "type": "TextBlock", "text": title, "weight": "Bolder", "color": color, "wrap": true },
-                    { "type": "TextBlock", "text": message, "wrap": true },
-                ],
-            },
-        }],
-    });
-    if let Some(url) = page {
-        card["attachments"][0]["content"]["actions"] =
-            json!([{ "type": "Action.OpenUrl", "title": LABEL, "url": url }]);
-    }
-    card
 }
 
 /// Teams formats only the `text` of such a card.

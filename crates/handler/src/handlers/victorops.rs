@@ -1,14 +1,13 @@
 //! `victorops`: an incident in VictorOps, now Splunk On-Call.
 
 use super::{Built, Kind, Method, Services};
-use crate::DeliveryError;
 use crate::links::FIELD;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{FAILED, Request, Web, below, clip, complaint, data, seconds, short_id};
+use crate::services::victorops::{ID_CHARS_MAX, MESSAGE_CHARS_MAX, Message, message_type, refusal};
+use crate::web::{Web, clip, data, seconds, short_id};
 use http_client::Tls;
-use model::Level;
-use serde_json::{Value, json};
+use serde_json::Map;
 
 pub(super) static KIND: Kind = Kind {
     name: "victorops",
@@ -26,9 +25,6 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const ID_CHARS_MAX: usize = 512;
-const MESSAGE_CHARS_MAX: usize = 20_480;
-
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.victorops.clone();
     let routing_key = options.text_or("routing-key", &table.routing_key)?;
@@ -41,29 +37,27 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let data = data(delivery);
-            let mut body = json!({
-                "message_type": if state.level == Level::Ok { "RECOVERY" } else { state.level.name() },
-                "entity_id": short_id(&state.id, ID_CHARS_MAX),
-                "state_message": clip(&state.message, MESSAGE_CHARS_MAX),
-                "timestamp": seconds(state.time),
-                "monitoring_tool": "kapacitor",
-                "data": if table.json_data { data } else { data.to_string().into() },
-            });
+            let mut custom_fields = Map::new();
+            custom_fields
+                .insert("data".to_owned(), if table.json_data { data } else { data.to_string().into() });
             for (name, text) in delivery.event.annotations() {
                 let kind = if Some(text) == delivery.event.runbook() { 'u' } else { 's' };
-                body[format!("vo_annotate.{kind}.{name}")] = text.into();
+                custom_fields.insert(format!("vo_annotate.{kind}.{name}"), text.into());
             }
-            if let Some(url) = links.page(delivery) {
-                body[format!("vo_annotate.u.{FIELD}")] = url.into();
-            }
-            Ok(Some(Request::json(below(&table.url, &[&table.api_key, &routing_key])?, &body)))
+            custom_fields
+                .extend(links.page(delivery).map(|url| (format!("vo_annotate.u.{FIELD}"), url.into())));
+            let message = Message {
+                message_type: message_type(state.level).to_owned(),
+                entity_id: short_id(&state.id, ID_CHARS_MAX),
+                entity_display_name: String::new(),
+                state_message: Some(clip(&state.message, MESSAGE_CHARS_MAX)),
+                timestamp: Some(seconds(state.time)),
+                monitoring_tool: "kapacitor".to_owned(),
+                custom_fields,
+            };
+            message.request(&table.url, &table.api_key, &routing_key).map(Some)
         }),
         refusal,
     }
     .build(services)
-}
-
-fn refusal(answer: &Value) -> Option<DeliveryError> {
-    let failed = answer.get("result").and_then(Value::as_str) == Some("failure");
-    failed.then(|| DeliveryError::lasting(FAILED, complaint(answer, answer.to_string().as_bytes())))
 }

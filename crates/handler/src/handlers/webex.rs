@@ -1,12 +1,11 @@
 //! `webex`: a message from a bot to a room in Webex.
 
 use super::{Built, Kind, Method, Services};
-use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::web::{Request, Web, by_status};
+use crate::services::webex::{MESSAGE_BYTES_MAX, Message, escaped, markup};
+use crate::web::{Web, by_status};
 use http_client::Tls;
-use serde_json::json;
 
 pub(super) static KIND: Kind = Kind {
     name: "webex",
@@ -23,8 +22,6 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const MESSAGE_BYTES_MAX: usize = 7439;
-
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.webex.clone();
     let room = options.text_or("room-id", &table.room_id)?;
@@ -35,13 +32,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls::default(),
         secrets: vec![table.token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (field, markup) =
-                if retry.is_plain() { ("text", Markup::Plain) } else { ("markdown", Markup::AdaptiveCard) };
-            let message = messages.with_runbook(&delivery.event, retry);
-            let clipped = |max| alert::clip(&markup.escape(&message, max), max).to_string();
-            let body = json!({ "roomId": room, field: links.append(delivery, (markup, MESSAGE_BYTES_MAX), clipped) });
-            let request = Request::json(&table.url, &body).bearer(&table.token);
-            Ok(Some(request.or_with_chart(|url, body, png| Some(Request::multipart(url, &body, "files", png)))))
+            let (markup, message) = (markup(retry.is_plain()), messages.with_runbook(&delivery.event, retry));
+            let text =
+                links.append(delivery, (markup, MESSAGE_BYTES_MAX), |max| escaped(markup, &message, max));
+            Ok(Some(Message { room_id: room.clone(), text, markup }.request(&table.url, &table.token)))
         }),
         refusal: by_status,
     }

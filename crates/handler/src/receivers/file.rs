@@ -3,8 +3,8 @@
 use crate::Secrets;
 use files::{Document, Lines};
 use routing::secrets::is_secret;
-use routing::{Problem, Routes};
-use serde_json::{Value, json};
+use routing::{Findings, Problem, Routes};
+use serde_json::{Map, Value, json};
 use std::path::Path;
 
 /// Reads and checks a routing file. `path` locates its templates and secrets. The error has one line for each problem.
@@ -27,11 +27,12 @@ pub fn read_with(
     let (routes, mut found) = Routes::read(document);
     // The message names the template's own file and line.
     found
+        .errors
         .iter_mut()
         .filter(|one| one.path.first().is_some_and(|top| top == "templates"))
         .for_each(|one| one.path.truncate(1));
-    let findings = super::check(&routes);
-    problems.extend(found.into_iter().chain(findings.errors));
+    let findings = super::check(&routes, found);
+    problems.extend(findings.errors);
     warnings.extend(located(text, &findings.warnings));
     if problems.is_empty() { Ok(routes.document) } else { Err(located(text, &problems).join("\n")) }
 }
@@ -40,7 +41,7 @@ pub fn read_with(
 pub fn parse(text: &str) -> Result<Routes, String> {
     let mut document = document(text, &mut Vec::new())?;
     document["templates"] = Value::Null;
-    let (routes, mut problems) = Routes::read(document);
+    let (routes, Findings { errors: mut problems, .. }) = Routes::read(document);
     problems.retain(|one| one.path.first().is_some_and(|top| top == "route"));
     if problems.is_empty() { Ok(routes) } else { Err(located(text, &problems).join("\n")) }
 }
@@ -62,6 +63,9 @@ fn located(text: &str, problems: &[Problem]) -> Vec<String> {
     problems.into_iter().map(describe).collect()
 }
 
+/// Settings that are no secrets, but may come from files too.
+const READ_FROM_FILES: [&str; 2] = ["chat_id", "username"];
+
 /// Replaces `password_file` and `password_env` by `password`, and so on.
 fn inline_secrets(
     value: &mut Value,
@@ -69,37 +73,57 @@ fn inline_secrets(
     secrets: Secrets<'_>,
     problems: &mut Vec<Problem>,
 ) {
-    let list = path.iter().rev().nth(1).cloned().unwrap_or_default();
-    let keys: Vec<String> = match &*value {
-        Value::Array(items) => (0..items.len()).map(|at| at.to_string()).collect(),
-        Value::Object(members) => members.keys().cloned().collect(),
+    let children: Vec<(String, &mut Value)> = match value {
+        Value::Array(items) => {
+            items.iter_mut().enumerate().map(|(at, item)| (at.to_string(), item)).collect()
+        }
+        Value::Object(members) => {
+            if path.first().is_some_and(|top| top == "global" || top == "receivers") {
+                resolve_references(members, path, secrets, problems);
+            }
+            members.iter_mut().map(|(key, member)| (key.clone(), member)).collect()
+        }
         _ => return,
     };
-    let holds_secrets = path.first().is_some_and(|top| top == "global" || top == "receivers");
-    for key in keys {
-        path.push(key.clone());
-        let secret = key.strip_suffix("_file").or(key.strip_suffix("_env"));
-        match (&mut *value, secret.filter(|secret| holds_secrets && is_secret(&list, secret))) {
-            (Value::Object(members), Some(secret)) => {
-                let reference = members.shift_remove(&key).unwrap_or_default();
-                let reference = reference.as_str().unwrap_or_default();
-                let text = if key.ends_with("_env") {
-                    secrets.environment(reference)
-                } else {
-                    secrets.file(reference)
-                };
-                let text = text.unwrap_or_else(|message| {
-                    problems.push(Problem { path: path.clone(), message });
-                    routing::secrets::HIDDEN.to_owned()
-                });
-                members.insert(secret.to_owned(), text.into());
-            }
-            (Value::Object(members), None) => inline_secrets(&mut members[&key], path, secrets, problems),
-            (items, _) => {
-                inline_secrets(&mut items[key.parse::<usize>().unwrap_or_default()], path, secrets, problems)
+    for (key, child) in children {
+        path.push(key);
+        inline_secrets(child, path, secrets, problems);
+        path.pop();
+    }
+}
+
+fn resolve_references(
+    members: &mut Map<String, Value>,
+    path: &[String],
+    secrets: Secrets<'_>,
+    problems: &mut Vec<Problem>,
+) {
+    let list = path.iter().rev().find(|key| key.parse::<usize>().is_err()).map_or("", String::as_str);
+    let mut resolve = |key: &str, reference: &str| {
+        let text =
+            if key.ends_with("_env") { secrets.environment(reference) } else { secrets.file(reference) };
+        Value::from(text.unwrap_or_else(|message| {
+            problems.push(Problem { path: [path, &[key.to_owned()]].concat(), message });
+            routing::secrets::HIDDEN.to_owned()
+        }))
+    };
+    for key in members.keys().cloned().collect::<Vec<_>>() {
+        let Some(setting) = key.strip_suffix("_file").or(key.strip_suffix("_env")) else { continue };
+        let is_plain =
+            READ_FROM_FILES.contains(&setting) && ["telegram_configs", "basic_auth"].contains(&list);
+        // Members read the files of TLS themselves, so that certificates can be renewed.
+        if is_plain || is_secret(list, setting) && !list.ends_with("tls_config") {
+            let reference = members.shift_remove(&key).unwrap_or_default();
+            if let Some(reference) = reference.as_str().filter(|reference| !reference.is_empty()) {
+                members.insert(setting.to_owned(), resolve(&key, reference));
             }
         }
-        path.pop();
+    }
+    if path.iter().rev().nth(1).is_some_and(|key| key == "http_headers")
+        && let Some(Value::Array(files)) = members.shift_remove("files")
+        && let Value::Array(values) = members.entry("secrets").or_insert(json!([]))
+    {
+        values.extend(files.iter().map(|file| resolve("files", file.as_str().unwrap_or_default())));
     }
 }
 

@@ -1,52 +1,34 @@
-//! The settings of an integration, rendered for one notification.
+//! Reads the keys of an integration. The method that reads a template decides what the fallback does with it.
 
-use crate::markup::Markup;
-use crate::overlay::Overlay;
+use super::group::Group;
+use super::setting::Setting;
+use crate::markup::{Markup, text_to_html};
 use crate::secrets::HIDDEN;
-use crate::web::basic;
-use http_client::Tls;
 use reqwest::Url;
-use reqwest::header::{HeaderName, HeaderValue};
-use routing::templates::Data;
-use routing::{Integration, Problem, Problems, Routes, Section};
-use serde_json::Value;
-use std::cell::Cell;
-use template::{Error, Marked, Template};
-
-/// Longer than any service accepts. The handlers shorten their own fields.
-const TEXT_CHARS_MAX: usize = 40_000;
+use routing::Section;
+use std::sync::Arc;
+use std::time::Duration;
+use template::{Error, Library, Marked, Origin, Template};
 
 pub(super) struct Settings<'a> {
     pub own: Section<'a>,
-    pub global: Section<'a>,
-    routes: &'a Routes,
-    data: &'a Data,
-    warnings: Problems,
-    /// A template has failed while it was rendered.
-    pub has_failed: Cell<bool>,
+    pub global: &'a Section<'a>,
+    pub library: &'a Arc<Library>,
+    /// Templates that fail for it are reported.
+    pub sample: Option<&'a Group<'a>>,
 }
 
 impl<'a> Settings<'a> {
-    pub fn new(
-        routes: &'a Routes,
-        integration: &Integration,
-        data: &'a Data,
-        errors: &'a Problems,
-    ) -> Settings<'a> {
-        let own = Section::new(routes.settings(integration), integration.path.clone(), errors);
-        own.value("send_resolved");
-        let global = Section::new(&routes.document["global"], vec!["global".to_owned()], errors);
-        global.accept_all();
-        Settings { own, global, routes, data, warnings: Problems::default(), has_failed: Cell::new(false) }
+    /// The same for a nested section.
+    pub fn with(&self, own: Section<'a>) -> Settings<'a> {
+        Settings { own, ..*self }
     }
 
-    pub fn into_warnings(self) -> Vec<Problem> {
-        self.warnings.into_inner()
-    }
-
-    pub fn warn(&self, key: &str, message: impl ToString) {
-        let path = self.own.path().iter().cloned().chain([key.to_owned()]).collect();
-        self.warnings.borrow_mut().push(Problem { path, message: message.to_string() });
+    /// A list of mappings. Errors in it are only warnings, because a release has accepted anything there.
+    pub fn each<T: 'static>(&self, key: &str, read: impl Fn(&Settings<'_>) -> Setting<T>) -> Setting<Vec<T>> {
+        Setting::all(
+            self.own.lenient(key).sections(key).into_iter().map(|item| read(&self.with(item))).collect(),
+        )
     }
 
     /// A setting, or else the one of `global`. `global` is empty if there is none.
@@ -61,37 +43,29 @@ impl<'a> Settings<'a> {
 
     /// Required if `default` is empty. The error does not quote it, because it may be a secret.
     pub fn url(&self, key: &str, global: &str, default: &str) -> String {
-        let url = if default.is_empty() {
-            self.required(key, global)
-        } else {
-            self.inherited(key, global).unwrap_or_else(|| default.to_owned())
+        let url = match default {
+            "" => self.required(key, global),
+            _ => self.inherited(key, global).unwrap_or_else(|| default.to_owned()),
         };
-        let is_valid = Url::parse(&url).is_ok_and(|url| ["http", "https"].contains(&url.scheme()))
-            && !url.contains("{{");
-        if !is_valid && !url.is_empty() && url != HIDDEN {
+        if !url.is_empty() && url != HIDDEN && (!is_http_url(&url) || url.contains("{{")) {
             self.own.report(&[key], "expected an http or https URL without templates");
         }
         url
     }
 
-    /// A template that does not parse is an error of the file. One that fails for this notification renders nothing.
-    fn with_template<T: Default>(
-        &self,
-        key: &str,
-        source: &str,
-        render: impl FnOnce(Template) -> Result<T, Error>,
-    ) -> T {
-        let parsed = Template::with_library(source, key, &self.routes.library)
-            .map_err(|error| self.own.report(&[key], error));
-        let rendered = parsed.ok().map(render).transpose().map_err(|error| {
-            self.has_failed.set(true);
-            self.warn(key, error);
+    /// In Go's or in Prometheus' notation. Zero counts as absent.
+    pub fn duration(&self, key: &str) -> Option<Duration> {
+        let duration = self.own.parsed(key, |text| {
+            let whole = routing::duration(text).map(|nanos| Duration::from_nanos(nanos.unsigned_abs()));
+            whole
+                .or_else(|| config::parse_duration(text).ok())
+                .ok_or_else(|| format!("{text:?} is not a duration such as 30s or 2.5s"))
         });
-        rendered.ok().flatten().unwrap_or_default()
+        duration.filter(|duration| !duration.is_zero())
     }
 
-    pub fn render(&self, key: &str, source: &str) -> Marked {
-        self.with_template(key, source, |template| template.render_marked(self.data))
+    pub fn switch(&self, key: &str) -> bool {
+        self.own.flag(key).unwrap_or(false)
     }
 
     /// The setting, or a call of the definition `default`, or nothing.
@@ -100,87 +74,106 @@ impl<'a> Settings<'a> {
         self.own.text(key).or(call).unwrap_or_default()
     }
 
-    pub fn marked(&self, key: &str, default: &str) -> Marked {
-        self.render(key, &self.source(key, default))
-    }
-
-    pub fn text(&self, key: &str, default: &str) -> String {
-        self.marked(key, default).text().to_owned()
-    }
-
-    pub fn html(&self, key: &str, default: &str) -> String {
-        self.with_template(key, &self.source(key, default), |template| {
-            let mut html = String::new();
-            template.into_html().render(self.data, &mut html).map(|()| html)
+    /// A template that does not parse is an error of the file. One that fails for a notification yields `None`.
+    fn compile<T: 'static>(
+        &self,
+        key: &str,
+        source: &str,
+        prepare: fn(Template) -> Template,
+        render: fn(&Template, &Group<'_>) -> Result<T, Error>,
+    ) -> Setting<Option<T>> {
+        let parsed =
+            Template::with_library(source, key, self.library).map_err(|error| self.own.refuse(&[key], error));
+        let template = parsed.ok().map(prepare);
+        if let Some((template, sample)) = template.as_ref().zip(self.sample)
+            && let Err(error) = render(template, sample)
+        {
+            self.own.warn(&[key], error);
+        }
+        Setting::new(move |group| {
+            let receiver = &*group.notification.receiver;
+            let log = |error: &Error| tracing::warn!(receiver, err = %error, "a template has failed; sending the notification without its text");
+            render(template.as_ref()?, group).inspect_err(log).ok()
         })
     }
 
-    pub fn escaped(&self, key: &str, default: &str, markup: Markup) -> String {
-        markup.escape(&self.marked(key, default), TEXT_CHARS_MAX)
+    pub fn template(&self, key: &str, source: &str) -> Setting<Option<Marked>> {
+        if !source.contains("{{") {
+            return Setting::fixed(Some(Marked::new(Origin::Author, source)));
+        }
+        self.compile(key, source, |template| template, |template, group| template.render_marked(group.data()))
     }
 
-    /// A list or mapping with all its strings rendered. Null if it is absent.
-    pub fn nested(&self, key: &str, markup: Markup) -> Value {
-        self.own.value(key).map_or(Value::Null, |value| self.render_all(key, value, markup))
+    /// What decides who is notified, and how urgently. The fallback keeps it.
+    pub fn kept(&self, key: &str, default: &str) -> Setting<String> {
+        self.rendered(key, &self.source(key, default))
     }
 
-    fn render_all(&self, key: &str, value: &Value, markup: Markup) -> Value {
-        match value {
-            Value::String(source) => markup.escape(&self.render(key, source), TEXT_CHARS_MAX).into(),
-            Value::Array(items) => items.iter().map(|item| self.render_all(key, item, markup)).collect(),
-            Value::Object(members) => {
-                members.iter().map(|(name, one)| (name.clone(), self.render_all(key, one, markup))).collect()
-            }
-            other => other.clone(),
-        }
+    /// [`Self::kept`] for a source that does not come from `key` alone.
+    pub fn rendered(&self, key: &str, source: &str) -> Setting<String> {
+        self.template(key, source).map(|text| text.unwrap_or_default().text().to_owned())
     }
 
-    /// The integration's `http_config`, or else the global one.
-    pub fn http(&self) -> Overlay {
-        let http = if self.own.value("http_config").is_some() { &self.own } else { &self.global }
-            .section("http_config");
-        let mut headers = Vec::new();
-        let (login, authorization) = (http.section("basic_auth"), http.section("authorization"));
-        let (user, password) = (login.text("username"), login.text("password").unwrap_or_default());
-        let scheme = authorization.text("type").unwrap_or_else(|| "Bearer".to_owned());
-        let token = authorization.text("credentials").or(http.text("bearer_token"));
-        let credentials =
-            user.map(|user| basic(&user, &password)).or(token.map(|token| format!("{scheme} {token}")));
-        headers.extend(credentials.map(|value| ("Authorization".to_owned(), value)));
-        let named = http.section("http_headers");
-        for name in named.keys() {
-            let header = named.section(name);
-            let values = ["values", "secrets"].into_iter().filter_map(|key| header.texts(key)).flatten();
-            headers.extend(values.map(|value| (name.to_owned(), value)));
+    /// [`Self::kept`] for a key with a fixed set of values. `None` replaces any other, which the service would refuse.
+    pub fn choice(&self, key: &str, allowed: &'static [&'static str]) -> Setting<Option<&'static str>> {
+        let find =
+            move |text: String| allowed.iter().copied().find(|one| one.eq_ignore_ascii_case(text.trim()));
+        let source = self.source(key, "");
+        if !source.is_empty() && !source.contains("{{") && find(source.clone()).is_none() {
+            self.own
+                .warn(&[key], format_args!("{source:?} is ignored: expected one of {}", allowed.join(", ")));
         }
-        for (name, value) in &headers {
-            if HeaderName::from_bytes(name.as_bytes()).is_err()
-                || HeaderValue::from_bytes(value.as_bytes()).is_err()
-            {
-                http.report(&[], format_args!("the header {name:?} has an invalid name or value"));
-            }
-        }
-        for key in ["follow_redirects", "proxy_from_environment"] {
-            if http.flag(key) == Some(false) {
-                http.report(&[key], "only true is supported");
-            }
-        }
-        // It only permits a protocol.
-        http.flag("enable_http2");
-        let files = http.section("tls_config");
-        let [ca, cert, key, server_name] = ["ca_file", "cert_file", "key_file", "server_name"]
-            .map(|key| files.text(key).unwrap_or_default());
-        let insecure_skip_verify = files.flag("insecure_skip_verify").unwrap_or(false);
-        let timeout = self
-            .own
-            .duration("timeout")
-            .filter(|nanos| *nanos > 0)
-            .map(|nanos| std::time::Duration::from_nanos(nanos.unsigned_abs()));
-        Overlay {
-            headers,
-            timeout,
-            tls: Some(Tls { ca, cert, key, insecure_skip_verify, server_name }),
-            ..Overlay::default()
-        }
+        self.rendered(key, &source).map(find)
     }
+
+    /// Text that the fallback leaves out.
+    pub fn optional(&self, key: &str, default: &str) -> Setting<Marked> {
+        self.template(key, &self.source(key, default)).map(Option::unwrap_or_default).unless_plain()
+    }
+
+    /// [`Self::optional`] for a field without markup.
+    pub fn text(&self, key: &str, default: &str) -> Setting<String> {
+        self.optional(key, default).text()
+    }
+
+    /// The main text, which the fallback replaces.
+    pub fn body(&self, key: &str, default: &str) -> Setting<Marked> {
+        let text = self.template(key, &self.source(key, default)).unless_plain();
+        Setting::new(move |group| text.get(group).unwrap_or_else(|| group.plain_message()))
+    }
+
+    /// [`Self::body`] for a service that refuses an empty one.
+    pub fn summary(&self, key: &str, default: &str, markup: Markup, chars_max: usize) -> Setting<String> {
+        let body = self.body(key, default);
+        Setting::new(move |group| {
+            let text = Some(body.get(group)).filter(|text| !text.text().trim().is_empty());
+            markup.escape(&text.unwrap_or_else(|| group.plain_message()), chars_max)
+        })
+    }
+
+    /// [`Self::body`] as a page, whose values are escaped for their places in it.
+    pub fn html(&self, key: &str, default: &str) -> Setting<String> {
+        let render = |template: &Template, group: &Group<'_>| {
+            let mut html = String::new();
+            template.render(group.data(), &mut html).map(|()| html)
+        };
+        let html = self.compile(key, &self.source(key, default), Template::into_html, render).unless_plain();
+        Setting::new(move |group| {
+            html.get(group).unwrap_or_else(|| text_to_html(group.plain_message().text()))
+        })
+    }
+
+    /// A mapping whose values are templates. Those that render empty are left out.
+    pub fn pairs(&self, key: &str) -> Setting<Vec<(String, String)>> {
+        let pairs = self.with(self.own.lenient(key).section(key));
+        let pair = |name: &'a str| {
+            let name_and = |name: String| move |value| (name.clone(), value);
+            pairs.kept(name, "").map(name_and(name.to_owned()))
+        };
+        Setting::all(pairs.own.keys().map(pair).collect()).filter(|(_, value)| !value.is_empty())
+    }
+}
+
+pub(super) fn is_http_url(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| ["http", "https"].contains(&url.scheme()))
 }

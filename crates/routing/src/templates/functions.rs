@@ -1,7 +1,8 @@
 //! The functions and methods of Alertmanager's templates.
 
 use super::{Alerts, Data, Labels, Pair};
-use template::{Content, Extension, List, Time, TimeZone, Value};
+use std::collections::BTreeMap;
+use template::{Collections, Content, Extension, List, Marked, Origin, Time, TimeZone, Value};
 use typed_arena::Arena;
 
 pub(super) const NAMES: &[&str] = &[
@@ -22,14 +23,16 @@ pub(super) const NAMES: &[&str] = &[
     "since",
     "humanizeDuration",
     "toJson",
+    "list",
+    "append",
+    "dict",
 ];
 
-/// Owns the lists and maps that functions return, because values only borrow them.
+/// Owns the labels that methods return, because values only borrow them.
 #[derive(Default)]
 pub(super) struct Arenas {
     labels: Arena<Labels>,
     pairs: Arena<Pairs>,
-    strings: Arena<Strings>,
 }
 
 struct Pairs(Vec<Pair>);
@@ -48,28 +51,23 @@ impl List for Pairs {
     fn type_name(&self) -> &str {
         PAIRS
     }
+
+    fn string(&self) -> Option<String> {
+        Some(joined(&Value::list(self)))
+    }
 }
 
-struct Strings(Vec<String>);
-
+const LABELS: &str = "map[string]string";
 const STRINGS: &str = "[]string";
-
-impl List for Strings {
-    fn len(&self) -> usize {
-        self.0.len()
-    }
-
-    fn get(&self, index: usize) -> Option<Value<'_>> {
-        self.0.get(index).map(|text| Value::from(text.as_str()))
-    }
-
-    fn type_name(&self) -> &str {
-        STRINGS
-    }
-}
+const ANYTHING: &str = "[]interface {}";
 
 impl Extension for Data {
-    fn call<'a>(&'a self, function: &str, args: &[Value<'a>]) -> Result<Value<'a>, String> {
+    fn call<'a>(
+        &'a self,
+        function: &str,
+        args: &[Value<'a>],
+        built: &'a Collections<'a>,
+    ) -> Result<Value<'a>, String> {
         let regex =
             |pattern: &Value<'_>| tick::re2::compile(text(pattern)?).map_err(|error| error.to_string());
         let result = match (function, args) {
@@ -88,9 +86,16 @@ impl Extension for Data {
                 regex(pattern)?.replace_all(text(value)?, text(new)?).into_owned()
             }
             ("stringSlice", values) => {
-                return Ok(self.strings(
-                    values.iter().map(|one| Ok(text(one)?.to_owned())).collect::<Result<_, String>>()?,
-                ));
+                values.iter().try_for_each(|one| text(one).map(drop))?;
+                return Ok(built.list(STRINGS, values.to_vec()));
+            }
+            ("list", values) => return Ok(built.list(ANYTHING, values.to_vec())),
+            ("append", [Value::List(list), more @ ..]) => {
+                return Ok(built.list(ANYTHING, list.iter().chain(more.iter().cloned()).collect()));
+            }
+            ("dict", values) if values.len() % 2 == 0 => {
+                let entries = values.chunks(2).map(|pair| Ok((text(&pair[0])?.to_owned(), pair[1].clone())));
+                return Ok(built.map(entries.collect::<Result<BTreeMap<_, _>, String>>()?));
             }
             ("date", [layout, Value::Time(time)]) => time.format(text(layout)?),
             ("tz", [name, Value::Time(time)]) => {
@@ -114,30 +119,60 @@ impl Extension for Data {
         Ok(Value::Str(result.into()))
     }
 
+    fn mark(&self, function: &str, args: &[Value<'_>], origins: &[Marked]) -> Option<Marked> {
+        let is_authors = |marked: &Marked| marked.parts().iter().all(|(origin, _)| *origin == Origin::Author);
+        match (function, origins) {
+            ("join", [separator, _]) if is_authors(separator) => {
+                let mut marked = Marked::default();
+                for (index, item) in strings(&args[1]).ok()?.iter().enumerate() {
+                    marked.push(Origin::Author, if index == 0 { "" } else { separator.text() });
+                    marked.push(Origin::Value, item);
+                }
+                Some(marked)
+            }
+            ("reReplaceAll", [pattern, new, input]) if is_authors(new) => {
+                replaced(pattern.text(), new.text(), input)
+            }
+            _ => None,
+        }
+    }
+
     fn has_method(&self, receiver: &Value<'_>, name: &str) -> bool {
         match name {
             "Firing" | "Resolved" => receiver.type_name() == Alerts::ALL,
-            "SortedPairs" | "Remove" => matches!(receiver, Value::Map(_)),
-            "Names" | "Values" | "String" => {
-                matches!(receiver, Value::Map(_)) || receiver.type_name() == PAIRS
-            }
+            "SortedPairs" | "Remove" => receiver.type_name() == LABELS,
+            "Names" | "Values" | "String" => [LABELS, PAIRS].contains(&receiver.type_name()),
             "Join" => receiver.type_name() == STRINGS,
             _ => false,
         }
     }
 
-    fn call_method<'a>(&'a self, name: &str, args: &[Value<'a>]) -> Result<Value<'a>, String> {
+    fn call_method<'a>(
+        &'a self,
+        name: &str,
+        args: &[Value<'a>],
+        built: &'a Collections<'a>,
+    ) -> Result<Value<'a>, String> {
+        let list = |strings: Vec<String>| {
+            built.list(STRINGS, strings.into_iter().map(|one| Value::Str(one.into())).collect())
+        };
         Ok(match (name, args) {
+            ("Firing" | "Resolved", [Value::List(part)]) if part.len() < self.alerts.len() => {
+                let has_status = |alert: &Value<'_>| {
+                    let status = if let Value::Object(alert) = alert { alert.field("Status") } else { None };
+                    status
+                        .as_ref()
+                        .and_then(Value::text)
+                        .is_some_and(|status| status.eq_ignore_ascii_case(name))
+                };
+                built.list(Alerts::SOME, part.iter().filter(has_status).collect())
+            }
             ("Firing", [_]) => Value::list(&self.firing),
             ("Resolved", [_]) => Value::list(&self.resolved),
             ("SortedPairs", [map]) => Value::list(self.arenas.pairs.alloc(Pairs(pairs(map)))),
-            ("Names", [all]) => self.strings(pairs(all).into_iter().map(|pair| pair.0).collect()),
-            ("Values", [all]) => self.strings(pairs(all).into_iter().map(|pair| pair.1).collect()),
-            ("String", [all]) => {
-                let texts: Vec<String> =
-                    pairs(all).iter().map(|Pair(name, value)| format!("{name}={value}")).collect();
-                Value::Str(texts.join(", ").into())
-            }
+            ("Names", [all]) => list(pairs(all).into_iter().map(|pair| pair.0).collect()),
+            ("Values", [all]) => list(pairs(all).into_iter().map(|pair| pair.1).collect()),
+            ("String", [all]) => Value::Str(joined(all).into()),
             ("Remove", [map, names]) => {
                 let (mut kept, names) = (pairs(map), strings(names)?);
                 kept.retain(|pair| !names.contains(&pair.0));
@@ -152,10 +187,39 @@ impl Extension for Data {
 
 const WRONG_ARGUMENTS: &str = "wrong number or types of arguments";
 
-impl Data {
-    fn strings(&self, strings: Vec<String>) -> Value<'_> {
-        Value::list(self.arenas.strings.alloc(Strings(strings)))
+/// Such as `alertname=Down, host=db1`.
+pub(super) fn joined(labels: &Value<'_>) -> String {
+    let texts: Vec<String> =
+        pairs(labels).iter().map(|Pair(name, value)| format!("{name}={value}")).collect();
+    texts.join(", ")
+}
+
+/// The result of `reReplaceAll`, in which the literal parts of the replacement are the author's.
+fn replaced(pattern: &str, replacement: &str, input: &Marked) -> Option<Marked> {
+    let (pattern, reference) =
+        (tick::re2::compile(pattern).ok()?, tick::re2::compile(r"\$(\$|\w+|\{\w+\})").ok()?);
+    let (mut marked, mut end) = (Marked::default(), 0);
+    for groups in pattern.captures_iter(input.text()) {
+        let whole = groups.get(0)?;
+        marked.push_part(input, end..whole.start());
+        end = whole.end();
+        let mut literal_start = 0;
+        for found in reference.find_iter(replacement) {
+            marked.push(Origin::Author, &replacement[literal_start..found.start()]);
+            literal_start = found.end();
+            let name = found.as_str()[1..].trim_matches(['{', '}']);
+            if name == "$" {
+                marked.push(Origin::Author, name);
+            } else if let Some(group) =
+                name.parse().map_or_else(|_| groups.name(name), |index| groups.get(index))
+            {
+                marked.push_part(input, group.range());
+            }
+        }
+        marked.push(Origin::Author, &replacement[literal_start..]);
     }
+    marked.push_part(input, end..input.text().len());
+    Some(marked)
 }
 
 fn text<'v>(value: &'v Value<'_>) -> Result<&'v str, String> {
@@ -166,7 +230,7 @@ fn strings(value: &Value<'_>) -> Result<Vec<String>, String> {
     let Value::List(list) = value else {
         return Err(format!("expected []string; got {}", value.type_name()));
     };
-    (0..list.len()).filter_map(|at| list.get(at)).map(|item| Ok(text(&item)?.to_owned())).collect()
+    list.iter().map(|item| Ok(text(&item)?.to_owned())).collect()
 }
 
 /// The pairs of a list, or those of a map with `alertname` first.

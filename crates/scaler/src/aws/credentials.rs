@@ -5,14 +5,14 @@ use super::{Api, Settings, element, signature};
 use crate::servers::send;
 use crate::{Environment, Failure};
 use jiff::{Timestamp, ToSpan};
-use reqwest::{Client, RequestBuilder};
+use reqwest::{Client, RequestBuilder, Url};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
 const METADATA: &str = "http://169.254.169.254";
 const CONTAINER_METADATA: &str = "http://169.254.170.2";
 
-const STS: Api = Api { service: "sts", version: "2011-06-15", url_variable: "AWS_ENDPOINT_URL_STS" };
+pub const STS: Api = Api { service: "sts", version: "2011-06-15", url_variable: "AWS_ENDPOINT_URL_STS" };
 
 /// Minutes before their end in which keys are replaced.
 const RENEWED_BEFORE: i64 = 5;
@@ -28,14 +28,35 @@ pub struct Keys {
 pub struct Credentials {
     settings: Settings,
     environment: Box<Environment>,
-    /// Keys of a role, and when they end.
-    of_role: Mutex<Option<(Keys, Timestamp)>>,
+    of_role: Cache,
+}
+
+/// Keys of a role, and when they end.
+#[derive(Default)]
+pub struct Cache(Mutex<Option<(Keys, Timestamp)>>);
+
+impl Cache {
+    /// Awaits `renewal` only if the keys are about to end.
+    pub async fn get(&self, renewal: impl Future<Output = Result<OfRole, String>>) -> Result<Keys, String> {
+        let mut known = self.0.lock().await;
+        if let Some((keys, end)) = &*known
+            && *end - RENEWED_BEFORE.minutes() > Timestamp::now()
+        {
+            return Ok(keys.clone());
+        }
+        let of_role = renewal.await?;
+        let (access_key, secret_key) = (of_role.access_key_id, of_role.secret_access_key);
+        let keys = Keys { access_key, secret_key, session_token: of_role.token };
+        // Without an end that can be read they are used once.
+        *known = of_role.expiration.parse().ok().map(|end| (keys.clone(), end));
+        Ok(keys)
+    }
 }
 
 /// The keys of a role, from STS or from the metadata service of an instance or container.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct OfRole {
+pub struct OfRole {
     access_key_id: String,
     secret_access_key: String,
     token: String,
@@ -43,9 +64,29 @@ struct OfRole {
     expiration: String,
 }
 
+impl OfRole {
+    pub fn from_sts(response: Result<String, Failure>) -> Result<OfRole, String> {
+        let xml = response.map_err(|(Failure::Passing(why) | Failure::Lasting(why))| why)?;
+        let get = |name: &str| {
+            let value = element(&xml, name).ok_or_else(|| format!("the response from STS has no {name}"));
+            value.map(|value| value.trim().to_owned())
+        };
+        Ok(OfRole {
+            access_key_id: get("AccessKeyId")?,
+            secret_access_key: get("SecretAccessKey")?,
+            token: get("SessionToken")?,
+            expiration: get("Expiration")?,
+        })
+    }
+}
+
 impl Credentials {
     pub fn new(settings: Settings, environment: Box<Environment>) -> Credentials {
-        Credentials { settings, environment, of_role: Mutex::default() }
+        Credentials { settings, environment, of_role: Cache::default() }
+    }
+
+    pub fn sts_url(&self) -> Result<Url, String> {
+        STS.url(&self.settings.region, &*self.environment)
     }
 
     fn variable(&self, name: &str) -> Option<String> {
@@ -80,27 +121,20 @@ impl Credentials {
         if let Some(keys) = of_profile {
             return Ok(keys);
         }
-        let mut known = self.of_role.lock().await;
-        if let Some((keys, end)) = &*known
-            && *end - RENEWED_BEFORE.minutes() > Timestamp::now()
-        {
-            return Ok(keys.clone());
-        }
-        let of_role = match self.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
+        self.of_role.get(self.of_environment(client)).await
+    }
+
+    async fn of_environment(&self, client: &Client) -> Result<OfRole, String> {
+        match self.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
             // A failure must not fall through to the node's role, which is another identity.
             Some(path) => {
                 let assumed = self.assume_role(client, &path).await;
-                assumed.map_err(|why| format!("cannot assume the role of the web identity: {why}"))?
+                assumed.map_err(|why| format!("cannot assume the role of the web identity: {why}"))
             }
             None => self.of_role(client).await.map_err(|why| {
                 format!("there are no keys for AWS in [[ec2]], in AWS_ACCESS_KEY_ID or in ~/.aws/credentials, and no role has any: {why}")
-            })?,
-        };
-        let (access_key, secret_key) = (of_role.access_key_id, of_role.secret_access_key);
-        let keys = Keys { access_key, secret_key, session_token: of_role.token };
-        // Without an end that can be read they are used once.
-        *known = of_role.expiration.parse().ok().map(|end| (keys.clone(), end));
-        Ok(keys)
+            }),
+        }
     }
 
     /// The keys of a profile. `None` if it leaves the credentials to a role of the environment.
@@ -130,23 +164,13 @@ impl Credentials {
         let session = self.variable("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "farad".to_owned());
         let token = files::read_text(path, files::BYTES_MAX);
         let token = token.map_err(|error| format!("cannot read {path}: {error}"))?;
-        let url = STS.url(&self.settings.region, &*self.environment)?;
+        let url = self.sts_url()?;
         let parameters =
             [("RoleArn", &*role), ("RoleSessionName", &*session), ("WebIdentityToken", token.trim())];
         let form = STS.form(&url, "AssumeRoleWithWebIdentity", &parameters);
         let answer =
             send(client.post(url).header("Content-Type", signature::CONTENT_TYPE).body(form)).await?;
-        let xml = super::text(&answer).map_err(|(Failure::Passing(why) | Failure::Lasting(why))| why)?;
-        let get = |name: &str| {
-            let value = element(&xml, name).ok_or_else(|| format!("the response from STS has no {name}"));
-            value.map(|value| value.trim().to_owned())
-        };
-        Ok(OfRole {
-            access_key_id: get("AccessKeyId")?,
-            secret_access_key: get("SecretAccessKey")?,
-            token: get("SessionToken")?,
-            expiration: get("Expiration")?,
-        })
+        OfRole::from_sts(super::text(&answer))
     }
 
     async fn of_role(&self, client: &Client) -> Result<OfRole, String> {

@@ -107,6 +107,8 @@ impl Printer {
             Value::Time(time) => method::time_string(*time),
             Value::Duration(nanos) => gofmt::duration(*nanos),
             Value::Named(named, number) => named_text(named, *number),
+            Value::List(span) => span.string()?,
+            Value::Map(map) => map.string()?,
             _ => return None,
         };
         Some((text, false))

@@ -6,6 +6,7 @@ use oauth2::url::Url;
 use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
 use reqwest::RequestBuilder;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,8 +43,16 @@ impl<'c> AsyncHttpClient<'c> for Transport {
 
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         let (parts, body) = request.into_parts();
-        Box::pin(send(self.0.request(parts.method, parts.uri.to_string()).headers(parts.headers).body(body)))
+        let request = self.0.request(parts.method, parts.uri.to_string()).headers(parts.headers).body(body);
+        Box::pin(async { Ok(send(request).await?.map(without_lifetime)) })
     }
+}
+
+/// The lifetime of the access token is not needed, and Entra's first endpoint sends it as a string, which the parser refuses.
+fn without_lifetime(body: Vec<u8>) -> Vec<u8> {
+    let Ok(Value::Object(mut members)) = serde_json::from_slice(&body) else { return body };
+    members.shift_remove("expires_in");
+    Value::from(members).to_string().into_bytes()
 }
 
 async fn send(request: RequestBuilder) -> Result<HttpResponse, Unreachable> {

@@ -6,7 +6,9 @@ use crate::fields::instant;
 use crate::go_json::member;
 use crate::reply::{Content, Reply};
 use crate::routes::tasks::failed;
+use alert::notification::UTC_OFFSET;
 use http::StatusCode;
+use jiff::fmt::temporal::Pieces;
 use model::{Event, EventState, Level, Name, TagSet, Time, Value as Field};
 use pipeline::nodes::alert::short_id;
 use routing::{Routes, Severities};
@@ -41,6 +43,8 @@ pub async fn take(mut call: Call) -> Reply {
     }
     match wrong.into_iter().find_map(Result::err) {
         Some(reply) => refused(reply),
+        None if given.iter().any(ends_before_it_starts) => Reply::new(StatusCode::OK, Content::Json, "")
+            .warning("an alert ends before it starts, which Alertmanager would refuse"),
         None => Reply::new(StatusCode::OK, Content::Json, ""),
     }
 }
@@ -88,8 +92,22 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
     let previous_level = if over.is_some() { firing } else { Level::Ok };
     let annotations = annotations.into_iter().map(|(name, value)| (name.into(), Field::Str(value.into())));
     let annotations: Vec<(Name, Field)> = annotations.collect();
-    let event = catalog::received::event(state, previous_level, TagSet::new(labels), annotations);
+    let mut event = catalog::received::event(state, previous_level, TagSet::new(labels), annotations);
+    if let Some(seconds) = utc_offset(alert) {
+        let at = event.fields.partition_point(|(name, _)| **name < *UTC_OFFSET);
+        event.fields.insert(at, (UTC_OFFSET.into(), Field::Int(seconds.into())));
+    }
     Ok((Arc::new(event), end.unwrap_or(now.saturating_add(lasts))))
+}
+
+/// The seconds east of UTC in which the start is written, unless they are zero.
+fn utc_offset(alert: &Value) -> Option<i32> {
+    let pieces = Pieces::parse(member(alert, "startsAt")?.as_str()?).ok()?;
+    Some(pieces.to_numeric_offset()?.seconds()).filter(|seconds| *seconds != 0)
+}
+
+fn ends_before_it_starts(alert: &Value) -> bool {
+    matches!((instant(alert, "startsAt"), instant(alert, "endsAt")), (Ok(Some(start)), Ok(Some(end))) if end < start)
 }
 
 /// Labels or annotations. Empty ones count as absent.

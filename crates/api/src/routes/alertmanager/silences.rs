@@ -1,6 +1,6 @@
 //! Silences as Alertmanager's API has them.
 
-use super::{filters, list_pieces, refused};
+use super::{filters, is_excluded, list_pieces, refused};
 use crate::call::Call;
 use crate::fields::instant;
 use crate::go_json::member;
@@ -9,7 +9,6 @@ use crate::reply::{Content, Reply};
 use crate::routes::alerts::{long_list, matchers};
 use crate::routes::recordings::read;
 use crate::routes::tasks::failed;
-use crate::silence_request::new_id;
 use crate::task_request::text;
 use alert::labels::{self, Matcher};
 use alert::{Silence, SilenceSpec, SilenceState};
@@ -36,7 +35,7 @@ fn selected(call: &Call) -> Result<(usize, Vec<Arc<Silence>>), Reply> {
     let now = engine::clock::wall();
     let is_wanted = |silence: &&Arc<Silence>| {
         let has = |wanted| silence.matchers().iter().any(|matcher| matcher.alertmanager_parts() == wanted);
-        call.param(silence.spec.state(now).name()) != "false"
+        !is_excluded(call, silence.spec.state(now).name())
             && filters.iter().map(Matcher::alertmanager_parts).all(has)
     };
     let catalog = call.server.engine.catalog();
@@ -83,7 +82,8 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let spec = spec(&body)?;
     let engine = &call.server.engine;
     let id = match &*spec.id {
-        "" => new_id().into(),
+        // Some clients of Alertmanager accept no other form.
+        "" => uuid::Uuid::new_v4().to_string().into(),
         known if engine.catalog().silences().get(known).is_some() => spec.id.clone(),
         other => return Err(unknown(other)),
     };
@@ -111,17 +111,23 @@ fn stored_matchers(catalog: &Catalog, spec: &SilenceSpec) -> Vec<String> {
     spec.matchers.iter().map(stored).collect()
 }
 
+/// "Forever" is often written as a year beyond 2262, the last that a time can have.
+fn end(body: &Value) -> Result<Time, Reply> {
+    let given = text(body, "endsAt")?;
+    let is_distant =
+        given.get(..4).and_then(|year| year.parse::<u16>().ok()).is_some_and(|year| year >= 2262);
+    let end = if is_distant { Some(Time::MAX) } else { instant(body, "endsAt")? };
+    end.ok_or_else(|| Reply::bad_request("must provide endsAt, such as 2026-12-24T18:00:00Z"))
+}
+
 fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
-    let needed = |name: &str, time: Option<Time>| {
-        time.ok_or_else(|| Reply::bad_request(&format!("must provide {name}, such as 2026-12-24T18:00:00Z")))
-    };
     let read = || {
         let given = member(body, "matchers").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
         Ok(SilenceSpec {
             id: text(body, "id")?.into(),
             matchers: given.iter().map(matcher).collect::<Result<_, Reply>>()?,
             start: instant(body, "startsAt")?.unwrap_or_else(engine::clock::wall),
-            end: needed("endsAt", instant(body, "endsAt")?)?,
+            end: end(body)?,
             every: 0,
             until: Time::MAX,
             zone: None,

@@ -155,6 +155,7 @@ fn describe_next(reason: Reason, wait: i64) -> Option<String> {
         Reason::Firing | Reason::Resolved => "The next notification of its group",
         Reason::Reminder => "A reminder",
         Reason::Escalation => "The escalation",
+        Reason::Acknowledged => "The acknowledgement",
         Reason::UpToDate | Reason::Queued | Reason::Held | Reason::Unwanted => return None,
     };
     Some(format!(" {what} is due in {}.", console::text::span(wait)))

@@ -226,6 +226,9 @@ pub fn all() -> Vec<Operation> {
 
         get("/-/healthy", "Check that the process is running, as in Alertmanager").gives::<String>(),
         get("/-/ready", "Check the server's health, as in Alertmanager").gives::<Health>().answer(503, json::<Health>()),
+        operation(Method::HEAD, "/-/healthy", "Check that the process is running, as in Alertmanager").answer(200, Content::Nothing),
+        operation(Method::HEAD, "/-/ready", "Check the server's health, as in Alertmanager").answer(200, Content::Nothing).answer(503, Content::Nothing),
+        post("/-/reload", "Reload the load directory, as Alertmanager reloads its file").gives::<Loaded>().answer(500, json::<Object>()),
         get("/api/v2/status", "Show the status as Alertmanager does").gives::<Object>().errors(json::<String>()),
         get("/api/v2/receivers", "List the topics as Alertmanager's receivers").gives::<Vec<Object>>().errors(json::<String>()),
         get("/api/v2/alerts", "List alerts as Alertmanager does").query("filter receiver active silenced inhibited").gives::<Vec<Object>>().errors(json::<String>()),

@@ -18,8 +18,8 @@ pub async fn write(call: Call) -> Reply {
 fn parameters(call: &Call) -> Result<(Destination, Dialect), Reply> {
     let precision = match &*call.param("precision") {
         "" | "auto" => Precision::Auto,
-        "nanosecond" | "ns" => Precision::Nano,
-        "microsecond" | "us" => Precision::Micro,
+        "nanosecond" | "ns" | "n" => Precision::Nano,
+        "microsecond" | "us" | "u" => Precision::Micro,
         "millisecond" | "ms" => Precision::Milli,
         "second" | "s" => Precision::Second,
         other => {
@@ -39,12 +39,17 @@ fn parameters(call: &Call) -> Result<(Destination, Dialect), Reply> {
 
 /// The response to invalid lines. Clients recognize InfluxDB's wording in `error`, and read the details from `data`.
 pub(super) fn invalid_lines(error: &line::Error) -> Reply {
-    let detail = |text: &str| json!({ "error_message": text });
+    let detail = |line: &line::BadLine| json!({ "error_message": line.message, "line_number": line.number, "original_line": line.text });
     let (summary, data) = match error {
-        line::Error::Partial { message, .. } => {
-            ("partial write of line protocol occurred", message.lines().map(detail).collect::<Value>())
+        line::Error::Partial { listed, .. } => {
+            ("partial write of line protocol occurred", listed.iter().map(detail).collect::<Value>())
         }
-        _ => ("parsing failed for write_lp endpoint", detail(&error.to_string())),
+        other => {
+            let first = if let line::Error::BadLines { listed, .. } = other { listed.first() } else { None };
+            let mut data = first.map_or_else(|| json!({}), detail);
+            data["error_message"] = other.to_string().into();
+            ("parsing failed for write_lp endpoint", data)
+        }
     };
     let body = json!({"error": summary, "message": error.to_string(), "data": data});
     Reply { status: StatusCode::BAD_REQUEST, ..Reply::json(&body) }

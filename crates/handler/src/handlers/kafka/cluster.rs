@@ -215,6 +215,7 @@ fn grant(table: &Kafka) -> Grant {
         parameters: table.sasl_oauth_parameters.clone().into_iter().collect(),
         in_form: ["azuread", "auth0"].contains(&service.as_str()),
         margin: table.sasl_oauth_token_expiry_margin,
+        assertion: None,
     }
 }
 

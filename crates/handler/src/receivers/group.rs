@@ -1,0 +1,143 @@
+//! One attempt to notify an integration of a group: what its settings are rendered for.
+
+use crate::handlers::{Retry, Services};
+use crate::links::{LABEL, Links};
+use crate::web::FAILED;
+use crate::{DeliveryError, service_test};
+use alert::notification::{Occasion, Urgency};
+use alert::{AlertKey, Delivery};
+use model::{Level, TagSet};
+use routing::templates::Data;
+use routing::{Alert, Notification};
+use std::cell::OnceCell;
+use std::sync::Arc;
+use template::{Marked, Origin};
+
+/// What all notifications of an integration share.
+pub(super) struct Surroundings {
+    links: Links,
+    /// `external-url`, or else the URL of this member.
+    url: String,
+    send_resolved: bool,
+}
+
+pub(super) struct Group<'a> {
+    pub notification: Notification,
+    pub delivery: &'a Delivery,
+    pub retry: &'a Retry,
+    surroundings: &'a Surroundings,
+    data: OnceCell<Data>,
+}
+
+/// A notification on which templates are tried when a file is applied.
+pub(super) fn sample() -> Delivery {
+    let labels = TagSet::new([("alertname", "Sample"), ("severity", "critical")]);
+    let alert = Alert {
+        labels: labels.clone(),
+        annotations: TagSet::empty(),
+        level: Level::Critical,
+        starts: 0,
+        ends: None,
+    };
+    let (key, alerts) = ("{}:{}".to_owned(), vec![(AlertKey::default(), alert)]);
+    let group = Notification { receiver: "sample".into(), key, labels, alerts, ..Notification::default() };
+    Delivery { group: Some(Arc::new(group)), ..service_test::sample() }
+}
+
+impl Surroundings {
+    pub fn new(services: &Services, send_resolved: bool) -> Surroundings {
+        let links = services.links();
+        let url = links.base().unwrap_or(services.url.trim_end_matches("/kapacitor/v1")).to_owned();
+        Surroundings { links, url, send_resolved }
+    }
+
+    pub fn sample() -> Surroundings {
+        Surroundings { links: Links::default(), url: "http://localhost".to_owned(), send_resolved: true }
+    }
+
+    pub fn group<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Result<Group<'a>, DeliveryError> {
+        let notification = delivery.group.as_deref().cloned();
+        let mut notification =
+            notification.ok_or_else(|| DeliveryError::retryable(FAILED, "the notification has no group"))?;
+        notification.alerts.retain(|(_, alert)| self.send_resolved || alert.ends.is_none());
+        notification.add_generator_urls(|key, alert| self.links.routed(key, alert));
+        Ok(Group { notification, delivery, retry, surroundings: self, data: OnceCell::new() })
+    }
+}
+
+impl<'a> Group<'a> {
+    pub fn data(&self) -> &Data {
+        self.data.get_or_init(|| {
+            Data::new(&self.notification, self.external_url()).with_page_url(self.page().unwrap_or_default())
+        })
+    }
+
+    pub fn external_url(&self) -> &str {
+        &self.surroundings.url
+    }
+
+    fn page(&self) -> Option<String> {
+        self.surroundings.links.group(&self.notification)
+    }
+
+    /// The receiver has refused the full notification.
+    pub fn is_plain(&self) -> bool {
+        self.retry.is_plain()
+    }
+
+    /// What replaces the main text in the fallback, or if its template fails.
+    pub fn plain_message(&self) -> Marked {
+        let link = self.page().map(|url| format!("\n{LABEL}: {url}")).unwrap_or_default();
+        Marked::new(Origin::Value, &(self.delivery.event.state.message.clone() + &link))
+    }
+
+    /// The group with one alert that stands for all, for a receiver that may have refused the size of their list.
+    pub fn summarized(&self) -> Group<'a> {
+        let (event, labels) = (&self.delivery.event, self.notification.common_labels());
+        let summary = Alert::new(event, labels, TagSet::new([("summary", &event.state.message)]));
+        let notification =
+            Notification { alerts: vec![(AlertKey::default(), summary)], ..self.notification.clone() };
+        Group { notification, data: OnceCell::new(), ..*self }
+    }
+
+    pub fn level(&self) -> Level {
+        self.notification.level()
+    }
+
+    pub fn is_resolved(&self) -> bool {
+        self.level() == Level::Ok
+    }
+
+    pub fn is_acknowledgement(&self) -> bool {
+        self.notification.occasion == Occasion::Acknowledged
+    }
+
+    /// The level, if it decides the default urgency.
+    pub fn urgency(&self) -> Option<Level> {
+        (self.notification.urgency == Urgency::Level).then(|| self.level())
+    }
+
+    /// Alertmanager's incident key: the SHA-256 of the group key.
+    pub fn hash(&self) -> String {
+        let digest = ring::digest::digest(&ring::digest::SHA256, self.notification.key.as_bytes());
+        digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    /// The key of the group's first incident. `version_3` derives that version's key from the group key.
+    pub fn first_key(&self, version_3: impl Fn(&str) -> String) -> String {
+        if self.notification.incident.has_version_3_key {
+            version_3(&self.notification.key)
+        } else {
+            self.hash()
+        }
+    }
+
+    /// The keys of the incidents that the notification is for: a recovery closes all, and anything else concerns the latest.
+    pub fn incident_keys(&self, version_3: impl Fn(&str) -> String) -> Vec<String> {
+        let latest = self.notification.incident.follow_ups;
+        let key = |number| {
+            if number == 0 { self.first_key(&version_3) } else { format!("{}-{number}", self.hash()) }
+        };
+        (if self.is_resolved() { 0 } else { latest }..=latest).map(key).collect()
+    }
+}

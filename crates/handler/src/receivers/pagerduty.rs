@@ -1,0 +1,103 @@
+//! `pagerduty_configs`.
+
+use super::Sender;
+use super::http::Service;
+use super::setting::Setting;
+use super::settings::Settings;
+use crate::markup::Markup;
+use crate::services::pagerduty::{
+    Action, DETAILS_BYTES_MAX, Event, Image, KEY_CHARS_MAX, Link, Payload, TEXT_CHARS_MAX, Version, rules,
+    severity,
+};
+use crate::web::{Request, clip, short_id};
+use config::tables;
+use serde_json::{Value, json};
+
+pub(super) fn read(s: &Settings<'_>) -> Sender {
+    let url = s.url("url", "pagerduty_url", &tables::Pagerduty2::default().url);
+    s.own.value("routing_key");
+    let (version, kind, url, key) = match s.inherited("service_key", "") {
+        Some(_) => (Version::One, "pagerduty", tables::Pagerduty::default().url, "service_key"),
+        None => (Version::Two, "pagerduty2", url, "routing_key"),
+    };
+    let secret = s.own.required(key);
+    let event = setting!(Event {
+        routing_key: s.rendered(key, &secret),
+        payload: payload(s),
+        client: s.kept("client", "pagerduty.default.client"),
+        client_url: s.text("client_url", "pagerduty.default.clientURL"),
+        links: s
+            .each("links", link)
+            .filter(|link| !link.href.is_empty())
+            .map(|links| (!links.is_empty()).then_some(links)),
+        images: s.each("images", image).filter(|image| !image.src.is_empty()),
+    });
+    Service { rules: rules(version), ..Service::new(kind, &url, &[&secret]) }.sender(s, move |group| {
+        let action = match group.is_acknowledgement() {
+            true => Action::Acknowledge,
+            false if group.is_resolved() => Action::Resolve,
+            false => Action::Trigger,
+        };
+        let (event, keys) = (event.get(group), group.incident_keys(|key| short_id(key, KEY_CHARS_MAX)));
+        let request = |incident_key| Event { action, incident_key, ..event.clone() }.request(version, &url);
+        Ok(Request::sequence(keys.into_iter().map(request)))
+    })
+}
+
+fn payload(s: &Settings<'_>) -> Setting<Payload> {
+    let chosen = s.choice("severity", &["critical", "error", "warning", "info"]);
+    let (own_source, client) = (s.kept("source", ""), s.kept("client", "pagerduty.default.client"));
+    let source = Setting::new(move |group| {
+        let given = [own_source.get(group), client.get(group)].into_iter().find(|text| !text.is_empty());
+        clip(given.as_deref().unwrap_or("unknown"), TEXT_CHARS_MAX)
+    });
+    setting!(Payload {
+        summary: s.summary("description", "pagerduty.default.description", Markup::Plain, TEXT_CHARS_MAX),
+        source: source,
+        severity: Setting::new(move |group| chosen
+            .get(group)
+            .or(group.urgency().map(severity))
+            .unwrap_or("error")
+            .to_owned()),
+        class: s.kept("class", "").if_filled(),
+        component: s.kept("component", ""),
+        group: s.kept("group", ""),
+        custom_details: details(s).unless_plain(),
+    })
+}
+
+/// The group's alerts and their numbers, with the file's details. A key of the file without a value removes the default.
+fn details(s: &Settings<'_>) -> Setting<Value> {
+    let (given, written) = (s.members("details"), s.own.value("details").cloned().unwrap_or_default());
+    Setting::new(move |group| {
+        let alerts = |is_firing| {
+            let all = group.notification.alerts.iter().filter(|(_, alert)| alert.ends.is_none() == is_firing);
+            all.map(|(_, alert)| alert.json()).collect::<Vec<Value>>()
+        };
+        let (firing, resolved) = (alerts(true), alerts(false));
+        let counts = [("num_firing", firing.len().into()), ("num_resolved", resolved.len().into())];
+        let defaults =
+            [("firing", firing.into()), ("resolved", resolved.into())].into_iter().chain(counts.clone());
+        let defaults = defaults
+            .filter(|(name, _)| written.get(name).is_none())
+            .map(|(name, value)| (name.to_owned(), value));
+        let details: Value = defaults.chain(given.get(group)).collect();
+        if details.to_string().len() <= DETAILS_BYTES_MAX {
+            return details;
+        }
+        counts
+            .into_iter()
+            .chain([("error", json!("The details were removed, because an event may have only 512 KB"))])
+            .collect()
+    })
+}
+
+fn link(s: &Settings<'_>) -> Setting<Link> {
+    s.own.required("href");
+    setting!(Link { href: s.text("href", ""), text: s.text("text", "") })
+}
+
+fn image(s: &Settings<'_>) -> Setting<Image> {
+    s.own.required("src");
+    setting!(Image { src: s.text("src", ""), alt: s.text("alt", ""), href: s.text("href", "") })
+}

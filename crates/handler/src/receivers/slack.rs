@@ -1,0 +1,144 @@
+//! `slack_configs`.
+
+use super::Sender;
+use super::group::Group;
+use super::http::Service;
+use super::setting::Setting;
+use super::settings::Settings;
+use crate::markup::Markup;
+use crate::services::slack::{Action, Attachment, CHARS_MAX, Confirmation, Field, Message, refusal, rules};
+use crate::web::Request;
+use alert::notification::Occasion;
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+const APP_URL: &str = "https://slack.com/api/chat.postMessage";
+const TITLE_CHARS_MAX: usize = 1024;
+
+/// Groups whose messages are remembered. Without recoveries, nothing says when one has ended.
+const POSTED_MAX: usize = 10_000;
+
+pub(super) fn read(s: &Settings<'_>) -> Sender {
+    let (url, token) = endpoint(s);
+    let escaped = |key, default| s.optional(key, default).escaped(Markup::Slack, CHARS_MAX);
+    let marked = s.own.texts("mrkdwn_in").filter(|names| !names.is_empty());
+    let marked = marked.unwrap_or_else(|| ["fallback", "pretext", "text"].map(str::to_owned).into());
+    let attachment = setting!(Attachment {
+        fallback: s.body("fallback", "slack.default.fallback").escaped(Markup::Slack, CHARS_MAX).if_filled(),
+        color: s.kept("color", "slack.default.color"),
+        text: s.body("text", "slack.default.text").escaped(Markup::Slack, CHARS_MAX).if_filled(),
+        mrkdwn_in: Setting::fixed(marked).unless_plain().map(Some),
+        fields: fields(s, Markup::Slack, s.switch("short_fields")),
+        title: s.optional("title", "slack.default.title").escaped(Markup::Slack, TITLE_CHARS_MAX),
+        title_link: s.text("title_link", "slack.default.titlelink"),
+        pretext: escaped("pretext", "slack.default.pretext"),
+        callback_id: s.text("callback_id", "slack.default.callbackid"),
+        actions: s
+            .each("actions", action)
+            .filter(|one| !one.text.is_empty() && (!one.url.is_empty() || !one.name.is_empty())),
+        image_url: s.text("image_url", ""),
+        thumb_url: s.text("thumb_url", ""),
+        footer: escaped("footer", "slack.default.footer"),
+    });
+    let message = setting!(Message {
+        channel: s.kept("channel", "").if_filled(),
+        text: escaped("message_text", "").if_filled(),
+        attachments: Setting::all(vec![attachment]),
+        username: s.text("username", "slack.default.username").if_filled(),
+        icon_emoji: s.text("icon_emoji", "slack.default.iconemoji").if_filled(),
+        icon_url: s.text("icon_url", "slack.default.iconurl"),
+        link_names: Setting::fixed(s.switch("link_names")).unless_plain(),
+    });
+    let posted = s.switch("update_message").then(Posted::default);
+    if posted.is_some() && !url.ends_with("/chat.postMessage") && url != crate::secrets::HIDDEN {
+        s.own.report(&["update_message"], "it needs an app token, or chat.postMessage as api_url");
+    }
+    let service = Service { refusal, rules: rules(false), ..Service::new("slack", &url, &[&url, &token]) };
+    service.sender(s, move |group| {
+        Ok(Some(match &posted {
+            Some(posted) => posted.request(group, message.get(group), &url, &token),
+            None => message.get(group).request(&url, &token),
+        }))
+    })
+}
+
+/// The URL and the token of an app, or a URL alone. The integration's own settings take precedence over `global`.
+fn endpoint(s: &Settings<'_>) -> (String, String) {
+    let has_authorization = s.own.value("http_config").is_some_and(|http| !http["authorization"].is_null());
+    let inherits_token = s.inherited("api_url", "").is_none() && !has_authorization;
+    let app_url = s.url("app_url", "slack_app_url", APP_URL);
+    match s.inherited("app_token", if inherits_token { "slack_app_token" } else { "" }) {
+        Some(token) => {
+            s.own.needs_version_4(&["app_token"]);
+            (app_url, token)
+        }
+        None => (s.url("api_url", "slack_api_url", ""), String::new()),
+    }
+}
+
+/// The fields of an attachment. One without a value is left out.
+pub(super) fn fields(s: &Settings<'_>, markup: Markup, are_short: bool) -> Setting<Vec<Field>> {
+    let field = |field: &Settings<'_>| {
+        field.own.required("value");
+        setting!(Field {
+            title: field.optional("title", "").escaped(markup, CHARS_MAX),
+            value: field.optional("value", "").escaped(markup, CHARS_MAX).if_filled(),
+            short: Setting::fixed(Some(field.own.flag("short").unwrap_or(are_short))),
+        })
+    };
+    s.each("fields", field).filter(|field| field.value.is_some())
+}
+
+fn action(s: &Settings<'_>) -> Setting<Action> {
+    ["type", "text"].iter().for_each(|key| _ = s.own.required(key));
+    let question = s.with(s.own.section("confirm"));
+    let confirm = setting!(Confirmation {
+        text: question.text("text", ""),
+        title: question.text("title", ""),
+        ok_text: question.text("ok_text", ""),
+        dismiss_text: question.text("dismiss_text", ""),
+    });
+    // A link is no interactive button.
+    let is_link = s.inherited("url", "").is_some();
+    let interactive = |key| s.text(key, "").map(move |text| if is_link { String::new() } else { text });
+    setting!(Action {
+        r#type: s.text("type", ""),
+        text: s.text("text", ""),
+        url: s.text("url", ""),
+        style: s.text("style", ""),
+        name: interactive("name"),
+        value: interactive("value"),
+        confirm: confirm
+            .map(move |confirm| Some(confirm).filter(|confirm| !is_link && !confirm.text.is_empty())),
+    })
+}
+
+/// The channel ID and the timestamp of each group's message, for `update_message`. It is not replicated.
+#[derive(Clone, Default)]
+struct Posted(Arc<Mutex<HashMap<String, (String, String)>>>);
+
+impl Posted {
+    /// A message is known again only after a success, so a new one follows an update that has failed.
+    fn request(&self, group: &Group<'_>, mut message: Message, url: &str, token: &str) -> Request {
+        let (key, is_open, posted) = (group.notification.key.clone(), !group.is_resolved(), self.clone());
+        let earlier = self.0.lock().remove(&key).filter(|_| group.notification.occasion != Occasion::First);
+        let mut url = url.to_owned();
+        if let Some((channel, ts)) = earlier {
+            (message.channel, message.ts) = (Some(channel), ts);
+            url = url.replace("/chat.postMessage", "/chat.update");
+        }
+        message.request(&url, token).then(move |response| {
+            if let Some((channel, ts)) =
+                response["channel"].as_str().zip(response["ts"].as_str()).filter(|_| is_open)
+            {
+                let mut posted = posted.0.lock();
+                if posted.len() == POSTED_MAX {
+                    posted.clear();
+                }
+                posted.insert(key, (channel.to_owned(), ts.to_owned()));
+            }
+            Ok(None)
+        })
+    }
+}

@@ -1,0 +1,126 @@
+//! `sns_configs`.
+
+use super::Sender;
+use super::group::Surroundings;
+use super::setting::Setting;
+use super::settings::Settings;
+use crate::handlers::{Attempt, Handler, Limits, Retry};
+use crate::markup::Markup;
+use crate::services::sns::{self, Publication};
+use crate::web::{FAILED, LIMITS};
+use crate::{DeliveryError, Error};
+use alert::Delivery;
+use parking_lot::Mutex;
+use reqwest::Client;
+use scaler::aws::{self, Aws, Role};
+use std::sync::Arc;
+
+pub(super) fn read(s: &Settings<'_>) -> Sender {
+    s.own.ignore("use_aws_http_client", "there is only one HTTP client");
+    let keys: Vec<_> = ["topic_arn", "target_arn", "phone_number"]
+        .into_iter()
+        .filter(|key| s.inherited(key, "").is_some())
+        .collect();
+    if keys.len() > 1 {
+        s.own.report(&[], "it can have only one of topic_arn, target_arn and phone_number");
+    }
+    let key = keys.first().unwrap_or(&"topic_arn");
+    let (target, body) = (s.rendered(key, &s.own.required(key)), s.body("message", "sns.default.message"));
+    let (subject, attributes) = (s.text("subject", "sns.default.subject"), s.pairs("attributes"));
+    let publication = Setting::new(move |group| {
+        let (target, level) = (target.get(group), ("level".to_owned(), group.level().name().to_owned()));
+        Publication {
+            message: Markup::Plain.escape(&body.get(group), sns::kind_of(&target).1),
+            target,
+            subject: subject.get(group),
+            attributes: [level].into_iter().chain(attributes.get(group)).collect(),
+            group_id: group.first_key(sns::hash),
+            deduplication_id: sns::hash(&group.delivery.key()),
+        }
+    });
+    let url = s
+        .template("api_url", &s.own.text("api_url").unwrap_or_default())
+        .map(|url| url.unwrap_or_default().to_url());
+    let (account, connection) = (Account::read(s), s.transport().connection);
+    Sender {
+        kind: "sns",
+        connect: Box::new(move |services, surroundings| {
+            let client = services.clients.with(&connection)?;
+            Ok(Arc::new(Sns { surroundings, publication, url, account, client, last: Mutex::default() }))
+        }),
+    }
+}
+
+/// The section `sigv4`.
+struct Account {
+    settings: aws::Settings,
+    role: Option<Role>,
+    uses_fips: bool,
+}
+
+impl Account {
+    fn read(s: &Settings<'_>) -> Account {
+        let section = s.own.section("sigv4");
+        let [region, access_key, secret_key, profile, arn, external_id] =
+            ["region", "access_key", "secret_key", "profile", "role_arn", "external_id"]
+                .map(|key| section.text(key).unwrap_or_default());
+        section.ignore("service_name", "the service is always SNS");
+        let role = (!arn.is_empty()).then_some(Role { arn, external_id });
+        if role.is_some() {
+            section.needs_version_4(&["role_arn"]);
+        }
+        let uses_fips = section.flag("use_fips_sts_endpoint").unwrap_or(false);
+        Account { settings: aws::Settings { region, access_key, secret_key, profile }, role, uses_fips }
+    }
+}
+
+struct Sns {
+    surroundings: Surroundings,
+    publication: Setting<Publication>,
+    url: Setting<String>,
+    account: Account,
+    client: Client,
+    /// The API for the last region and URL, which templates may decide. It holds the temporary credentials.
+    last: Mutex<Option<([String; 2], Arc<Aws>)>>,
+}
+
+impl Sns {
+    fn api(&self, target: &str, url: String) -> Result<Arc<Aws>, Error> {
+        let (key, mut last) = ([sns::region(&self.account.settings.region, target)?, url], self.last.lock());
+        if let Some((_, api)) = last.as_ref().filter(|(known, _)| *known == key) {
+            return Ok(api.clone());
+        }
+        let [region, url] = key.clone();
+        let sts_url = if self.account.uses_fips {
+            format!("https://sts-fips.{region}.amazonaws.com/")
+        } else {
+            String::new()
+        };
+        let api = sns::client(aws::Settings { region, ..self.account.settings.clone() }, url, sts_url)?;
+        let api = Arc::new(api.with_client(self.client.clone()).with_role(self.account.role.clone()));
+        *last = Some((key, api.clone()));
+        Ok(api)
+    }
+
+    fn prepare(&self, delivery: &Delivery, retry: &Retry) -> Result<(Publication, Arc<Aws>), DeliveryError> {
+        let group = self.surroundings.group(delivery, retry)?;
+        let publication = self.publication.get(&group);
+        let api = self
+            .api(&publication.target, self.url.get(&group))
+            .map_err(|why| DeliveryError::retryable(FAILED, why))?;
+        Ok((publication, api))
+    }
+}
+
+impl Handler for Sns {
+    fn limits(&self) -> Limits {
+        LIMITS
+    }
+
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
+        Box::pin(async move {
+            let (publication, api) = self.prepare(delivery, retry)?;
+            publication.publish(&api).await
+        })
+    }
+}

@@ -1,0 +1,103 @@
+//! Settings of any structure, in which a template may yield a list, an object or a number.
+
+use super::setting::Setting;
+use super::settings::Settings;
+use serde_json::{Map, Value};
+use template::{Marked, Origin};
+
+impl Settings<'_> {
+    /// The value with all of its strings rendered, including the names of members. A template that yields nothing, or
+    /// fails, is null.
+    pub fn structured(&self, key: &str, value: &Value) -> Setting<Value> {
+        match value {
+            Value::String(source) if source.contains("{{") => {
+                self.template(key, source).map(|text| typed(&text.unwrap_or_default()))
+            }
+            Value::Array(items) => {
+                Setting::all(items.iter().map(|item| self.structured(key, item)).collect()).map(Value::from)
+            }
+            Value::Object(members) => {
+                let member =
+                    |(name, value): (&String, _)| (self.rendered(key, name), self.structured(key, value));
+                let members: Vec<_> = members.iter().map(member).collect();
+                Setting::new(move |group| {
+                    members.iter().map(|(name, value)| (name.get(group), value.get(group))).collect()
+                })
+            }
+            constant => Setting::fixed(constant.clone()),
+        }
+    }
+
+    /// A mapping of [`Self::structured`] values, without the empty ones.
+    pub fn members(&self, key: &str) -> Setting<Map<String, Value>> {
+        self.own.lenient(key).section(key).accept_all();
+        self.structured(key, self.own.value(key).unwrap_or(&Value::Null)).map(|value| match value {
+            Value::Object(members) => members.into_iter().filter(|(_, value)| !value.is_null()).collect(),
+            _ => Map::new(),
+        })
+    }
+}
+
+/// The JSON that a template has written, or else its text.
+pub(super) fn typed(text: &Marked) -> Value {
+    match as_json(text).and_then(|json| serde_json::from_str(&json).ok()) {
+        None if text.text().is_empty() => Value::Null,
+        None | Some(Value::String(_) | Value::Null) => text.text().into(),
+        // Some numbers are identifiers, which must keep their digits.
+        Some(Value::Number(number)) if number.to_string() != text.text().trim() => text.text().into(),
+        Some(value) => value,
+    }
+}
+
+/// Escapes the values in strings. Elsewhere a value can be a number or a boolean, but adds structure only through `toJson`.
+fn as_json(text: &Marked) -> Option<String> {
+    let (mut json, mut is_in_string, mut is_escaped) = (String::new(), false, false);
+    for (origin, part) in text.parts() {
+        if origin == Origin::Author {
+            for c in part.chars() {
+                is_in_string ^= c == '"' && !is_escaped;
+                is_escaped = c == '\\' && !is_escaped;
+            }
+            json.push_str(part);
+        } else if is_in_string {
+            let quoted = Value::from(part).to_string();
+            json.push_str(&quoted[1..quoted.len() - 1]);
+        } else if origin == Origin::Json || is_scalar(part) {
+            json.push_str(part);
+        } else {
+            return None;
+        }
+    }
+    Some(json)
+}
+
+/// Strings count, because `printf "%q"` yields them.
+fn is_scalar(text: &str) -> bool {
+    serde_json::from_str::<Value>(text).is_ok_and(|value| !value.is_object() && !value.is_array())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn values_add_no_structure() {
+        for (template, origin, value, expected) in [
+            ("§", Origin::Json, r#"[{"a":1}]"#, json!([{ "a": 1 }])),
+            ("§", Origin::Value, r#"[{"a":1}]"#, json!(r#"[{"a":1}]"#)),
+            ("§", Origin::Value, "404", json!(404)),
+            ("§", Origin::Value, "1.10", json!("1.10")),
+            ("§", Origin::Value, "", Value::Null),
+            ("a: §", Origin::Value, "b", json!("a: b")),
+            (r#"{"a\"": "§"}"#, Origin::Value, "\", \"b\": \"\n", json!({ "a\"": "\", \"b\": \"\n" })),
+            (r#"{"a": §}"#, Origin::Value, r#"1, "b": 2"#, json!(r#"{"a": 1, "b": 2}"#)),
+        ] {
+            let (before, after) = template.split_once('§').expect("a placeholder");
+            let mut text = Marked::new(Origin::Author, before);
+            text.push(origin, value);
+            text.push(Origin::Author, after);
+            assert_eq!(typed(&text), expected, "{template} {value}");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! `webhook_configs` and `incidentio_configs`: the group as Alertmanager's JSON.
+
+use super::Sender;
+use super::group::Group;
+use super::http::Service;
+use super::setting::Setting;
+use super::settings::{Settings, is_http_url};
+use crate::DeliveryError;
+use crate::web::{FAILED, Request};
+use serde_json::Value;
+
+const INCIDENTIO_BYTES_MAX: usize = 512 << 10;
+
+pub(super) fn read(s: &Settings<'_>) -> Sender {
+    let ((source, url), alerts_max) = (url(s), alerts_max(s));
+    let payload = s.own.value("payload").map(|payload| s.structured("payload", payload));
+    if payload.is_some() {
+        s.own.needs_version_4(&["payload"]);
+    }
+    Service::new("post", &source, &[&source]).sender(s, move |group| {
+        let url = url
+            .get(group)
+            .ok_or_else(|| DeliveryError::lasting(FAILED, "the template of the URL yields no http URL"))?;
+        let summary = group.is_plain().then(|| group.summarized());
+        let shown = summary.as_ref().unwrap_or(group);
+        if let Some(payload) = &payload {
+            return Ok(Some(request(group, &url, &payload.get(shown))));
+        }
+        let mut body = shown.notification.json(group.external_url(), alerts_max);
+        if group.delivery.provisional {
+            body["provisional"] = true.into();
+        }
+        Ok(Some(request(group, &url, &body)))
+    })
+}
+
+pub(super) fn incidentio(s: &Settings<'_>) -> Sender {
+    let (url, token, alerts_max) =
+        (s.url("url", "", ""), s.own.text("alert_source_token").unwrap_or_default(), alerts_max(s));
+    Service::new("incidentio", &url, &[&url, &token]).sender(s, move |group| {
+        let summary = group.is_plain().then(|| group.summarized());
+        let notification = &summary.as_ref().unwrap_or(group).notification;
+        let mut count = alerts_max.min(notification.alerts.len());
+        loop {
+            let mut body = notification.json(group.external_url(), count);
+            body["version"] = "1".into();
+            if count <= 1 || body.to_string().len() <= INCIDENTIO_BYTES_MAX {
+                return Ok(Some(request(group, &url, &body).bearer(&token)));
+            }
+            count /= 2;
+        }
+    })
+}
+
+fn request(group: &Group<'_>, url: &str, body: &Value) -> Request {
+    let request = Request::raw(url, "application/json".to_owned(), body.to_string().into_bytes());
+    request.header("Idempotency-Key", group.delivery.key())
+}
+
+fn alerts_max(s: &Settings<'_>) -> usize {
+    let given = s.own.integer("max_alerts").and_then(|max| usize::try_from(max).ok());
+    given.filter(|max| *max > 0).unwrap_or(usize::MAX)
+}
+
+/// The URL as it is written, and as it is rendered.
+fn url(s: &Settings<'_>) -> (String, Setting<Option<String>>) {
+    let source = match s.own.text("url") {
+        Some(template) if template.contains("{{") => {
+            s.own.needs_version_4(&["url"]);
+            template
+        }
+        _ => s.url("url", "", ""),
+    };
+    let url = s.template("url", &source).map(|url| Some(url?.to_url()).filter(|url| is_http_url(url)));
+    (source, url)
+}

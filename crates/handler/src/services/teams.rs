@@ -1,0 +1,71 @@
+//! Microsoft Teams: an Adaptive Card, by the webhook of a workflow.
+
+use crate::links::LABEL;
+use crate::markup::Markup;
+use crate::web::{Request, clip};
+use model::Level;
+use serde_json::json;
+use template::Marked;
+
+/// Teams limits a card to 28 KB of UTF-16, and a flow fails on a larger one without a response that says so.
+const TEXT_CHARS_MAX: usize = 10_000;
+
+#[derive(Default)]
+pub(crate) struct Card {
+    pub title: String,
+    pub text: String,
+    /// Decides the color of the title.
+    pub level: Level,
+    /// The text of the toast.
+    pub summary: String,
+    /// The target of a button.
+    pub page: Option<String>,
+}
+
+impl Card {
+    pub fn request(&self, url: &str) -> Request {
+        let color = match self.level {
+            Level::Critical => "Attention",
+            Level::Warning => "Warning",
+            _ => "Good",
+        };
+        let title = json!({
+            "type": "TextBlock", "text": self.title, "weight": "Bolder", "size": "Medium", "style": "heading",
+            "color": color, "wrap": true,
+        });
+        let mut content = json!({
+            "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+            "type": "AdaptiveCard",
+            "version": "1.2",
+            "body": [title, { "type": "TextBlock", "text": self.text, "wrap": true }],
+            "msteams": { "width": "full" },
+        });
+        if let Some(url) = &self.page {
+            content["actions"] = json!([{ "type": "Action.OpenUrl", "title": LABEL, "url": url }]);
+        }
+        let attachment =
+            json!({ "contentType": "application/vnd.microsoft.card.adaptive", "content": content });
+        let mut body = json!({ "type": "message", "attachments": [attachment] });
+        if !self.summary.is_empty() {
+            body["summary"] = self.summary.as_str().into();
+        }
+        Request::json(url, &body)
+    }
+}
+
+/// Escapes count towards the size of a card.
+pub(crate) fn escaped(markup: Markup, text: &Marked) -> String {
+    clip(&markup.escape(text, TEXT_CHARS_MAX), TEXT_CHARS_MAX)
+}
+
+/// Keeps the lines of a text apart. A card joins them, except for those of a list.
+pub(crate) fn paragraphs(text: &str) -> String {
+    let (mut out, mut previous) = (String::new(), None);
+    for line in text.split('\n') {
+        let is_separate = line.is_empty() || line.starts_with("- ") || previous == Some("");
+        out.extend(previous.map(|_| if is_separate { "\n" } else { "\n\n" }));
+        out.push_str(line);
+        previous = Some(line);
+    }
+    out
+}

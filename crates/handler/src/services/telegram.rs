@@ -1,0 +1,50 @@
+//! Telegram: a message by the bot API.
+
+use crate::markup::Markup;
+use crate::web::Request;
+use serde_json::{Value, json};
+
+/// The longest message that Telegram takes.
+pub(crate) const CHARS_MAX: usize = 4096;
+/// The longest caption of a photo, in UTF-16 code units.
+const CAPTION_UNITS_MAX: usize = 1024;
+
+payload! {
+    struct Message {
+        chat_id: String,
+        message_thread_id: Option<i64>,
+        text: String,
+        parse_mode: String,
+        disable_web_page_preview: bool,
+        disable_notification: bool,
+    }
+}
+
+impl Message {
+    /// `url` ends with the bot's token.
+    pub fn request(&self, url: &str) -> Request {
+        Request::json(format!("{url}/sendMessage"), &json!(self)).or_with_chart(send_photo)
+    }
+}
+
+pub(crate) fn markup(parse_mode: &str) -> Option<Markup> {
+    match parse_mode.to_lowercase().as_str() {
+        "" => Some(Markup::Plain),
+        "markdown" => Some(Markup::TelegramMarkdown),
+        "markdownv2" => Some(Markup::TelegramMarkdownV2),
+        "html" => Some(Markup::Html),
+        _ => None,
+    }
+}
+
+/// A message that is too long for a caption is sent whole, without the chart.
+fn send_photo(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
+    let fields = body.as_object_mut()?;
+    let text = fields.remove("text")?;
+    if text.as_str()?.encode_utf16().count() > CAPTION_UNITS_MAX {
+        return None;
+    }
+    fields.insert("caption".to_owned(), text);
+    fields.remove("disable_web_page_preview");
+    Some(Request::multipart(format!("{}sendPhoto", url.strip_suffix("sendMessage")?), &body, "photo", png))
+}

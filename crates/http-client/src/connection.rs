@@ -1,0 +1,54 @@
+//! How a client reaches a receiver: TLS, proxy and redirects.
+
+use crate::blocked::names_blocked;
+use crate::{Tls, Versions, root_cause};
+use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+use reqwest::{ClientBuilder, NoProxy, Url};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Connection {
+    pub tls: Tls,
+    pub versions: Versions,
+    pub proxy: Proxy,
+    pub ignores_redirects: bool,
+}
+
+impl From<Tls> for Connection {
+    fn from(tls: Tls) -> Connection {
+        Connection { tls, ..Connection::default() }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Proxy {
+    /// `HTTPS_PROXY` and its relatives.
+    #[default]
+    FromEnvironment,
+    None,
+    Url {
+        url: String,
+        /// Hosts, domains and networks, separated by commas.
+        exceptions: String,
+        headers: Vec<(String, String)>,
+    },
+}
+
+impl Proxy {
+    /// Errors do not quote the URL, which may have a password.
+    pub(crate) fn configure(&self, builder: ClientBuilder) -> Result<ClientBuilder, String> {
+        let Proxy::Url { url, exceptions, headers } = self else {
+            return Ok(if *self == Proxy::None { builder.no_proxy() } else { builder });
+        };
+        if Url::parse(url).is_ok_and(|url| names_blocked(&url)) {
+            return Err("the proxy's address is blocked (-blacklist-cidrs)".to_owned());
+        }
+        let proxy = reqwest::Proxy::all(url)
+            .map_err(|error| format!("the proxy's URL: {}", root_cause(&error.without_url())))?;
+        let header = |(name, value): &(String, String)| {
+            Some((HeaderName::try_from(name).ok()?, HeaderValue::try_from(value).ok()?))
+        };
+        let headers: Option<HeaderMap> = headers.iter().map(header).collect();
+        let headers = headers.ok_or("a header for the proxy has an invalid name or value")?;
+        Ok(builder.proxy(proxy.no_proxy(NoProxy::from_string(exceptions)).headers(headers)))
+    }
+}
