@@ -38,13 +38,13 @@ fn a_wrong_file_is_refused_with_lines_and_the_tree_stays() {
         &site.save("good.yml", &format!("\u{feff}{}", good.replace('\n', "\r\n"))),
     ]);
     let bad =
-        good.replace("receiver: db", "receiver: dba") + "        colour: red\n    wechat_configs: [{}]\n";
+        good.replace("receiver: db", "receiver: dba") + "        colour: red\n    pigeon_configs: [{}]\n";
     let ran = site.try_kapacitor(&["routes", "apply", &site.save("bad.yml", &bad)]);
     assert!(!ran.success);
     for part in [
         "line 8: route.routes.0.receiver: \"dba\"",
         "line 14: receivers.1.webhook_configs.0.colour",
-        "line 15: receivers.1.wechat_configs",
+        "line 15: receivers.1.pigeon_configs",
     ] {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
     }

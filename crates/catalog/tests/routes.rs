@@ -1,11 +1,13 @@
 //! When routed receivers are notified, and reminders. The clock counts seconds, and the catalog is reloaded at every step.
 
 mod edits;
+mod pagers;
 mod summaries;
 
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence};
 use alert::HandlerSpec;
+use alert::notification::Occasion;
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
 use model::{Event, Inhibitor, Purpose, Row, TagSet};
@@ -100,7 +102,15 @@ impl Story {
                 let shown = |is_firing, id: &str| format!("{}{id}", if is_firing { '+' } else { '-' });
                 let alerts = match &delivery.group {
                     Some(group) => {
-                        group.alerts.iter().map(|((_, id), alert)| shown(alert.ends.is_none(), id)).collect()
+                        let alerts =
+                            group.alerts.iter().map(|((_, id), alert)| shown(alert.ends.is_none(), id));
+                        let acknowledged =
+                            (group.occasion == Occasion::Acknowledged).then(|| "acknowledged".to_owned());
+                        let follow_ups = group.incident.follow_ups;
+                        alerts
+                            .chain(acknowledged)
+                            .chain((follow_ups > 0).then(|| format!("#{follow_ups}")))
+                            .collect()
                     }
                     None => vec![shown(delivery.event.state.level != Ok, &delivery.event.state.id)],
                 };

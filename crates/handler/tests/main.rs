@@ -12,5 +12,7 @@ mod manual;
 mod mqtt;
 mod outbox;
 mod rate_limits;
+mod routed;
+mod routing_files;
 mod scripts;
 mod services;

@@ -40,6 +40,9 @@ fn templates_render_as_in_alertmanager() {
             "{{ range .Alerts.Firing }}{{ .Labels.host }} {{ .GeneratorURL }};{{ end }}",
             "a http://p/a;b http://p/b;",
         ),
+        ("{{ .CommonLabels }}; {{ .NotificationReason }}", "alertname=Down, team=db; first notification"),
+        ("{{ len (slice .Alerts 1 3).Firing }}", "1"),
+        (r#"{{ dict "a" (append (list 1) "b") | toJson }}"#, r#"{"a":[1,"b"]}"#),
         ("{{ (index .Alerts.Resolved 0).Annotations.summary }}", "c-is-down"),
         ("[{{ .CommonLabels.host }}{{ .CommonAnnotations.summary }}]", "[]"),
         (

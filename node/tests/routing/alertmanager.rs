@@ -112,6 +112,8 @@ type Groups = BTreeMap<String, Vec<Value>>;
 fn groups(receiver: &Server, port: u16) -> Groups {
     let mut groups = Groups::new();
     for mut body in bodies(receiver, "/hook") {
+        // Debian's Alertmanager may be too old to send it.
+        body.as_object_mut().expect("an object").shift_remove("notification_reason");
         if body["externalURL"].take().as_str().is_some_and(|url| url.ends_with(&format!(":{port}"))) {
             groups.entry(body["groupKey"].to_string()).or_default().push(body);
         }
@@ -196,9 +198,10 @@ fn the_alertmanager_handler_fires_changes_and_ends_an_alert() {
     let script = "dbrp \"d\".\"r\"\nstream|from()|alert().warn(lambda: \"v\" > 1).crit(lambda: \"v\" > 2).alertmanager()";
     site.kapacitor(&["define", "t", "-tick", &site.save("t.tick", script)]);
     site.kapacitor(&["enable", "t"]);
-    let labels = |severity| json!([{ "alertname": "t", "k8s_pod": "a", "severity": severity }]);
+    let labels = |severity| json!([{ "alertname": "t", "code": "c2", "k8s_pod": "a", "severity": severity }]);
     for (value, expected) in [(2, labels("warning")), (3, labels("critical")), (0, json!([]))] {
-        server.write("d", "r", &format!("m,k8s.pod=a v={value}"));
+        // The tag `code` is outside of the grouping.
+        server.write("d", "r", &format!("m,k8s.pod=a,code=c{value} v={value}"));
         until("Alertmanager to have it", || {
             let listed =
                 Command::new("amtool").args(["alert", "-o", "json", "--alertmanager.url", &url]).output();

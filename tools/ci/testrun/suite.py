@@ -39,6 +39,7 @@ DEFERRALS = [
     # These start a Docker engine, which changes the network devices and firewall rules of the machine.
     Deferral("cluster-tests/docker::*", "needs Docker", exclusive=True),
     Deferral("exporter/*::containers::*", "needs Docker", exclusive=True),
+    Deferral("cluster-tests/alertmanager/*", "needs a current Alertmanager"),
     Deferral("deploy/tests/test_aws.py::*", "needs Terraform and moto"),
     Deferral("deploy/tests/test_terraform.py::*", "needs Terraform and moto"),
     Deferral("deploy/tests/test_chart_templates.py::*", "needs Kubernetes"),

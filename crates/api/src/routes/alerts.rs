@@ -30,7 +30,7 @@ const LIMIT: i64 = 100;
 const LIMIT_MAX: usize = 10_000;
 
 /// Matchers of a request.
-const MATCHERS_MAX: usize = 20;
+const MATCHERS_MAX: usize = 100;
 
 /// Answers with a long list that is made while it is sent. `find` returns the bytes that the content of the list takes, and
 /// the content. It is called again when there is room for so much.

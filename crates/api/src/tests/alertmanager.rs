@@ -132,6 +132,27 @@ async fn probes_respond() {
     let server = Fixture::start(0).await;
     assert_eq!(get(&server, "/-/healthy").await, "OK");
     assert_eq!(get(&server, "/-/ready").await["status"], "pass");
+    for path in ["/-/healthy", "/-/ready"] {
+        assert_eq!(server.send("HEAD", path, &[], b"").await.status, 200, "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn silences_and_filters_take_what_clients_of_alertmanager_send() {
+    let server = Fixture::start(0).await;
+    let alerts = json!([{"labels": {"alertname": "A", "k8s.env": "eu-qa"}}, {"labels": {"alertname": "B"}}]);
+    assert_eq!(server.post("/api/v2/alerts", &alerts.to_string()).await.status, 200);
+    let pattern = json!({"name": "k8s.env", "value": ".*dev.*|.*test.*|.*staging.*|.*qa.*", "isRegex": true});
+    let others = (0..24).map(|number| json!({"name": format!("l{number}"), "value": "x", "isEqual": false}));
+    let matchers: Value = others.chain([pattern]).collect();
+    let silence = json!({"matchers": matchers, "endsAt": "2999-01-01T00:00:00Z", "comment": "x".repeat(3000)});
+    let created = server.post("/api/v2/silences", &silence.to_string()).await;
+    let id = serde_json::from_slice::<Value>(&created.body).expect("JSON")["silenceID"].take();
+    assert!(id.as_str().is_some_and(|id| uuid::Uuid::parse_str(id).is_ok()), "{}", created.text());
+    for query in ["active=False", "filter=%22k8s.env%22%3D%22eu-qa%22"] {
+        let found = get(&server, &format!("/api/v2/alerts?{query}")).await;
+        assert_eq!((&found[0]["status"]["silencedBy"], &found[1]), (&json!([id]), &Value::Null), "{query}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -32,6 +32,17 @@ async fn firing_to(webhook: Server, labels: &[Value]) -> (Fixture, Server) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_notification_has_its_reason_and_the_time_zone_of_the_sender() {
+    let (server, webhook) = firing(&[]).await;
+    let alerts = json!([{ "labels": { "alertname": "Down" }, "startsAt": "2024-03-01T09:00:00+08:00" }]);
+    assert_eq!(server.post("/api/v2/alerts", &alerts.to_string()).await.status, 200);
+    let sent = until("the notification", || webhook.requests().first().map(|request| request.json())).await;
+    assert_eq!(sent["notification_reason"], "first notification");
+    let alert = &sent["alerts"][0];
+    assert_eq!((&alert["startsAt"], &alert["annotations"]), (&alerts[0]["startsAt"], &json!({})));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_api_and_the_webhook_have_the_same_fingerprint() {
     let (server, webhook) = firing(&[json!({"alertname": "DiskFull"})]).await;
     until("the notification", || !webhook.requests().is_empty()).await;

@@ -1,0 +1,176 @@
+//! The requests of routed receivers. `cluster-tests/alertmanager` compares all their fields with Alertmanager's.
+
+use crate::common::{Receiver, Request, Rig, fast};
+use crate::links::routed;
+use crate::services::{config, services};
+use alert::incident::Incident;
+use alert::notification::{Notification, Occasion, Urgency};
+use model::{Level, TagSet};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use test_support::http::Response;
+
+const PAGERDUTY: &str = "pagerduty_configs: [{url: URL, routing_key: key}]";
+const OPSGENIE: &str = "opsgenie_configs: [{api_url: URL, api_key: key}]";
+const VICTOROPS: &str = "victorops_configs: [{api_url: URL, api_key: key, routing_key: ops}]";
+
+/// The SHA-256 of `k`, the key of the group.
+const HASH: &str = "8254c329a92850f6d539dd376f4816ee2764517da5e0235514af433164480d7a";
+
+fn accepting() -> Receiver {
+    Receiver::with(|_| {
+        Response::new(200, &[], r#"{"ok":true,"access_token":"issued","token_type":"Bearer"}"#)
+    })
+}
+
+async fn send(
+    receiver: &Receiver,
+    integration: &str,
+    change: impl FnOnce(&mut Notification),
+) -> Vec<Request> {
+    let mut rig = Rig::with(fast(), services(config(receiver.address)));
+    let mut delivery =
+        routed(&rig, &integration.replace("URL", &format!("http://{}", receiver.address)), &["a"]);
+    change(Arc::make_mut(delivery.group.as_mut().expect("a group")));
+    assert!(rig.deliverer.submit(delivery));
+    rig.delivered(1).await;
+    receiver.requests(1).await
+}
+
+async fn body(integration: &str, change: impl FnOnce(&mut Notification)) -> Value {
+    send(&accepting(), integration, change).await.pop().expect("a request").json()
+}
+
+fn labelled(name: &'static str, value: &'static str) -> impl Fn(&mut Notification) {
+    move |group| group.alerts[0].1.labels = group.alerts[0].1.labels.with(name, value)
+}
+
+#[tokio::test]
+async fn incidents_have_alertmanagers_key_unless_version_3_opened_them() {
+    for (integration, field, old) in
+        [(PAGERDUTY, "dedup_key", "k"), (OPSGENIE, "alias", "aw=="), (VICTOROPS, "entity_id", "k")]
+    {
+        assert_eq!(body(integration, |_| ()).await[field], HASH);
+        assert_eq!(body(integration, |group| group.incident = Incident::OF_VERSION_3).await[field], old);
+    }
+}
+
+#[tokio::test]
+async fn the_default_urgency_is_alertmanagers_or_that_of_the_level() {
+    for (integration, pointer, by_default, by_level) in [
+        (PAGERDUTY, "/payload/severity", json!("error"), "warning"),
+        (OPSGENIE, "/priority", Value::Null, "P3"),
+        (VICTOROPS, "/message_type", json!("CRITICAL"), "WARNING"),
+    ] {
+        for (urgency, expected) in [(Urgency::Alertmanager, by_default), (Urgency::Level, json!(by_level))] {
+            let sent = body(integration, |group| {
+                (group.urgency, group.alerts[0].1.level) = (urgency, Level::Warning)
+            });
+            assert_eq!(sent.await.pointer(pointer).unwrap_or(&Value::Null), &expected, "{integration}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_acknowledgement_concerns_the_latest_incident_and_a_recovery_closes_all() {
+    let second = Incident { follow_ups: 1, ..Incident::default() };
+    let acknowledge =
+        |group: &mut Notification| (group.incident, group.occasion) = (second, Occasion::Acknowledged);
+    let sent = body(PAGERDUTY, acknowledge).await;
+    assert_eq!([&sent["event_action"], &sent["dedup_key"]], ["acknowledge", &format!("{HASH}-1")]);
+    assert_eq!(body(VICTOROPS, acknowledge).await["message_type"], "ACKNOWLEDGEMENT");
+    let targets =
+        |requests: Vec<Request>| requests.iter().map(|one| one.target().to_owned()).collect::<Vec<_>>();
+    let target = |suffix: &str| format!("/v2/alerts/{HASH}{suffix}?identifierType=alias");
+    assert_eq!(targets(send(&accepting(), OPSGENIE, acknowledge).await), [target("-1/acknowledge")]);
+    let resolve = |group: &mut Notification| (group.incident, group.alerts[0].1.ends) = (second, Some(1));
+    assert_eq!(targets(send(&accepting(), OPSGENIE, resolve).await), [target("/close"), target("-1/close")]);
+}
+
+#[tokio::test]
+async fn the_fallback_keeps_who_is_paged_and_how_urgently() {
+    for (integration, kept) in [
+        (
+            "pagerduty_configs: [{url: URL, routing_key: '{{ .CommonLabels.host }}', severity: info, description: own}]",
+            [("/routing_key", "a"), ("/payload/severity", "info")],
+        ),
+        (
+            "opsgenie_configs: [{api_url: URL, api_key: k, priority: P4, message: own, responders: [{type: team, name: db}]}]",
+            [("/responders/0/name", "db"), ("/priority", "P4")],
+        ),
+        (
+            "slack_configs: [{api_url: URL, channel: '#{{ .CommonLabels.host }}', color: blue, text: own}]",
+            [("/channel", "#a"), ("/attachments/0/color", "blue")],
+        ),
+    ] {
+        let picky = Receiver::with(|request| {
+            Response::status(if request.text().contains("\"own\"") { 400 } else { 200 })
+        });
+        let requests = send(&picky, integration, |_| ()).await;
+        assert!(requests.len() == 2 && requests[1].text().contains("1 firing"), "{integration}");
+        for (pointer, expected) in kept {
+            assert_eq!(requests[1].json().pointer(pointer), Some(&json!(expected)), "{integration}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn parts_that_fail_or_render_empty_are_left_out() {
+    let absent = "'{{ .CommonLabels.absent }}'";
+    let links = format!("links: [{{href: {absent}, text: a}}, {{href: b}}], images: [{{src: {absent}}}]");
+    let sent = body(&PAGERDUTY.replace("key}", &format!("key, {links}}}")), |_| ()).await;
+    assert_eq!((&sent["links"], &sent["images"]), (&json!([{ "href": "b" }]), &Value::Null));
+    let responders =
+        format!("responders: [{{type: teams, name: 'db, web'}}, {{type: user, username: {absent}}}]");
+    let failing = "note: '{{ (index .Alerts 7).Status }}', priority: P1";
+    let sent = body(&OPSGENIE.replace("key}", &format!("key, {responders}, {failing}}}")), |_| ()).await;
+    assert_eq!(
+        sent["responders"],
+        json!([{ "name": "db", "type": "team" }, { "name": "web", "type": "team" }])
+    );
+    assert_eq!((&sent["note"], &sent["priority"]), (&Value::Null, &json!("P1")));
+}
+
+#[tokio::test]
+async fn values_stay_text_in_urls_and_payloads() {
+    let webhook = r#"webhook_configs: [{url: 'URL/{{ .CommonLabels.team }}?t={{ .CommonLabels.team }}', payload: {
+        text: '{{ .CommonLabels.team }}', object: '{"team": "{{ .CommonLabels.team }}"}'}}]"#;
+    let team = r#"a?b&c#", "d": "e"#;
+    let request = send(&accepting(), webhook, labelled("team", team)).await.remove(0);
+    let url = reqwest::Url::parse(&format!("http://a{}", request.target())).expect("a URL");
+    assert_eq!(url.query_pairs().collect::<Vec<_>>(), [("t".into(), team.into())]);
+    assert_eq!(request.json(), json!({ "text": team, "object": { "team": team } }));
+}
+
+#[tokio::test]
+async fn a_request_takes_its_token_and_its_proxy_from_http_config() {
+    let webhook = "webhook_configs: [{url: URL/hook, http_config: {proxy_url: URL, oauth2: {client_id: a, token_url: URL/token}}}]";
+    let receiver = accepting();
+    let requests = send(&receiver, webhook, |_| ()).await;
+    let targets: Vec<&str> = requests.iter().map(Request::target).collect();
+    assert_eq!(targets, ["/token", &format!("http://{}/hook", receiver.address)]);
+    assert_eq!(requests[1].header("authorization"), Some("Bearer issued"));
+}
+
+#[tokio::test]
+async fn incidentio_gets_as_many_alerts_as_fit() {
+    let sent = body("incidentio_configs: [{url: URL, alert_source_token: a}]", |group| {
+        group.alerts[0].1.annotations = TagSet::new([("description", "x".repeat(1000).as_str())]);
+        group.alerts = vec![group.alerts[0].clone(); 1000];
+    });
+    let sent = sent.await;
+    assert!(sent.to_string().len() <= 512 << 10);
+    assert_eq!(
+        sent["alerts"].as_array().map(|alerts| json!(1000 - alerts.len())),
+        Some(sent["truncatedAlerts"].clone())
+    );
+}
+
+#[tokio::test]
+async fn markup_in_the_arguments_of_functions_is_the_authors() {
+    let slack =
+        r#"slack_configs: [{api_url: URL, text: '{{ reReplaceAll "(.+)" "<@$1>" .CommonLabels.owner }}'}]"#;
+    for (owner, expected) in [("U1", "<@U1>"), ("U1> <!here", "<@U1&gt; &lt;!here>")] {
+        assert_eq!(body(slack, labelled("owner", owner)).await["attachments"][0]["text"], expected);
+    }
+}

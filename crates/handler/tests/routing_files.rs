@@ -1,0 +1,111 @@
+//! Which routing files are accepted, and with which warnings.
+
+use serde_json::{Value, json};
+use std::path::Path;
+
+const URL: &str = "https://receiver.example/s3cret";
+
+fn read(text: &str, directory: &Path) -> (Result<Value, String>, Vec<String>) {
+    let mut warnings = Vec::new();
+    (handler::receivers::read(text, &directory.join("alertmanager.yml"), &mut warnings), warnings)
+}
+
+/// The mapping at a dotted path, which is created. Lists have one item.
+fn place<'a>(file: &'a mut Value, path: &[&str]) -> &'a mut Value {
+    path.iter().fold(file, |value, key| {
+        if *key != "0" {
+            return &mut value[*key];
+        }
+        if value.is_null() {
+            *value = json!([{}]);
+        }
+        &mut value[0]
+    })
+}
+
+fn members(mapping: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    mapping.as_object().into_iter().flatten()
+}
+
+#[test]
+fn every_key_of_alertmanager_works_or_is_ignored_with_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("FILE"), format!("{URL}\n")).unwrap();
+    std::fs::write(directory.path().join("NUMBER_FILE"), "-100\n").unwrap();
+    let list = include_str!("alertmanager_keys.yml").replace(": URL", &format!(": '{URL}'"));
+    let list = files::Document::from_yaml(&list.replace(": PEM", ": '-----BEGIN'")).unwrap().into_written();
+    let mut count = 0;
+    for entry in list.as_array().unwrap() {
+        let path: Vec<&str> = entry["place"].as_str().unwrap().split_terminator('.').collect();
+        let keys = members(&entry["keys"]).map(|key| (key, 0));
+        for ((key, value), expected) in keys.chain(members(&entry["ignored"]).map(|key| (key, 1))) {
+            let mut file = json!({ "route": { "receiver": "r" }, "receivers": [{ "name": "r" }] });
+            for (name, value) in members(&entry["above"]) {
+                place(&mut file, &path[..4])[name] = value.clone();
+            }
+            for (name, value) in members(&entry["required"]).chain([(key, value)]) {
+                place(&mut file, &path)[name] = value.clone();
+            }
+            let (result, warnings) = read(&file.to_string(), directory.path());
+            assert_eq!((result.err(), warnings.len()), (None, expected), "{file}: {warnings:?}");
+            count += 1;
+        }
+    }
+    assert!(count > 280, "{count}");
+}
+
+#[test]
+fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
+    for (route, integration, expected) in [
+        (r#"matchers: ['team="db" env="prod"']"#, "", "line 3: route.routes.0.matchers.0: the quotes"),
+        (r#"matchers: ['team="db']"#, "", "a quote is missing"),
+        (r#"matchers: ["team='db'"]"#, "", "values take double quotes"),
+        ("group_by: ['a, b']", "", "is taken as one label"),
+        (
+            "",
+            "telegram_configs: [{bot_token: a, chat_id: '${CHAT}'}]",
+            "line 6: receivers.0.telegram_configs.0.chat_id",
+        ),
+        ("", "telegram_configs: [{bot_token: '${TOKEN}', chat_id: 1}]", "looks like a placeholder"),
+        ("", "pagerduty_configs: [{routing_key: a, links: [{url: a}]}]", "href is missing"),
+        ("", "pagerduty_configs: [{routing_key: a, severity: high}]", "expected one of critical"),
+        ("", "opsgenie_configs: [{api_key: a, responders: [{type: team, nmae: db}]}]", "did you mean name?"),
+        ("", "slack_configs: [{api_url: 'http://a', fields: [{titel: a, value: b}]}]", "did you mean title?"),
+    ] {
+        let text = format!(
+            "route:\n  receiver: r\n  routes: [{{{route}}}]\nreceivers:\n  - name: r\n    {integration}\n"
+        );
+        let (result, warnings) = read(&text, Path::new(""));
+        assert!(
+            result.is_ok() && warnings.iter().any(|one| one.contains(expected)),
+            "{text}{result:?} {warnings:?}"
+        );
+    }
+}
+
+#[test]
+fn a_stored_file_shows_none_of_its_secrets() {
+    let text = "
+route: {receiver: r}
+tracing: {headers: {X-A: {secrets: [s3cret]}}}
+global: {slack_app_token: s3cret, rocketchat_token: s3cret, rocketchat_token_id: s3cret, wechat_api_secret: s3cret,
+  mattermost_webhook_url: 'http://a/s3cret', smtp_auth_secret: s3cret, smtp_tls_config: {key: '-----BEGIN s3cret'}}
+receivers:
+  - name: r
+    sns_configs: [{topic_arn: a, sigv4: {access_key: s3cret, secret_key: s3cret}}]
+    webhook_configs:
+      - url: 'http://a/s3cret/{{ .Status }}'
+        http_config:
+          proxy_url: http://me:s3cret@proxy
+          proxy_connect_header: {X-A: [s3cret]}
+          tls_config: {key: '-----BEGIN s3cret'}
+          oauth2: {client_id: a, token_url: 'http://a', client_secret: s3cret, client_certificate_key: s3cret}
+";
+    let stored = read(text, Path::new("")).0.unwrap();
+    let mut shown = routing::secrets::hidden(&stored);
+    for text in [shown.to_string(), routing::secrets::for_alertmanager(&stored).to_string()] {
+        assert!(!text.contains("s3cret"), "{text}");
+    }
+    assert_eq!(read(&shown.to_string(), Path::new("")), (Ok(shown.clone()), vec![]));
+    assert_eq!((routing::secrets::restore(&mut shown, &stored), shown), (vec![], stored));
+}
