@@ -167,7 +167,7 @@ receivers:
       - {api_url: 'http://HTTP/webex', room_id: *team, message: *text, http_config: {authorization: {type: Token, credentials: token}}}
     webhook_configs:
       - url: 'http://HTTP/webhook/{{ .CommonLabels.team }}'
-        payload: {text: *title, count: '{{ len .Alerts }}', labels: '{{ .CommonLabels | toJson }}', list: [*team, 1]}
+        payload: {text: *team, count: '{{ len .Alerts }}', labels: '{{ .CommonLabels | toJson }}', list: [*team, 1]}
         http_config:
           oauth2: {client_id: id, client_secret: secret, token_url: 'http://HTTP/oauth', scopes: [a, b], endpoint_params: {audience: x}}
           http_headers: {X-Tenant: {values: [one]}}

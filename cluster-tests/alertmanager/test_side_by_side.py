@@ -31,6 +31,20 @@ MANUAL = ROOT / "docs/manual/receivers.md"
 
 # Patterns of `INTEGRATION FIELD`, each with the row of the manual's table that gives its reason.
 KNOWN = {
+    "discord body.avatar_url": "Discord's `avatar_url`",
+    "email body.html": "The default HTML of e-mail",
+    "incidentio headers.idempotency-key": "Webhooks and incident.io",
+    "jira body.maxResults": "Jira's search",
+    "msteams body.*": "`msteams_configs`",
+    "opsgenie body.responders.3.type": "A responder that renders empty",
+    "pagerduty-v1 body.client*": "PagerDuty with `service_key`",
+    "rocketchat body.attachments.0.text": "The default text of Slack and Rocket.Chat",
+    "slack body.attachments.0.text": "The default text of Slack and Rocket.Chat",
+    "sns body.attributes.level": "SNS attributes",
+    "sns body.MessageDeduplicationId": "SNS FIFO topics",
+    "sns headers.*": "Encoding",
+    "webhook headers.idempotency-key": "Webhooks and incident.io",
+    "wechat body.text.content": "WeChat's default text",
 }
 
 # The first segments of the paths that are fixed.
@@ -63,11 +77,27 @@ def leaves(value, path=""):
         yield path, value
 
 
+def decoded(name, request):
+    """Removes the differences between encodings that a service takes as equal."""
+    body = request["body"]
+    if name == "pushover":
+        return {"path": request["path"], "body": request["query"] | body}
+    if name == "telegram":
+        return request | {"body": {key: value if key == "text" else str(value).lower() for key, value in body.items() if value}}
+    if name == "sns":
+        names = {key.removesuffix("Name"): value for key, value in body.items() if key.endswith(".Name")}
+        attributes = {name: body[f"{prefix}Value.StringValue"] for prefix, name in names.items()}
+        others = {key: value for key, value in body.items() if not key.startswith("MessageAttributes.")}
+        return request | {"body": others | {"attributes": attributes}}
+    return request
+
+
 def by_integration(mock):
     requests = defaultdict(list)
     for request in list(mock.requests):
         name = request["path"].split("/")[1]
-        requests[FIXED_PATHS.get(name, name)].append(dict(leaves(request)))
+        name = FIXED_PATHS.get(name, name)
+        requests[name].append(dict(leaves(decoded(name, request))))
     return requests
 
 
@@ -154,14 +184,18 @@ class SideBySide(unittest.TestCase):
             return list(differences(by_integration(theirs), by_integration(ours)))
 
     def test_receivers_get_the_same_requests(self):
-        found = self.compare("defaults.yml", {"email", "rocketchat", "slack", "wechat"}) + self.compare("settings.yml", set())
+        with_settings = self.compare("settings.yml", set())
+        found = self.compare("defaults.yml", {"email", "rocketchat", "slack", "wechat"}) + with_settings
         unexplained = {
             f"{field}\n  Alertmanager: {theirs!r}\n  Farad:        {ours!r}"
             for field, theirs, ours in found
             if not any(fnmatchcase(field, pattern) for pattern in KNOWN)
         }
-        self.assertFalse(unexplained, "\n" + "\n".join(sorted(unexplained)))
+        if unexplained:
+            self.fail("\n" + "\n".join(sorted(unexplained)))
         for pattern, row in KNOWN.items():
+            if "default" in row:
+                self.assertEqual([one for one in with_settings if fnmatchcase(one[0], pattern)], [])
             self.assertTrue(any(fnmatchcase(field, pattern) for field, _, _ in found), f"{pattern} no longer differs")
             self.assertIn(f"| {row} |", MANUAL.read_text())
 
