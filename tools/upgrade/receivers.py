@@ -1,5 +1,6 @@
 """Mock receivers that keep incidents: PagerDuty, an Alertmanager webhook and the target of a `post` handler."""
 
+import hashlib
 import json
 import threading
 from dataclasses import dataclass
@@ -32,7 +33,7 @@ def from_webhook(body: dict[str, Any], idempotency_key: str) -> Notification:
 
 def from_pagerduty(body: dict[str, Any], _: str) -> Notification:
     status = {"trigger": FIRING, "resolve": RESOLVED}[body["event_action"]]
-    return Notification(body["dedup_key"], f"{status} {body['routing_key']}", body["payload"]["timestamp"])
+    return Notification(body["dedup_key"], f"{status} {body['routing_key']}", json.dumps(body))
 
 
 def from_post(body: dict[str, Any], idempotency_key: str) -> Notification:
@@ -59,6 +60,16 @@ def tree_receiver(services_url: str, name: str) -> dict[str, Any]:
         "webhook_configs": [{"url": receiver_url(services_url, "webhook", name)}],
         "pagerduty_configs": [{"url": receiver_url(services_url, "pagerduty", name), "routing_key": f"key-of-{name}"}],
     }
+
+
+def by_group_key(incidents: Incidents, group_keys: list[str]) -> Incidents:
+    """From format 4 on, the key of a new incident in PagerDuty is the hash of what it was before."""
+    originals = {hashlib.sha256(key.encode()).hexdigest(): key for key in group_keys}
+    merged: Incidents = {}
+    for name, notifications in incidents.items():
+        receiver, key = name.split(" ", 1)
+        merged.setdefault(f"{receiver} {originals.get(key, key)}", []).extend(notifications)
+    return merged
 
 
 def statuses(notifications: list[str]) -> list[str]:

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from receivers import Incidents, still_open
+from receivers import Incidents, by_group_key, still_open
 from servers import (
     API,
     POLL_SECONDS,
@@ -180,7 +180,10 @@ class Installation:
         if probe == "notifications":
             return [{"id": key, "received": value} for key, value in sorted(self.services.notifications().items())]
         if probe == "incidents":
-            return [{"id": key, "received": value} for key, value in sorted(self.incidents().items())]
+            # `require_closed_incidents` checks the keys as they were sent.
+            incidents = self.incidents()
+            incidents = by_group_key(incidents, [name.split(" ", 1)[1] for name in incidents])
+            return [{"id": key, "received": value} for key, value in sorted(incidents.items())]
         if probe == "influxdb":
             return self.services.written_lines()
         if probe.startswith("login "):

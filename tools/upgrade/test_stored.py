@@ -31,6 +31,24 @@ class StoredDirectories(unittest.TestCase):
             with self.subTest(name):
                 check.result()
 
+    def test_an_installation_with_a_tree_keeps_its_default_urgency_until_it_opts_in(self):
+        with stored.unpacked(archive("9233c7a7-single")) as installation:
+            installation.start(BINARIES)
+            server = installation.servers[0]
+            tree = server.call("GET", "/alerts/routes").json()["config"]
+
+            def notice(config):
+                return server.call("PUT", "/alerts/routes", {"config": config}).json().get("notice")
+
+            self.assertIn("default_urgency", wait_until("the cluster version is 4", lambda: notice(tree)))
+            server.call("DELETE", "/alerts/routes")
+            server.stop()
+            server.start(BINARIES)
+            plain = {"route": {"receiver": "none"}, "receivers": [{"name": "none"}]}
+            self.assertIsNotNone(notice(plain))
+            self.assertIsNone(notice(plain | {"default_urgency": "alertmanager"}))
+            self.assertIsNone(notice(plain))
+
     def test_the_check_notices_lost_state(self):
         with stored.unpacked(archive("08c927d9-single")) as installation:
             installation.start(BINARIES)

@@ -86,7 +86,9 @@ const FIELDS_BYTES_MAX: usize = 1500;
 impl Cause {
     pub fn of(event: &Event, notified: Vec<(Name, Name)>) -> Cause {
         let mut json = vec![b'{'];
-        for (name, value) in &event.fields {
+        for (name, value) in
+            event.fields.iter().filter(|(name, _)| **name != *crate::notification::UTC_OFFSET)
+        {
             let before = json.len();
             json::string(&mut json, name);
             json.push(b':');

@@ -95,7 +95,9 @@ impl Matcher {
             let of_tag = Matcher::parse(&format!("tag:{reserved}{rest}"))?;
             // Only a value that is not a level can fail here. No level equals it.
             let fallback = Matcher::parse(&format!("{reserved}{rest}"))
-                .unwrap_or_else(|_| Matcher { label: Label::Level, ..of_tag.clone() });
+                .ok()
+                .filter(|fallback| of_tag.needs_version_4 || !fallback.needs_version_4)
+                .unwrap_or_else(|| Matcher { label: Label::Level, ..of_tag.clone() });
             let needs_version_4 = is_long || of_tag.needs_version_4;
             return Ok(Matcher { fallback: Some(Box::new(fallback)), needs_version_4, ..of_tag });
         }

@@ -7,7 +7,7 @@ use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input};
 use std::sync::Arc;
 
-/// Bytes of a DFA. Cluster version 3 accepts exactly the patterns that are within this and the next three limits.
+/// Bytes of a DFA. The limits of DFAs must not change, because they decide which patterns cluster version 3 accepts.
 const DFA_BYTES_MAX: usize = 64 << 10;
 
 /// Limits of the steps before a DFA, which are larger. They also limit the time for a pattern to some milliseconds.

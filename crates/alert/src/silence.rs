@@ -29,7 +29,7 @@ const EXPIRED_KEPT: i64 = 5 * 24 * 3600 * 1_000_000_000;
 
 pub const DAY: i64 = 24 * 3600 * 1_000_000_000;
 
-const MATCHERS_MAX: usize = 100;
+pub const MATCHERS_MAX: usize = 100;
 const AUTHOR_BYTES_MAX: usize = 200;
 pub const COMMENT_BYTES_MAX: usize = 10_000;
 
@@ -192,14 +192,16 @@ impl Silence {
     /// [`Self::new`] with the limits of cluster version 3 and earlier.
     pub fn of_version_3(spec: SilenceSpec) -> Result<Silence, Error> {
         let silence = Silence::new(spec)?;
-        if silence.matchers.len() > VERSION_3_MATCHERS_MAX
-            || silence.spec.comment.len() > VERSION_3_COMMENT_BYTES_MAX
-            || silence.matchers.iter().any(|matcher| matcher.needs_version_4)
-        {
+        if !silence.has_version_3_matchers() || silence.spec.comment.len() > VERSION_3_COMMENT_BYTES_MAX {
             let why = "the silence's matchers or comment are too large before cluster version 4: upgrade all members";
             return Err(Error::Silence(why.to_owned()));
         }
         Ok(Silence { sees_derived_labels: false, ..silence })
+    }
+
+    fn has_version_3_matchers(&self) -> bool {
+        self.matchers.len() <= VERSION_3_MATCHERS_MAX
+            && !self.matchers.iter().any(|matcher| matcher.needs_version_4)
     }
 
     pub fn matchers(&self) -> &[Matcher] {
@@ -299,9 +301,13 @@ impl Silences {
         if self.unreadable >= UNREADABLE_MAX {
             return self.put(inert);
         }
-        let compile = if sees_derived_labels { Silence::new } else { Silence::of_version_3 };
-        match compile(inert.spec.clone()) {
-            Ok(silence) if self.has_room(&silence).is_ok() => self.put(silence),
+        match Silence::new(inert.spec.clone()) {
+            Ok(silence)
+                if (sees_derived_labels || silence.has_version_3_matchers())
+                    && self.has_room(&silence).is_ok() =>
+            {
+                self.put(Silence { sees_derived_labels, ..silence })
+            }
             _ => {
                 self.unreadable += 1;
                 self.put(inert);
@@ -445,21 +451,25 @@ pub(crate) mod tests {
 
     #[test]
     fn what_cannot_be_a_silence() {
-        let many = vec!["a=b"; 21];
-        let long = SilenceSpec { comment: "x".repeat(2001), ..spec("s", &["a=b"], 1, 2) };
+        let many = vec!["a=b"; 101];
+        let long = SilenceSpec { comment: "x".repeat(10_001), ..spec("s", &["a=b"], 1, 2) };
         let dense = SilenceSpec { every: 5, ..spec("s", &["a=b"], 0, 10) };
         for (spec, part) in [
             (spec("", &["a=b"], 1, 2), "silence ID"),
             (spec("s", &[], 1, 2), "every alert"),
             (spec("s", &["a!=b", "id=~.*"], 1, 2), "id=~.+"),
             (spec("s", &["a"], 1, 2), "matcher"),
-            (spec("s", &many, 1, 2), "at most 20"),
+            (spec("s", &many, 1, 2), "at most 100"),
             (spec("s", &["a=b"], 2, 2), "before it starts"),
-            (long, "2000"),
+            (long, "10000"),
             (dense, "overlap"),
         ] {
             let error = Silence::new(spec).expect_err(part).to_string();
             assert!(error.contains(part), "{error}");
+        }
+        for matchers in [&many[..21], &["a=~.*dev.*|.*test.*|.*staging.*|.*qa.*"]] {
+            let spec = spec("s", matchers, 1, 2);
+            assert!(Silence::new(spec.clone()).is_ok() && Silence::of_version_3(spec).is_err());
         }
         let mut silences = Silences::default();
         silences.load(spec("s", &["a"], 1, 3), true);

@@ -20,6 +20,7 @@ pub struct Document {
 impl Document {
     /// An empty file is an empty mapping.
     pub fn from_yaml(text: &str) -> Result<Document, SyntaxError> {
+        let text = yaml::without_final_separator(text);
         let values = yaml::values(text)?;
         let (spelling, warnings) = (yaml::spelling(text, &values), commented_values(text, &values));
         Ok(Document { values: mapping(values)?, spelling, warnings })

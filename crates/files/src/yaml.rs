@@ -21,6 +21,15 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, SyntaxError> {
     serde_saphyr::from_str_with_options(text, options()).map_err(|error| explain(text, &error))
 }
 
+/// Templating tools end a file with `---`, which begins an empty second document.
+pub(crate) fn without_final_separator(text: &str) -> &str {
+    let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
+    match text.rfind("\n---") {
+        Some(at) if text[at + 4..].lines().all(is_blank) => &text[..=at],
+        _ => text,
+    }
+}
+
 /// Parses values with the types that YAML infers. Unlike [`Value`] itself, it accepts integers beyond 64 bits, such as the
 /// serial number of a SIM card.
 pub(crate) fn values(text: &str) -> Result<Value, SyntaxError> {

@@ -119,7 +119,12 @@ impl Markup {
             (Markup::Html, _) | (Markup::MessageCard, ">" | "</pre>") => {
                 entities(text).replace('"', "&quot;").replace('\'', "&#39;")
             }
-            (Markup::TelegramMarkdownV2, _) => backslashes(text, "\\_*[]()~`>#+-=|{}.!"),
+            (Markup::TelegramMarkdownV2, _) => {
+                // Templates for Alertmanager escape their values themselves, as with `reReplaceAll "([.-])" "\\$1"`.
+                let is_escaped = (before.len() - before.trim_end_matches('\\').len()) % 2 == 1;
+                let escaped = backslashes(text, "\\_*[]()~`>#+-=|{}.!");
+                escaped.strip_prefix('\\').filter(|_| is_escaped).unwrap_or(&escaped).to_owned()
+            }
             (_, "`" | "``" | "```") => text.replace('`', BACKTICK),
             (_, ")") => gofmt::url::escape_only(text, " ()"),
             (_, "]") => text.replace(']', "\u{ff3d}"),

@@ -163,7 +163,7 @@ struct Routed {
 impl Handler for Routed {
     fn limits(&self) -> Limits {
         // Mail servers limit the connections of a client.
-        if self.kind == email::KIND {
+        if self.kind == crate::services::email::KIND {
             return self.handler.limits();
         }
         // Groups that share `group_wait` become due together, and a slow receiver must not delay the last one much.

@@ -2,10 +2,10 @@
 
 use crate::http::Clients;
 use crate::oauth::{Grant, Tokens};
-use crate::web::FAILED;
+use crate::web::{FAILED, basic};
 use crate::{DeliveryError, Error};
-use http_client::Connection;
-use reqwest::Client;
+use http_client::{Connection, Proxy};
+use reqwest::{Client, Url};
 use std::time::Duration;
 
 #[derive(Default)]
@@ -24,11 +24,22 @@ pub(crate) struct Transport {
     tokens: Option<Tokens>,
 }
 
+/// The values of `Authorization` and `Proxy-Authorization`, without their schemes.
+pub(crate) fn credentials(headers: &[(String, String)]) -> impl Iterator<Item = String> {
+    let found = headers.iter().filter(|(name, _)| name.to_ascii_lowercase().ends_with("authorization"));
+    found.filter_map(|(_, value)| Some(value.rsplit(' ').next()?.to_owned()))
+}
+
 impl TransportSettings {
-    /// The credentials in its headers.
+    /// Its own credentials, and those for the proxy.
     pub fn secrets(&self) -> impl Iterator<Item = String> {
-        let credentials = self.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("Authorization"));
-        credentials.filter_map(|(_, value)| Some(value.rsplit(' ').next()?.to_owned()))
+        let mut headers = self.headers.clone();
+        if let Proxy::Url { url, headers: for_proxy, .. } = &self.connection.proxy {
+            let login = Url::parse(url).ok().and_then(|url| Some(basic(url.username(), url.password()?)));
+            headers.extend(login.map(|value| ("Proxy-Authorization".to_owned(), value)));
+            headers.extend_from_slice(for_proxy);
+        }
+        credentials(&headers).collect::<Vec<_>>().into_iter()
     }
 
     pub fn open(self, clients: &Clients) -> Result<Transport, Error> {

@@ -5,7 +5,7 @@ use crate::destination::Destination;
 use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
 use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
 use crate::secrets::HIDDEN;
-use crate::transport::{Transport, TransportSettings};
+use crate::transport::{Transport, TransportSettings, credentials};
 use crate::{DeliveryError, Error, Unusable, multipart, service_test};
 use alert::Delivery;
 use http_client::{Tls, beginning, retry_after};
@@ -322,6 +322,8 @@ impl Ready {
         let url = Url::parse(&request.url)
             .map_err(|error| DeliveryError::lasting(FAILED, format!("the URL of the service: {error}")))?;
         let address = url.host_str().unwrap_or_default().to_owned();
+        let headers = self.transport.headers(request.headers).await?;
+        let secrets = request_secrets(&url, &headers);
         let post = self.transport.client.request(request.method, url);
         let mut post = match (request.encoding, &request.body) {
             (Encoding::Raw(content_type, bytes), _) => post.header("Content-Type", content_type).body(bytes),
@@ -333,7 +335,7 @@ impl Ready {
             }
             (_, json) => post.header("Content-Type", "application/json").body(json.to_string()),
         };
-        for (name, value) in self.transport.headers(request.headers).await? {
+        for (name, value) in headers {
             post = post.header(name, value);
         }
         // The URL may hold a secret.
@@ -345,7 +347,10 @@ impl Ready {
         if answer.status() == StatusCode::UNAUTHORIZED {
             self.transport.forget_token().await;
         }
-        self.check(answer, bytes_max).await
+        let hide = |text: String| secrets.iter().fold(text, |text, secret| text.replace(secret, HIDDEN));
+        self.check(answer, bytes_max)
+            .await
+            .map_err(|error| DeliveryError { error: hide(error.error), ..error })
     }
 
     async fn check(&self, answer: Response, bytes_max: usize) -> Result<Value, DeliveryError> {
@@ -371,6 +376,13 @@ impl Ready {
         let secrets = parts.flatten().filter(|secret| !secret.is_empty());
         secrets.fold(text, |text, secret| text.replace(secret, HIDDEN))
     }
+}
+
+/// The tokens of a request, which a response may repeat. Those that were issued are in no setting.
+fn request_secrets(url: &Url, headers: &[(String, String)]) -> Vec<String> {
+    let tokens =
+        url.query_pairs().filter(|(name, _)| name == "access_token").map(|(_, token)| token.into_owned());
+    tokens.chain(credentials(headers)).filter(|secret| !secret.is_empty()).collect()
 }
 
 /// Discord and Telegram name the wait in the body.

@@ -1,5 +1,6 @@
 # Every key of Alertmanager 0.33's configuration, by its place. Each is tried alone, beside `required`. A key in `keys` must
 # be accepted without a word, and one in `ignored` with a warning. URL, FILE and PEM stand for valid values.
+places:
 - place: ''
   keys: {templates: [], inhibit_rules: [], time_intervals: [], mute_time_intervals: []}
   ignored: {tracing: {endpoint: 'localhost:4317'}, event_recorder: {file_outputs: [{path: events}]}}
@@ -138,8 +139,8 @@
     http_config: {}, api_key_file: FILE, api_url: URL, message_type: INFO, state_message: a, entity_display_name: a, monitoring_tool: a,
     custom_fields: {a: b} }
 - place: receivers.0.webex_configs.0
-  required: {room_id: a}
-  keys: {http_config: {}, api_url: URL, message: a}
+  required: {room_id: a, http_config: {authorization: {credentials: a}}}
+  keys: {api_url: URL, message: a}
 - place: receivers.0.wechat_configs.0
   required: {api_secret: a, corp_id: a}
   keys: {

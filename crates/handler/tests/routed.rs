@@ -119,7 +119,7 @@ async fn parts_that_fail_or_render_empty_are_left_out() {
     let absent = "'{{ .CommonLabels.absent }}'";
     let links = format!("links: [{{href: {absent}, text: a}}, {{href: b}}], images: [{{src: {absent}}}]");
     let sent = body(&PAGERDUTY.replace("key}", &format!("key, {links}}}")), |_| ()).await;
-    assert_eq!((&sent["links"], &sent["images"]), (&json!([{ "href": "b" }]), &Value::Null));
+    assert_eq!((&sent["links"], &sent["images"]), (&json!([{ "href": "b", "text": "" }]), &Value::Null));
     let responders =
         format!("responders: [{{type: teams, name: 'db, web'}}, {{type: user, username: {absent}}}]");
     let failing = "note: '{{ (index .Alerts 7).Status }}', priority: P1";
@@ -173,4 +173,32 @@ async fn markup_in_the_arguments_of_functions_is_the_authors() {
     for (owner, expected) in [("U1", "<@U1>"), ("U1> <!here", "<@U1&gt; &lt;!here>")] {
         assert_eq!(body(slack, labelled("owner", owner)).await["attachments"][0]["text"], expected);
     }
+}
+
+#[tokio::test]
+async fn a_template_that_escapes_for_telegram_is_not_escaped_twice() {
+    let telegram = r#"telegram_configs: [{api_url: URL, bot_token: a, chat_id: 1, parse_mode: MarkdownV2,
+        message: '{{ .CommonLabels.host | reReplaceAll "([.-])" "\\$1" }}'}]"#;
+    assert_eq!(body(telegram, labelled("host", "db-1.eu_west")).await["text"], r"db\-1\.eu\_west");
+}
+
+#[tokio::test]
+async fn a_response_that_repeats_the_request_reveals_no_secret() {
+    let echo = Receiver::with(|request| match request.target() {
+        "/token" => Response::new(200, &[], r#"{"access_token":"s3cret-issued"}"#),
+        target => {
+            let headers = ["authorization", "proxy-authorization"].map(|name| request.header(name));
+            Response::new(403, &[], format!("{target} {headers:?}"))
+        }
+    });
+    let webhook =
+        "webhook_configs: [{url: 'http://HOST/s3cret-path/{{ .Status }}?k=s3cret-query', http_config: {
+        proxy_url: 'http://a:b@HOST', oauth2: {client_id: a, token_url: 'http://HOST/token'}}}]";
+    let mut rig = Rig::with(fast(), services(config(echo.address)));
+    assert!(rig.deliverer.submit(routed(&rig, &webhook.replace("HOST", &echo.address.to_string()), &["a"])));
+    let error = rig.failure().await;
+    assert!(
+        error.contains("/firing") && error.contains("Basic (hidden)") && !error.contains("s3cret"),
+        "{error}"
+    );
 }

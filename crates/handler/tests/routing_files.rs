@@ -35,7 +35,7 @@ fn every_key_of_alertmanager_works_or_is_ignored_with_a_warning() {
     let list = include_str!("alertmanager_keys.yml").replace(": URL", &format!(": '{URL}'"));
     let list = files::Document::from_yaml(&list.replace(": PEM", ": '-----BEGIN'")).unwrap().into_written();
     let mut count = 0;
-    for entry in list.as_array().unwrap() {
+    for entry in list["places"].as_array().unwrap() {
         let path: Vec<&str> = entry["place"].as_str().unwrap().split_terminator('.').collect();
         let keys = members(&entry["keys"]).map(|key| (key, 0));
         for ((key, value), expected) in keys.chain(members(&entry["ignored"]).map(|key| (key, 1))) {
@@ -60,6 +60,8 @@ fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
         (r#"matchers: ['team="db" env="prod"']"#, "", "line 3: route.routes.0.matchers.0: the quotes"),
         (r#"matchers: ['team="db']"#, "", "a quote is missing"),
         (r#"matchers: ["team='db'"]"#, "", "values take double quotes"),
+        (r#"matchers: ['team~="db"']"#, "", "none of Alertmanager's operators"),
+        ("", "email_configs: [{to: a@b, from: pager, smarthost: 'a:25'}]\n---", "is not an e-mail address"),
         ("group_by: ['a, b']", "", "is taken as one label"),
         (
             "",
@@ -99,7 +101,7 @@ receivers:
           proxy_url: http://me:s3cret@proxy
           proxy_connect_header: {X-A: [s3cret]}
           tls_config: {key: '-----BEGIN s3cret'}
-          oauth2: {client_id: a, token_url: 'http://a', client_secret: s3cret, client_certificate_key: s3cret}
+          oauth2: {client_id: a, token_url: 'http://a:s3cret@a', client_secret: s3cret, client_certificate_key: s3cret}
 ";
     let stored = read(text, Path::new("")).0.unwrap();
     let mut shown = routing::secrets::hidden(&stored);

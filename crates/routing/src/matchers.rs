@@ -108,9 +108,16 @@ impl Matchers {
     }
 }
 
-/// Finds the quotes that would become a part of the value, so that the matcher never does what was meant.
+/// Finds a mistyped operator, and quotes that would become a part of the value.
 fn typing_error(matcher: &str) -> Option<String> {
-    let value = matcher[matcher.find(['=', '!'])?..].trim_start_matches(['=', '!', '~']).trim();
+    let (name, rest) = matcher.split_at(matcher.find(['=', '!'])?);
+    if name.ends_with('~') || rest.starts_with("==") {
+        return Some(format!(
+            "{} has none of Alertmanager's operators, which are = != =~ !~",
+            matcher.trim()
+        ));
+    }
+    let value = rest.trim_start_matches(['=', '!', '~']).trim();
     let quotes = value.replace(r"\\", "").replace(r#"\""#, "").matches('"').count();
     let is_enclosed = |quote: char| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
     let cause = match quotes {

@@ -146,18 +146,33 @@ fn named<'a, T>(
     all
 }
 
+fn check_acknowledgements(settings: &Section<'_>, kind: &str, send_resolved: bool) {
+    let key = &["send_acknowledged"];
+    settings.needs_version_4(key);
+    if !PAGERS.contains(&kind) {
+        settings.report(key, "only PagerDuty, Opsgenie and VictorOps take acknowledgements");
+    } else if !send_resolved {
+        settings.report(
+            key,
+            "it needs send_resolved: an acknowledged incident that stays open would hide the next alert",
+        );
+    }
+}
+
 fn integrations(receiver: &Section<'_>) -> Vec<Integration> {
+    // So that the error for `slack_config` suggests `slack_configs`.
+    receiver
+        .keys()
+        .filter(|key| key.ends_with("_config"))
+        .for_each(|key| _ = receiver.value(&format!("{key}s")));
     receiver.ignore("labels", "the API cannot select receivers by label");
     let mut all = Vec::new();
     for (key, kind) in receiver.keys().filter_map(|key| Some((key, key.strip_suffix("_configs")?))) {
         for (at, settings) in receiver.sections(key).into_iter().enumerate() {
             let send_resolved = settings.flag("send_resolved").unwrap_or(!WITHOUT_RECOVERIES.contains(&kind));
             let send_acknowledged = settings.flag("send_acknowledged").unwrap_or(false);
-            if send_acknowledged && !PAGERS.contains(&kind) {
-                settings.report(
-                    &["send_acknowledged"],
-                    "only PagerDuty, Opsgenie and VictorOps take acknowledgements",
-                );
+            if send_acknowledged {
+                check_acknowledgements(&settings, kind, send_resolved);
             }
             settings.accept_all();
             let (id, path) = (format!("{kind}{at}").into(), settings.path().to_vec());

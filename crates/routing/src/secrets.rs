@@ -10,7 +10,7 @@ pub const HIDDEN: &str = "(hidden)";
 const ALERTMANAGER_HIDDEN: &str = "<secret>";
 
 /// Keys that end like this hold secrets. So does any key of an HTTP header.
-const ENDINGS: [&str; 9] = [
+const ENDINGS: [&str; 10] = [
     "_key",
     "token",
     "token_id",
@@ -20,6 +20,7 @@ const ENDINGS: [&str; 9] = [
     "webhook_url",
     "slack_api_url",
     "proxy_url",
+    "token_url",
 ];
 
 /// `list` is the nearest key above, such as `slack_configs`.

@@ -125,8 +125,13 @@ impl<'a> Section<'a> {
         self.scalar(&[key], self.value(key)?)
     }
 
+    /// [`Self::text`], unless it is empty.
+    pub fn filled(&self, key: &str) -> Option<String> {
+        self.text(key).filter(|text| !text.is_empty())
+    }
+
     pub fn required(&self, key: &str) -> String {
-        self.text(key).filter(|text| !text.is_empty()).unwrap_or_else(|| {
+        self.filled(key).unwrap_or_else(|| {
             self.report(&[], format_args!("{key} is missing"));
             String::new()
         })

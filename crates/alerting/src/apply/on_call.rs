@@ -20,11 +20,11 @@ impl Alerting {
         }
         let silences = &mut self.holds.silences;
         // Extending a silence must not change what it matches.
-        if silences
+        if let Some(before) = silences
             .get(&spec.id)
-            .is_some_and(|old| !old.sees_derived_labels && old.spec.matchers == spec.matchers)
+            .filter(|before| before.spec.matchers == spec.matchers && !before.matchers().is_empty())
         {
-            silence = Silence::of_version_3(spec.clone()).unwrap_or(silence);
+            silence.sees_derived_labels = before.sees_derived_labels;
         }
         silences.prune(now, &silence);
         silences.has_room(&silence)?;

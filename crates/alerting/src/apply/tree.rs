@@ -28,17 +28,19 @@ fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
     all.map(endpoint).collect()
 }
 
-/// Pairs the endpoints of one kind that are unchanged, then those whose receiver was renamed, then those that were edited.
+/// Pairs the endpoints of one kind that are unchanged, then those whose receiver was renamed, then those that were edited,
+/// and then those that were both.
 fn successors<'a>(
     mut old: Vec<Endpoint<'a>>,
     mut new: Vec<Endpoint<'a>>,
 ) -> Vec<(Endpoint<'a>, Endpoint<'a>)> {
     type Test = fn(&Endpoint<'_>, &Endpoint<'_>) -> bool;
-    let tests: [Test; 4] = [
+    let tests: [Test; 5] = [
         |old, new| old.topic == new.topic && old.settings == new.settings,
         |old, new| old.settings == new.settings,
         |old, new| old.topic == new.topic && has_same_address(old.settings, new.settings),
         |old, new| old.topic == new.topic,
+        |old, new| has_same_address(old.settings, new.settings),
     ];
     let mut pairs = Vec::new();
     for is_successor in tests {
@@ -65,6 +67,15 @@ fn has_same_address(one: &Value, other: &Value) -> bool {
         "routing_key",
         "service_key",
         "api_key",
+        "responders",
+        "project",
+        "room_id",
+        "user_key",
+        "to_user",
+        "to_party",
+        "topic_arn",
+        "target_arn",
+        "phone_number",
     ];
     keys.into_iter().all(|key| one[key] == other[key])
 }

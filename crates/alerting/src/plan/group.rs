@@ -46,8 +46,7 @@ struct Survey<'a> {
     timing: &'a Timing,
     revision: u64,
     is_isolated: bool,
-    /// That of received alerts.
-    urgency: Urgency,
+    state: &'a Alerting,
     context: Context<'a>,
 }
 
@@ -103,6 +102,10 @@ pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
     let shown = routing::Alert { labels, annotations, level, starts, ends: None };
     let recoverable = alert.source.recoverable || !alert.source.via.is_empty();
     Listed { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
+}
+
+pub(crate) fn is_acknowledged(state: &Alerting, Listed { key, .. }: &Listed) -> bool {
+    state.topics.alert(&key.topic, &key.id, &key.task).is_some_and(|alert| alert.ack.is_some())
 }
 
 /// The recovery of an alert waits for a backfill. If the cluster already has one, the alert is no longer shown as firing.
@@ -192,7 +195,7 @@ impl<'a> Survey<'a> {
             timing,
             revision: state.revision,
             is_isolated: state.rejoins.fork.is_some(),
-            urgency: state.urgency,
+            state,
             context,
         })
     }
@@ -250,11 +253,13 @@ impl<'a> Survey<'a> {
 
     /// An isolated member cannot know whether the group has other alerts, which still need to page.
     fn needs_acknowledgement(&self) -> bool {
+        // A held alert that the receiver never got pages when it is released.
+        let is_due = |member: &Member<'_>| member.hold.is_none() || member.hold == Some(Hold::Unconfirmed);
         !self.is_isolated
             && self.entry.incident().acknowledgement != Acknowledgement::Sent
-            && self.members.values().all(|member| member.alert.ack.is_some())
+            && !self.members.values().any(is_due)
             && self.still_listed().next().is_some()
-            && self.still_listed().all(|(_, hold)| *hold == Some(Hold::Acknowledged))
+            && self.still_listed().all(|(listed, _)| is_acknowledged(self.state, listed))
     }
 
     /// The next thing to do. Of those that are due together, the first in this list counts.
@@ -427,7 +432,7 @@ impl<'a> Survey<'a> {
             is_kept_open: self.is_kept_open(),
             occasion: self.occasion(reason),
             is_received,
-            urgency: if is_received { self.urgency } else { Urgency::Level },
+            urgency: if is_received { self.state.urgency } else { Urgency::Level },
             incident,
         };
         let (level, time, history) = (notification.level(), notification.time, self.history(&shown));

@@ -3,10 +3,12 @@
 
 use crate::displaced::HANDOVER_MAX;
 use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
-use crate::plan::group::{hold, lasting_hold, listed};
+use crate::plan::group::{hold, is_acknowledged, lasting_hold, listed};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
+use crate::subscription::Mode;
 use crate::{Alert, Alerting, Hold};
+use alert::incident::{Acknowledgement, Incident};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +32,8 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
 /// ended, and those that a hold now keeps from being sent again.
 pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
     let Some(tree) = state.tree.as_ref().filter(|_| !receivers.is_empty()) else { return Vec::new() };
-    let mut listings: BTreeMap<GroupKey, Listing> = BTreeMap::new();
+    let mut listings: BTreeMap<GroupKey, Listing> =
+        receivers.iter().flat_map(|receiver| due_acknowledgements(state, *receiver)).collect();
     for Candidate { member, alert, end } in candidates(state, now) {
         let labels = alert.routed_labels(state.severities());
         let id = fingerprint(&member.id, &labels);
@@ -52,7 +55,10 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
             };
             let keys = state.log.keys(&receiver, &name).into_iter();
             for key in keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key)) {
-                let empty = || Listing::new(group.labels.clone(), group.timing.clone());
+                // The notification may have opened a further incident.
+                let incident = state.log.get(&key).incident().paged();
+                let empty =
+                    || Listing { incident, ..Listing::new(group.labels.clone(), group.timing.clone()) };
                 listings
                     .entry(key)
                     .or_insert_with(empty)
@@ -67,6 +73,23 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
         outcome: Outcome::Uncertain(Content::of_group(state.revision, listing)),
     };
     listings.into_iter().map(doubt).collect()
+}
+
+/// Doubts the acknowledgements that were due without entering the log, so that the next alert opens another incident.
+fn due_acknowledgements(state: &Alerting, receiver: ReceiverId) -> Vec<(GroupKey, Listing)> {
+    let mode = state.subscription(receiver).map(|subscription| subscription.mode);
+    if !matches!(mode, Some(Mode::Routed(integration)) if integration.send_acknowledged) {
+        return Vec::new();
+    }
+    let unacknowledged =
+        state.log.of_receiver(receiver).filter(|(_, entry)| !entry.incident().may_be_acknowledged());
+    let doubts = unacknowledged.filter_map(|(key, entry)| {
+        let listing = entry.listing.as_deref().filter(|listing| !listing.alerts.is_empty())?;
+        let incident = Incident { acknowledgement: Acknowledgement::Unknown, ..listing.incident };
+        let doubt = Listing { incident, ..Listing::new(listing.labels.clone(), listing.timing.clone()) };
+        listing.alerts.iter().all(|(_, listed)| is_acknowledged(state, listed)).then(|| (key.clone(), doubt))
+    });
+    doubts.collect()
 }
 
 /// A routed alert that the plan will not send again.

@@ -13,6 +13,7 @@ use crate::reply::Reply;
 use crate::task_request::text;
 use alert::Ack;
 use alert::labels::Matcher;
+use alert::silence::MATCHERS_MAX;
 use alerting::record::Selected;
 use api_types::{Acknowledged, Suppressed};
 use bytes::Bytes;
@@ -28,9 +29,6 @@ use std::sync::Arc;
 const LIMIT: i64 = 100;
 
 const LIMIT_MAX: usize = 10_000;
-
-/// Matchers of a request.
-const MATCHERS_MAX: usize = 100;
 
 /// Answers with a long list that is made while it is sent. `find` returns the bytes that the content of the list takes, and
 /// the content. It is called again when there is room for so much.

@@ -145,7 +145,8 @@ async fn silences_and_filters_take_what_clients_of_alertmanager_send() {
     let pattern = json!({"name": "k8s.env", "value": ".*dev.*|.*test.*|.*staging.*|.*qa.*", "isRegex": true});
     let others = (0..24).map(|number| json!({"name": format!("l{number}"), "value": "x", "isEqual": false}));
     let matchers: Value = others.chain([pattern]).collect();
-    let silence = json!({"matchers": matchers, "endsAt": "2999-01-01T00:00:00Z", "comment": "x".repeat(3000)});
+    let silence =
+        json!({"matchers": matchers, "endsAt": "2999-01-01T00:00:00Z", "comment": "x".repeat(3000)});
     let created = server.post("/api/v2/silences", &silence.to_string()).await;
     let id = serde_json::from_slice::<Value>(&created.body).expect("JSON")["silenceID"].take();
     assert!(id.as_str().is_some_and(|id| uuid::Uuid::parse_str(id).is_ok()), "{}", created.text());

@@ -1,6 +1,7 @@
 //! Acknowledgements that reach a paging service, and the incidents that follow them.
 
 use super::{Story, tree};
+use crate::common::owner::Owner;
 use catalog::Command;
 use model::Level::{self, Critical, Ok, Warning};
 use serde_json::json;
@@ -18,6 +19,22 @@ impl Story {
         let (alerts, now) = (vec![("cpu".into(), host.into(), level)], self.now);
         self.apply(Command::Acknowledge { alerts, author: String::new(), comment: String::new(), now })
     }
+
+    fn contents(&self) -> Vec<&str> {
+        self.got.iter().filter_map(|line| line.splitn(3, ' ').nth(2)).collect()
+    }
+
+    /// Sends what is due at that time, without recording it.
+    fn crash_while_sending(&mut self, seconds: i64) -> &mut Story {
+        // The first plan may wait for current values.
+        for seconds in [seconds - 10, seconds] {
+            self.now = seconds * super::SECOND;
+            self.owner.plan(&mut self.member, self.now);
+        }
+        assert_eq!(self.owner.deliveries(&self.member).len(), 1);
+        self.owner = Owner::default();
+        self
+    }
 }
 
 #[test]
@@ -27,7 +44,7 @@ fn a_group_is_acknowledged_once_all_of_its_alerts_are() {
     story.acknowledge("b", Critical).until(300).level("a", Ok).level("b", Ok).until(400);
     assert_eq!(
         story.got,
-        ["30 pagerduty0 +a +b", "110 pagerduty0 +a +b acknowledged", "350 pagerduty0 -a -b"]
+        ["30 pagerduty0 +a +b", "120 pagerduty0 +a +b acknowledged", "360 pagerduty0 -a -b"]
     );
 }
 
@@ -52,4 +69,40 @@ fn a_new_or_worse_alert_opens_another_incident_and_so_does_an_undo() {
         let endings: Vec<&str> = story.got.iter().filter_map(|line| line.rsplit(' ').next()).collect();
         assert_eq!(endings, ["+a", "acknowledged", "#1", "#1", "+a"], "{:?}", story.got);
     }
+}
+
+#[test]
+fn an_alert_that_the_pager_never_got_does_not_delay_the_acknowledgement() {
+    let mut story = story(true);
+    story.level("gateway", Critical).level("a", Warning).until(40).acknowledge("gateway", Critical).until(60);
+    story.level("gateway", Ok).until(200);
+    assert_eq!(story.contents(), ["+gateway", "+gateway acknowledged", "+a -gateway #1"]);
+}
+
+#[test]
+fn an_alert_pages_although_the_acknowledgement_before_it_was_not_recorded() {
+    let mut story = story(true);
+    story.level("a", Critical).until(40).acknowledge("a", Critical).crash_while_sending(50);
+    story.level("b", Critical).until(200);
+    assert_eq!(story.contents(), ["+a", "+a +b #1"]);
+}
+
+#[test]
+fn a_further_incident_that_was_not_recorded_is_closed() {
+    let mut story = story(true);
+    story.level("a", Critical).until(40).acknowledge("a", Critical).until(60).level("b", Critical);
+    story.crash_while_sending(120).level("a", Ok).level("b", Ok).until(300);
+    assert!(story.got.last().is_some_and(|last| last.ends_with("-a -b #1")), "{:?}", story.got);
+}
+
+#[test]
+fn an_incident_survives_a_new_name_and_a_new_route_in_one_edit() {
+    let mut story = story(false);
+    let mut tree = tree(json!({ "receiver": "new", "routes": [{ "matchers": ["host=a"] }] }));
+    tree["receivers"][0] = json!({ "name": "new", "pagerduty_configs": [{ "send_acknowledged": true }] });
+    let now = story.level("a", Critical).until(40).now;
+    story.apply(Command::SetRoutes { json: Some(tree.to_string()), now }).until(100);
+    story.acknowledge("a", Critical).until(150).level("a", Ok).until(300);
+    let count = |ending: &str| story.got.iter().filter(|line| line.ends_with(ending)).count();
+    assert_eq!(["+a", "acknowledged", "-a"].map(count), [2, 2, 2], "{:?}", story.got);
 }

@@ -5,6 +5,7 @@ use super::http::Service;
 use super::setting::Setting;
 use super::settings::Settings;
 use crate::markup::Markup;
+use crate::secrets::HIDDEN;
 use crate::services::discord::{self, DESCRIPTION_CHARS_MAX, Embed, Message, TITLE_CHARS_MAX};
 use crate::services::teams::{self, Card};
 use crate::services::{telegram, webex};
@@ -86,7 +87,7 @@ pub(super) fn telegram(s: &Settings<'_>) -> Sender {
         ..telegram::Message::default()
     };
     let chat = &fixed.chat_id;
-    if !chat.is_empty() && !chat.starts_with('@') && chat.parse::<i64>().is_err() {
+    if !["", HIDDEN].contains(&chat.as_str()) && !chat.starts_with('@') && chat.parse::<i64>().is_err() {
         s.own.warn(&["chat_id"], format_args!("{chat:?} is neither a number nor a channel such as @ops"));
     }
     let body = s.body("message", "telegram.default.message");
@@ -102,6 +103,10 @@ pub(super) fn webex(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "webex_api_url", &tables::Webex::default().url);
     let (room, body) =
         (s.rendered("room_id", &s.own.required("room_id")), s.body("message", "webex.default.message"));
+    let transport = s.transport();
+    if transport.oauth.is_none() && transport.secrets().next().is_none() {
+        s.own.warn(&[], "Webex needs a token in http_config.authorization.credentials");
+    }
     Service::new("webex", &url, &[]).sender(s, move |group| {
         let markup = webex::markup(group.is_plain());
         let text = webex::escaped(markup, &body.get(group), webex::MESSAGE_BYTES_MAX);

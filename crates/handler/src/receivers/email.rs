@@ -7,13 +7,11 @@ use crate::Retry;
 use crate::mail::addresses::split_rendered;
 use crate::mail::{Pool, Security, Server};
 use crate::markup::Markup;
-use crate::services::email::{self, Mail};
+use crate::services::email::{self, KIND, Mail};
 use alert::Delivery;
 use http_client::Versions;
 use lettre::message::header::HeaderName;
 use std::time::Duration;
-
-pub(super) const KIND: &str = "smtp";
 
 /// The message's structure follows from `text` and `html`.
 const STRUCTURAL: [&str; 3] = ["Content-Type", "Content-Transfer-Encoding", "MIME-Version"];
@@ -22,10 +20,14 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let (server, headers) = (server(s), s.with(s.own.section("headers")));
     let title = headers.own.keys().find(|name| name.eq_ignore_ascii_case("subject")).unwrap_or("Subject");
     let (has_text, has_html) =
-        (s.inherited("text", "").is_some(), s.own.text("html").is_none_or(|html| !html.is_empty()));
+        (s.own.filled("text").is_some(), s.own.text("html").is_none_or(|html| !html.is_empty()));
+    let from = s.required("from", "smtp_from");
+    if !from.is_empty() && !from.contains(['@', '{']) {
+        s.own.warn(&["from"], format_args!("{from:?} is not an e-mail address"));
+    }
     let (body, page) = (s.body("text", ""), s.html("html", "email.default.html"));
     let mail = setting!(Mail {
-        from: s.rendered("from", &s.required("from", "smtp_from")),
+        from: s.rendered("from", &from),
         to: s.template("to", &s.own.required("to")).map(|list| split_rendered(&list.unwrap_or_default())),
         subject: headers.summary(title, "email.default.subject", Markup::Plain, usize::MAX),
         headers: Setting::all(thread(s).into_iter().chain(further_headers(&headers, title)).collect())

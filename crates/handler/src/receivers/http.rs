@@ -68,15 +68,11 @@ impl Settings<'_> {
     }
 }
 
-fn filled(section: &Section<'_>, key: &str) -> Option<String> {
-    section.text(key).filter(|text| !text.is_empty())
-}
-
 fn headers(http: &Section<'_>) -> Vec<(String, String)> {
     let (login, authorization) = (http.section("basic_auth"), http.section("authorization"));
     let (user, password) = (login.text("username"), login.text("password").unwrap_or_default());
-    let scheme = filled(&authorization, "type").unwrap_or_else(|| "Bearer".to_owned());
-    let token = filled(&authorization, "credentials").or(filled(http, "bearer_token"));
+    let scheme = authorization.filled("type").unwrap_or_else(|| "Bearer".to_owned());
+    let token = authorization.filled("credentials").or(http.filled("bearer_token"));
     if user.is_some() && token.is_some() {
         http.warn(&[], "it has both basic_auth and a token; the token is ignored");
     }
@@ -113,7 +109,7 @@ fn proxy(section: &Section<'_>) -> Proxy {
     let headers: Vec<_> = named.keys().flat_map(values).collect();
     check_headers(section, &headers);
     let uses_environment = section.flag("proxy_from_environment");
-    let Some(url) = filled(section, "proxy_url") else {
+    let Some(url) = section.filled("proxy_url") else {
         if !exceptions.is_empty() || !headers.is_empty() {
             section.report(&[], "no_proxy and proxy_connect_header need proxy_url");
         }
@@ -130,7 +126,7 @@ fn proxy(section: &Section<'_>) -> Proxy {
 
 pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
     let [ca, cert, key] = ["ca", "cert", "key"].map(|key| {
-        let (inline, path) = (filled(section, key), filled(section, &format!("{key}_file")));
+        let (inline, path) = (section.filled(key), section.filled(&format!("{key}_file")));
         match &inline {
             Some(pem) if pem != HIDDEN && !pem.contains("-----BEGIN") => {
                 section.report(&[key], "expected text in PEM form")
@@ -190,17 +186,17 @@ fn oauth(section: &Section<'_>) -> (Grant, Connection) {
 
 fn assertion(section: &Section<'_>) -> Option<Assertion> {
     let algorithm =
-        filled(section, "signature_algorithm").unwrap_or_else(|| Assertion::ALGORITHMS[0].to_owned());
+        section.filled("signature_algorithm").unwrap_or_else(|| Assertion::ALGORITHMS[0].to_owned());
     if !Assertion::ALGORITHMS.contains(&algorithm.as_str()) {
         section.report(&["signature_algorithm"], "expected RS256, RS384 or RS512");
     }
     let mut claims = section.value("claims").and_then(Value::as_object).cloned().unwrap_or_default();
     for (key, claim) in [("iss", "iss"), ("audience", "aud")] {
-        claims.extend(filled(section, key).map(|text| (claim.to_owned(), text.into())));
+        claims.extend(section.filled(key).map(|text| (claim.to_owned(), text.into())));
     }
-    let key_id = filled(section, "client_certificate_key_id");
+    let key_id = section.filled("client_certificate_key_id");
     section.value("client_certificate_key");
-    match filled(section, "grant_type").as_deref() {
+    match section.filled("grant_type").as_deref() {
         None | Some("client_credentials") => None,
         Some(Assertion::GRANT_TYPE) => {
             Some(Assertion { key: section.required("client_certificate_key"), key_id, algorithm, claims })

@@ -21,7 +21,7 @@ struct Search {
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "jira_api_url", "");
     let site = url.split("/rest/api/").next().unwrap_or_default().trim_end_matches('/').to_owned();
-    let is_cloud = match s.inherited("api_type", "").as_deref() {
+    let is_cloud = match s.own.filled("api_type").as_deref() {
         None | Some("auto") => jira::is_cloud(&url),
         Some(kind @ ("cloud" | "datacenter")) => kind == "cloud",
         Some(_) => {
@@ -32,7 +32,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let [resolve_transition, reopen_transition] =
         ["resolve_transition", "reopen_transition"].map(|key| s.own.text(key).unwrap_or_default());
     let reopen_within = s.duration("reopen_duration").filter(|_| !reopen_transition.is_empty());
-    let search = Search { reopen_within, wont_fix: s.inherited("wont_fix_resolution", "") };
+    let search = Search { reopen_within, wont_fix: s.own.filled("wont_fix_resolution") };
     let (fields, kept) = fields(s, url.trim_end_matches('/').ends_with("/3"));
     Service::new("jira", &url, &[]).sender(s, move |group| {
         let mut fields = without_refused(fields.get(group), group);

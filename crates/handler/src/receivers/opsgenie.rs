@@ -69,7 +69,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 /// The type `teams` stands for one responder for each name in a list. Opsgenie refuses a responder without type or name.
 fn responders(s: &Settings<'_>) -> Setting<Vec<Responder>> {
     s.own.required("type");
-    if ["id", "name", "username"].iter().all(|key| s.inherited(key, "").is_none()) {
+    if ["id", "name", "username"].iter().all(|key| s.own.filled(key).is_none()) {
         s.own.report(&[], "id, name or username is missing");
     }
     let responder = setting!(Responder {

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("url", "pagerduty_url", &tables::Pagerduty2::default().url);
     s.own.value("routing_key");
-    let (version, kind, url, key) = match s.inherited("service_key", "") {
+    let (version, kind, url, key) = match s.own.filled("service_key") {
         Some(_) => (Version::One, "pagerduty", tables::Pagerduty::default().url, "service_key"),
         None => (Version::Two, "pagerduty2", url, "routing_key"),
     };

@@ -33,8 +33,7 @@ impl<'a> Settings<'a> {
 
     /// A setting, or else the one of `global`. `global` is empty if there is none.
     pub fn inherited(&self, key: &str, global: &str) -> Option<String> {
-        let filled = |text: &String| !text.is_empty();
-        self.own.text(key).filter(filled).or_else(|| self.global.text(global).filter(filled))
+        self.own.filled(key).or_else(|| self.global.filled(global))
     }
 
     pub fn required(&self, key: &str, global: &str) -> String {
@@ -48,7 +47,9 @@ impl<'a> Settings<'a> {
             _ => self.inherited(key, global).unwrap_or_else(|| default.to_owned()),
         };
         if !url.is_empty() && url != HIDDEN && (!is_http_url(&url) || url.contains("{{")) {
-            self.own.report(&[key], "expected an http or https URL without templates");
+            let (section, key) =
+                if self.own.filled(key).is_some() { (&self.own, key) } else { (self.global, global) };
+            section.report(&[key], "expected an http or https URL without templates");
         }
         url
     }
@@ -167,8 +168,8 @@ impl<'a> Settings<'a> {
     pub fn pairs(&self, key: &str) -> Setting<Vec<(String, String)>> {
         let pairs = self.with(self.own.lenient(key).section(key));
         let pair = |name: &'a str| {
-            let name_and = |name: String| move |value| (name.clone(), value);
-            pairs.kept(name, "").map(name_and(name.to_owned()))
+            let owned = name.to_owned();
+            pairs.kept(name, "").map(move |value| (owned.clone(), value))
         };
         Setting::all(pairs.own.keys().map(pair).collect()).filter(|(_, value)| !value.is_empty())
     }

@@ -66,7 +66,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 /// The URL and the token of an app, or a URL alone. The integration's own settings take precedence over `global`.
 fn endpoint(s: &Settings<'_>) -> (String, String) {
     let has_authorization = s.own.value("http_config").is_some_and(|http| !http["authorization"].is_null());
-    let inherits_token = s.inherited("api_url", "").is_none() && !has_authorization;
+    let inherits_token = s.own.filled("api_url").is_none() && !has_authorization;
     let app_url = s.url("app_url", "slack_app_url", APP_URL);
     match s.inherited("app_token", if inherits_token { "slack_app_token" } else { "" }) {
         Some(token) => {
@@ -100,7 +100,7 @@ fn action(s: &Settings<'_>) -> Setting<Action> {
         dismiss_text: question.text("dismiss_text", ""),
     });
     // A link is no interactive button.
-    let is_link = s.inherited("url", "").is_some();
+    let is_link = s.own.filled("url").is_some();
     let interactive = |key| s.text(key, "").map(move |text| if is_link { String::new() } else { text });
     setting!(Action {
         r#type: s.text("type", ""),

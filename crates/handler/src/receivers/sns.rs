@@ -10,6 +10,7 @@ use crate::services::sns::{self, Publication};
 use crate::web::{FAILED, LIMITS};
 use crate::{DeliveryError, Error};
 use alert::Delivery;
+use http_client::Tls;
 use parking_lot::Mutex;
 use reqwest::Client;
 use scaler::aws::{self, Aws, Role};
@@ -19,10 +20,10 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     s.own.ignore("use_aws_http_client", "there is only one HTTP client");
     let keys: Vec<_> = ["topic_arn", "target_arn", "phone_number"]
         .into_iter()
-        .filter(|key| s.inherited(key, "").is_some())
+        .filter(|key| s.own.filled(key).is_some())
         .collect();
     if keys.len() > 1 {
-        s.own.report(&[], "it can have only one of topic_arn, target_arn and phone_number");
+        s.own.warn(&[], format_args!("it has several targets, of which only {} is used", keys[0]));
     }
     let key = keys.first().unwrap_or(&"topic_arn");
     let (target, body) = (s.rendered(key, &s.own.required(key)), s.body("message", "sns.default.message"));
@@ -41,7 +42,11 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s
         .template("api_url", &s.own.text("api_url").unwrap_or_default())
         .map(|url| url.unwrap_or_default().to_url());
-    let (account, connection) = (Account::read(s), s.transport().connection);
+    let (account, mut connection) = (Account::read(s), s.transport().connection);
+    // The certificates in `global` are for the team's own receivers, and would not be valid for AWS.
+    if s.own.value("http_config").is_none() {
+        connection.tls = Tls::default();
+    }
     Sender {
         kind: "sns",
         connect: Box::new(move |services, surroundings| {

@@ -1,24 +1,31 @@
 //! Settings of any structure, in which a template may yield a list, an object or a number.
 
+use super::group::Group;
 use super::setting::Setting;
 use super::settings::Settings;
 use serde_json::{Map, Value};
 use template::{Marked, Origin};
 
+/// Makes a value of what a template has written.
+type Convert = fn(&Marked, &Group<'_>) -> Value;
+
 impl Settings<'_> {
     /// The value with all of its strings rendered, including the names of members. A template that yields nothing, or
     /// fails, is null.
-    pub fn structured(&self, key: &str, value: &Value) -> Setting<Value> {
+    pub fn structured(&self, key: &str, value: &Value, convert: Convert) -> Setting<Value> {
         match value {
             Value::String(source) if source.contains("{{") => {
-                self.template(key, source).map(|text| typed(&text.unwrap_or_default()))
+                let text = self.template(key, source);
+                Setting::new(move |group| convert(&text.get(group).unwrap_or_default(), group))
             }
             Value::Array(items) => {
-                Setting::all(items.iter().map(|item| self.structured(key, item)).collect()).map(Value::from)
+                Setting::all(items.iter().map(|item| self.structured(key, item, convert)).collect())
+                    .map(Value::from)
             }
             Value::Object(members) => {
-                let member =
-                    |(name, value): (&String, _)| (self.rendered(key, name), self.structured(key, value));
+                let member = |(name, value): (&String, _)| {
+                    (self.rendered(key, name), self.structured(key, value, convert))
+                };
                 let members: Vec<_> = members.iter().map(member).collect();
                 Setting::new(move |group| {
                     members.iter().map(|(name, value)| (name.get(group), value.get(group))).collect()
@@ -31,7 +38,12 @@ impl Settings<'_> {
     /// A mapping of [`Self::structured`] values, without the empty ones.
     pub fn members(&self, key: &str) -> Setting<Map<String, Value>> {
         self.own.lenient(key).section(key).accept_all();
-        self.structured(key, self.own.value(key).unwrap_or(&Value::Null)).map(|value| match value {
+        // Where the defaults are not Alertmanager's, the service may have fields of type text for them.
+        let convert: Convert = |text, group| match typed(text) {
+            Value::Number(_) | Value::Bool(_) if group.urgency().is_some() => text.text().into(),
+            value => value,
+        };
+        self.structured(key, self.own.value(key).unwrap_or(&Value::Null), convert).map(|value| match value {
             Value::Object(members) => members.into_iter().filter(|(_, value)| !value.is_null()).collect(),
             _ => Map::new(),
         })

@@ -5,6 +5,7 @@ use super::group::Group;
 use super::http::Service;
 use super::setting::Setting;
 use super::settings::{Settings, is_http_url};
+use super::structured::typed;
 use crate::DeliveryError;
 use crate::web::{FAILED, Request};
 use serde_json::Value;
@@ -13,11 +14,12 @@ const INCIDENTIO_BYTES_MAX: usize = 512 << 10;
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let ((source, url), alerts_max) = (url(s), alerts_max(s));
-    let payload = s.own.value("payload").map(|payload| s.structured("payload", payload));
+    let payload =
+        s.own.value("payload").map(|payload| s.structured("payload", payload, |text, _| typed(text)));
     if payload.is_some() {
         s.own.needs_version_4(&["payload"]);
     }
-    Service::new("post", &source, &[&source]).sender(s, move |group| {
+    Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
         let url = url
             .get(group)
             .ok_or_else(|| DeliveryError::lasting(FAILED, "the template of the URL yields no http URL"))?;
@@ -60,6 +62,17 @@ fn request(group: &Group<'_>, url: &str, body: &Value) -> Request {
 fn alerts_max(s: &Settings<'_>) -> usize {
     let given = s.own.integer("max_alerts").and_then(|max| usize::try_from(max).ok());
     given.filter(|max| *max > 0).unwrap_or(usize::MAX)
+}
+
+/// A templated URL is never sent as it is written, so its longer literal parts count too.
+fn secrets(url: &str) -> Vec<&str> {
+    const SECRET_BYTES_MIN: usize = 8;
+    let target = url.splitn(4, '/').nth(3).filter(|_| url.contains("{{")).unwrap_or_default();
+    let literals = target.split("{{").map(|part| part.rsplit("}}").next().unwrap_or(part));
+    let parts = literals
+        .flat_map(|text| text.split(['/', '?', '&', '=']))
+        .filter(|part| part.len() >= SECRET_BYTES_MIN);
+    [url].into_iter().chain(parts).collect()
 }
 
 /// The URL as it is written, and as it is rendered.

@@ -32,7 +32,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "wechat_api_url", "https://qyapi.weixin.qq.com/cgi-bin/");
     let (secret, corporation) =
         (s.required("api_secret", "wechat_api_secret"), s.required("corp_id", "wechat_api_corp_id"));
-    let (kind, markup) = match s.inherited("message_type", "").as_deref() {
+    let (kind, markup) = match s.own.filled("message_type").as_deref() {
         None | Some("text") => ("text", Markup::Plain),
         Some("markdown") => ("markdown", Markup::MessageCard),
         Some(_) => {

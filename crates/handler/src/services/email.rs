@@ -19,7 +19,7 @@ use std::time::Duration;
 const HEADER_CHARS_MAX: usize = 900;
 
 /// The handler kind, in `chart-handlers` and in the log.
-const KIND: &str = "smtp";
+pub(crate) const KIND: &str = "smtp";
 
 #[derive(Default)]
 pub(crate) struct Mail {

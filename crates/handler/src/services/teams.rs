@@ -67,5 +67,5 @@ pub(crate) fn paragraphs(text: &str) -> String {
         out.push_str(line);
         previous = Some(line);
     }
-    out
+    clip(&out, TEXT_CHARS_MAX)
 }

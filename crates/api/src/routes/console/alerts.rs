@@ -163,7 +163,8 @@ fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
         scope.push(one_of("task", records.iter().map(|one| &one.source.task)));
     }
     let ids = one_of("id", alerts.iter().map(|alert| &alert.id));
-    if Matcher::parse(&ids).is_ok() {
+    // The matcher goes into a URL, which proxies limit.
+    if Matcher::parse(&ids).is_ok_and(|matcher| !matcher.needs_version_4) {
         return [vec![ids], scope].concat();
     }
     let tags: Vec<_> = records.iter().map(|one| &one.tags).collect();
