@@ -35,7 +35,12 @@ fn formats_are_unchanged() {
         }
         samples.require_types("catalog", &[]);
         // Only sent between members; the crate `member` has their samples.
-        samples.require_types("alert", &["alert::delivery::Delivery", "alert::notification::Notification"]);
+        let sent = [
+            "alert::delivery::Delivery",
+            "alert::notification::Notification",
+            "alert::notification::Occasion",
+        ];
+        samples.require_types("alert", &sent);
         samples.require_types("alerting", &[]);
         samples.require_types("routing", &[]);
     });

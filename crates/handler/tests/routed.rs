@@ -188,7 +188,7 @@ async fn a_response_that_repeats_the_request_reveals_no_secret() {
         "/token" => Response::new(200, &[], r#"{"access_token":"s3cret-issued"}"#),
         target => {
             let headers = ["authorization", "proxy-authorization"].map(|name| request.header(name));
-            Response::new(403, &[], format!("{target} {headers:?}"))
+            Response::new(500, &[], format!("{target} {headers:?}"))
         }
     });
     let webhook =

@@ -42,6 +42,7 @@ pages! {
     backup
     failures
     first_alert
+    fleet
     flux
     guarantees
     library
