@@ -114,8 +114,8 @@ class Mock:
         self.requests: list[Request] = []
         self.jira_sites: set[str] = set()
         key, certificate = directory / "mock.key", directory / "mock.pem"
-        command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=mock"]
-        subprocess.run([*command, "-keyout", key, "-out", certificate], check=True, capture_output=True)
+        command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        subprocess.run([*command, "-subj", "/CN=mock", "-keyout", key, "-out", certificate], check=True, capture_output=True)
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.tls.load_cert_chain(certificate, key)
         self.listeners = [Listener(("127.0.0.1", 0), handler) for handler in (Web, Smtp)]

@@ -111,9 +111,11 @@ def differences(theirs, ours):
                     yield f"{name} {field}", their.get(field), our.get(field)
 
 
-def post(address, alerts):
-    request = urllib.request.Request(f"http://{address}/api/v2/alerts", json.dumps(alerts).encode(), {"Content-Type": "application/json"})
-    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60).close()
+def call_alertmanager(path, body=None):
+    data = body and json.dumps(body).encode()
+    request = urllib.request.Request(f"http://{ALERTMANAGER}{path}", data, {"Content-Type": "application/json"})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
+        return response.read().decode()
 
 
 class SideBySide(unittest.TestCase):
@@ -163,15 +165,15 @@ class SideBySide(unittest.TestCase):
 
     def notified(self):
         """The number of notifications that Alertmanager has finished, by integration."""
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{ALERTMANAGER}/metrics") as page:
-            counts = re.findall(r'(?m)^alertmanager_notification_latency_seconds_count\{integration="(\w+)"\} (\d+)', page.read().decode())
+        pattern = r'(?m)^alertmanager_notification_latency_seconds_count\{integration="(\w+)"\} (\d+)'
+        counts = re.findall(pattern, call_alertmanager("/metrics"))
         return {name: int(count) for name, count in counts}
 
     def compare(self, source, quiet_on_recovery):
         with self.both(source) as (server, theirs, ours):
             expected = defaultdict(int)
             for step in STEPS:
-                post(ALERTMANAGER, step)
+                call_alertmanager("/api/v2/alerts", step)
                 server.send_alerts(step)
                 for name in self.notified():
                     if "endsAt" not in step[0] or name not in quiet_on_recovery:
