@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const BODY_BYTES_MAX: u64 = 16 << 20;
 
@@ -29,6 +29,7 @@ pub struct Delivery {
     pub event: Value,
     /// Number of the member that sent it, when that could be found out.
     pub from: Option<usize>,
+    pub arrived: Instant,
 }
 
 struct Shared {
@@ -108,7 +109,13 @@ fn serve(stream: &TcpStream, shared: &Shared) -> std::io::Result<()> {
         // A member alone tells the same as the cluster, and only marks it.
         event.as_object_mut().map(|event| event.remove("provisional"));
         let task = request.path.rsplit('/').next().unwrap_or_default().to_owned();
-        lock(&shared.deliveries).push(Delivery { task, key: request.key, event, from });
+        lock(&shared.deliveries).push(Delivery {
+            task,
+            key: request.key,
+            event,
+            from,
+            arrived: Instant::now(),
+        });
         (&*stream).write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")?;
     }
     Ok(())

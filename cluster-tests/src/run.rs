@@ -207,7 +207,9 @@ impl Run {
         let asked = cluster.running_members().find_map(|member| Totals::ask(member).ok());
         let totals = counted.as_ref().ok().cloned().or(asked).unwrap_or_default();
         let strict = cluster.running_members().count() > 1;
-        let verdict = oracle::compare(&reference, &receiver.deliveries(), &totals, &journal, strict);
+        let first_fault = marks.first().map(|(at, ..)| *at);
+        let deliveries = oracle::without_corrections(receiver.deliveries(), first_fault);
+        let verdict = oracle::compare(&reference, &deliveries, &totals, &journal, strict);
         let marks = measure(&marks, ended, &journal);
         let figures = figures(bodies, &journal, &verdict, marks);
         let text = figures.to_json().to_string();

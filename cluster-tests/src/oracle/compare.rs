@@ -48,7 +48,7 @@ pub fn events(deliveries: &[Delivery]) -> Events {
 
 /// True for the same event, or for its repetition after a late delivery of a topic's former owner. That one has the late level
 /// as its previous one, and may lack the data.
-fn repeats(first: &Value, later: &Value) -> bool {
+pub(super) fn repeats(first: &Value, later: &Value) -> bool {
     let mut expected = first.clone();
     let differing = if later["data"]["series"].is_null() { 3 } else { 1 };
     for name in &["previousLevel", "data", "details"][..differing] {
@@ -231,7 +231,13 @@ mod tests {
 
     fn delivery(key: &str, id: &str, second: u32, level: &str) -> Delivery {
         let event = json!({"id": id, "time": format!("2023-11-14T22:14:{second:02}Z"), "level": level});
-        Delivery { task: "alerts".to_owned(), key: key.to_owned(), event, from: None }
+        Delivery {
+            task: "alerts".to_owned(),
+            key: key.to_owned(),
+            event,
+            from: None,
+            arrived: std::time::Instant::now(),
+        }
     }
 
     fn totals(h1: u64) -> Totals {
