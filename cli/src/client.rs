@@ -1,7 +1,9 @@
 //! The HTTP client, with errors that tell the user what to do.
 
+mod address;
 mod routes;
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use http_client::Tls;
@@ -15,6 +17,7 @@ use crate::printable::{self, Lines};
 use crate::shapes::Changed;
 use crate::surroundings::Surroundings;
 
+pub use address::split as split_urls;
 pub use routes::{
     FLUX_PAGE, FLUX_TASKS, routes_path, silence_path, table_path, task_path, template_path,
     topic_handler_path, topic_handlers_path, topic_path,
@@ -26,6 +29,8 @@ pub const BASE: &str = "/kapacitor/v1";
 const PAGE: usize = 100;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Enabling a task waits for its start.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -67,49 +72,39 @@ pub enum ClientError {
 #[derive(Debug)]
 pub struct Client {
     http: blocking::Client,
-    base: Url,
+    /// Not empty.
+    candidates: Vec<Url>,
+    /// The candidate that gets all requests, chosen at the first one.
+    base: OnceLock<Url>,
     /// The longest wait for an answer.
     limit: Duration,
 }
 
 impl Client {
-    /// The URL may contain credentials.
+    /// The URL may contain credentials and a path prefix, or be a list of members' URLs with commas between them.
     pub fn new(url: &str, tls: &Tls) -> Result<Self, ClientError> {
         Self::with_limit(url, tls, ANSWER_TIMEOUT)
     }
 
     /// The user in the URL, who logs in. `None` without one.
     pub fn user(&self) -> Option<String> {
-        Some(gofmt::url::unescape_lossy(self.base.username()).into_owned()).filter(|name| !name.is_empty())
+        Some(gofmt::url::unescape_lossy(self.candidates[0].username()).into_owned())
+            .filter(|name| !name.is_empty())
     }
 
     pub fn with_limit(url: &str, tls: &Tls, limit: Duration) -> Result<Self, ClientError> {
-        let base = Url::parse(url).map_err(|error| {
-            ClientError::Url(match url.contains('@') {
-                // It may be the password that makes it unreadable.
-                true => format!(
-                    "cannot use the URL: {error}; write %2F, %3A, %23 and %40 for /, :, # and @ in a password"
-                ),
-                false => format!("cannot use {url:?} as a URL: {error}; write it as http://host:port"),
-            })
-        })?;
-        if !matches!(base.scheme(), "http" | "https") {
-            return Err(ClientError::Url(format!(
-                "Unsupported protocol scheme: {}, your address must start with http:// or https://",
-                base.scheme()
-            )));
-        }
+        let candidates = address::candidates(url)?;
         let builder = blocking::Client::builder()
             .user_agent("KapacitorClient")
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
             .timeout(limit);
-        let builder = match base.scheme() {
+        let builder = match candidates.iter().all(|url| url.scheme() == "http") {
             // Plain HTTP must also work on a machine that has no certificates.
-            "http" => builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([]),
-            _ => builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?),
+            true => builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([]),
+            false => builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?),
         };
         let http = builder.build().map_err(|error| ClientError::Tls(causes(&error)))?;
-        Ok(Self { http, base, limit })
+        Ok(Self { http, candidates, base: OnceLock::new(), limit })
     }
 
     pub fn get<T: DeserializeOwned>(&self, path: &str, query: &[(&str, &str)]) -> Result<T, ClientError> {
@@ -188,13 +183,21 @@ impl Client {
         self.answer(self.http.request(method, self.url(path)).json(body)).map(|_| ())
     }
 
-    /// The base URL with another path: links are absolute on their server.
+    /// The first candidate that responds. A request is never repeated on another one, because it may have taken effect.
+    fn base(&self) -> &Url {
+        let responds = |base: &&Url| {
+            let ping =
+                self.http.get(address::below(base, &format!("{BASE}/ping"))).timeout(PING_TIMEOUT).send();
+            ping.is_ok_and(|ping| ping.status() != StatusCode::NOT_FOUND && !ping.status().is_server_error())
+        };
+        self.base.get_or_init(|| {
+            let chosen = self.candidates.iter().filter(|_| self.candidates.len() > 1).find(responds);
+            chosen.unwrap_or(&self.candidates[0]).clone()
+        })
+    }
+
     fn url(&self, path: &str) -> Url {
-        let mut url = self.base.clone();
-        url.set_query(None);
-        url.set_fragment(None);
-        url.set_path(path);
-        url
+        address::below(self.base(), path)
     }
 
     /// Sends a request, and returns the body when it succeeds.
@@ -223,7 +226,7 @@ impl Client {
         let mut message = text.unwrap_or_else(|| {
             format!("invalid response: code {}: body: {}", status.as_u16(), String::from_utf8_lossy(&body))
         });
-        if status == StatusCode::UNAUTHORIZED && self.base.username().is_empty() {
+        if status == StatusCode::UNAUTHORIZED && self.base().username().is_empty() {
             message.push_str(NO_USER);
         }
         Err(ClientError::Refused { status, message: printable::escape(&message, Lines::Many) })
@@ -231,10 +234,9 @@ impl Client {
 
     /// The server's URL without credentials, because the password must not end up in a log.
     pub fn server(&self) -> String {
-        let mut server = self.base.clone();
+        let mut server = self.base().clone();
         let _ = server.set_username("");
         let _ = server.set_password(None);
-        server.set_query(None);
         server.as_str().trim_end_matches('/').to_owned()
     }
 

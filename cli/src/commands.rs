@@ -102,7 +102,7 @@ const MAIN_FLAGS: &[Flag] = &[
     Flag {
         name: "url",
         kind: Kind::Text,
-        doc: "The URL http(s)://host:port of the kapacitord server. Defaults to the KAPACITOR_URL environment variable or http://localhost:9092 if not set.",
+        doc: "The URL http(s)://host:port of the kapacitord server, or several members' URLs separated by commas. Defaults to the KAPACITOR_URL environment variable or http://localhost:9092 if not set.",
     },
     Flag {
         name: "skipVerify",

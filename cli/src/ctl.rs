@@ -1,11 +1,13 @@
 //! `kapacitorctl`: members, status, shards and leaders of a cluster. One list of commands, from
 //! which the help is made, and one file for each family.
 
+mod compare;
 mod complete;
 mod help;
 mod import;
 mod leader;
 mod member;
+mod predecessor;
 mod recover;
 mod secret;
 mod session;
@@ -13,6 +15,7 @@ mod shapes;
 mod shards;
 mod status;
 mod text;
+mod trial;
 mod user;
 mod version;
 
@@ -42,6 +45,10 @@ const COMMANDS: &[Command] = &[
     user::REMOVE,
     recover::RECOVER,
     import::IMPORT,
+    compare::COMPARE,
+    trial::SHOW,
+    trial::END,
+    trial::UNSUBSCRIBE,
     secret::SECRET,
     version::VERSION,
     help::HELP,
@@ -51,15 +58,14 @@ const COMMANDS: &[Command] = &[
 /// a member.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Accepted before the command and after it.
 const JSON: Flag = Flag { name: "json", kind: Kind::Switch, doc: "Print JSON instead of text." };
 
-/// Flags before the command.
+/// Accepted before the command and after it.
 const MAIN_FLAGS: &[Flag] = &[
     Flag {
         name: "url",
         kind: Kind::Text,
-        doc: "The URL http(s)://host:port of any member of the cluster; it may include a user name and password, also as ?u=USER&p=PASSWORD. Defaults to the KAPACITOR_URL environment variable or http://localhost:9092 if not set.",
+        doc: "The URL http(s)://host:port of any member of the cluster, or several separated by commas; it may include a user name and password, also as ?u=USER&p=PASSWORD. Defaults to the KAPACITOR_URL environment variable or http://localhost:9092 if not set.",
     },
     Flag {
         name: "skipVerify",
@@ -114,7 +120,8 @@ impl Given {
 }
 
 /// Runs the program with the arguments after its name. Returns the exit code: 0 done, or healthy;
-/// 1 the arguments are wrong, or the cluster could not be asked or refused; 2 it is not healthy.
+/// 1 the arguments are wrong, or the cluster could not be asked or refused; 2 it is not healthy, or differs from
+/// Kapacitor; 3 a comparison has proven nothing for some task.
 pub fn kapacitorctl(
     args: &[String],
     surroundings: &Surroundings,
@@ -124,6 +131,7 @@ pub fn kapacitorctl(
     match run(args, surroundings, out, err) {
         Ok(()) | Err(Failure::Closed) => 0,
         Err(Failure::Unhealthy) => 2,
+        Err(Failure::Undecided) => 3,
         Err(Failure::Help(command)) => {
             // A standard error that cannot be written has no reader.
             let _ = err.write_all(command.map_or_else(usage, Command::usage).as_bytes());
@@ -150,50 +158,44 @@ fn run(
     if let Some(line) = Line::asked(args) {
         return Ok(complete::complete(line, out)?);
     }
-    let main = flags::parse(MAIN_FLAGS, args).map_err(|refusal| refused(refusal, None))?;
+    let mut main = flags::parse(MAIN_FLAGS, args).map_err(|refusal| refused(refusal, None))?;
     let Some((command, words)) = named(&main.rest) else {
         return Err(Failure::Usage(no_command(&main.rest)));
     };
     let given = given(command, &main.rest[words..])?;
-    let timeout = timeout(main.text("timeout"))?;
-    let mut session = Session {
-        client: client(&main, surroundings, timeout)?,
-        out,
-        err,
-        surroundings,
-        json: main.on("json") || given.flags.on("json"),
-        timeout,
-    };
+    main.merge(given.flags.clone());
+    let (timeout, tls) = (duration(&main, "timeout", TIMEOUT)?, tls(&main, surroundings)?);
+    let url = Some(main.text("url")).filter(|url| !url.is_empty()).or(surroundings.url.as_deref());
+    let client = Client::with_limit(&server_url(url.unwrap_or(DEFAULT_URL)), &tls, timeout)?;
+    let mut session = Session { client, tls, out, err, surroundings, json: main.on("json"), timeout };
     (command.run)(&mut session, &given)?;
     Ok(session.out.flush()?)
 }
 
-fn client(main: &Parsed, surroundings: &Surroundings, timeout: Duration) -> Result<Client, Failure> {
+fn tls(main: &Parsed, surroundings: &Surroundings) -> Result<http_client::Tls, Failure> {
     let unsafe_ssl = surroundings.unsafe_ssl.as_deref().unwrap_or("false");
     let Some(skip_verify) = go::parse_bool(unsafe_ssl) else {
         let text = format!("KAPACITOR_UNSAFE_SSL={unsafe_ssl} is not a boolean; write true or false");
         return Err(Failure::Failed(text));
     };
-    let given = main.text("url");
-    let url = if given.is_empty() { surroundings.url.as_deref().unwrap_or(DEFAULT_URL) } else { given };
-    Ok(Client::with_limit(&server_url(url), &client::tls(main, surroundings, skip_verify), timeout)?)
+    Ok(client::tls(main, surroundings, skip_verify))
 }
 
-fn timeout(text: &str) -> Result<Duration, Failure> {
+fn duration(flags: &Parsed, name: &str, default: Duration) -> Result<Duration, Failure> {
+    let text = flags.text(name);
     if text.is_empty() {
-        return Ok(TIMEOUT);
+        return Ok(default);
     }
     let nanos = tick::duration::parse_influx(text).ok().and_then(|nanos| u64::try_from(nanos).ok());
     match nanos.filter(|nanos| *nanos > 0) {
         Some(nanos) => Ok(Duration::from_nanos(nanos)),
-        None => Err(Failure::Usage(format!("-timeout {text} is not a duration; write it like 30s or 5m"))),
+        None => Err(Failure::Usage(format!("-{name} {text} is not a duration; write it like 30s or 5m"))),
     }
 }
 
 /// Reads flags and arguments in any order.
 fn given(command: &'static Command, args: &[String]) -> Result<Given, Failure> {
-    let mut known = command.flags.to_vec();
-    known.push(JSON);
+    let known = [command.flags, MAIN_FLAGS].concat();
     let mut flags = Parsed::default();
     let mut rest = Vec::new();
     let mut left = args.to_vec();

@@ -56,6 +56,11 @@ const COMMANDS: &[Command] = &[
                 kind: Kind::Text,
                 doc: "Sets the log level. One of debug, info, warn, error.",
             },
+            Flag {
+                name: "trial",
+                kind: Kind::Switch,
+                doc: "Begin a trial without notifications or other side effects, unless the cluster is live.",
+            },
             Flag { name: "cpuprofile", kind: Kind::Text, doc: "Write a CPU profile to a file." },
             Flag {
                 name: "memprofile",
@@ -219,6 +224,7 @@ For a Kapacitor before 1.7, convert the database with the kapacitord of the late
 
 fn serve(flags: &Parsed) -> Result<(), String> {
     let mut loaded = load(flags, false).map_err(|error| format!("run: parse config: {error}"))?;
+    loaded.config.farad.trial |= flags.on("trial");
     let path = |flag| Some(flags.text(flag)).filter(|path| !path.is_empty()).map(PathBuf::from);
     if path("memprofile").is_some() {
         loaded.warnings.push(Problem {

@@ -35,6 +35,7 @@ pub fn engine(
     options.write_timeout = farad.write_timeout;
     options.commit_window = farad.commit_window;
     options.future_limit = farad.future_limit;
+    options.trial = farad.trial;
     options.orphan_grace = farad.orphan_grace;
     options.group_ttl = farad.group_ttl;
     options.group_memory_max = farad.group_memory_max.0;

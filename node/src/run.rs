@@ -177,6 +177,7 @@ async fn serve(
             allowed: config.http.allowed_origins.clone(),
             hosts: api::Origins::hosts(&config.hostname, &config.farad.external_url),
         },
+        prefix: api::Prefix::of(&config.farad.external_url),
         auth,
         opentsdb: (opentsdb.database.clone(), opentsdb.retention_policy.clone()),
         opentelemetry: (opentelemetry.database.clone(), opentelemetry.retention_policy.clone()),
@@ -193,8 +194,10 @@ async fn serve(
     watchdog::start(&engine, config.farad.self_alert_delay);
     if !config.farad.heartbeat_url.is_empty() {
         let heartbeat = Heartbeat::new(&config.farad.heartbeat_url, config.farad.heartbeat_interval)?;
-        let backend = backend.clone();
-        engine.host.spawn(heartbeat.run(move || backend.accepts_writes()));
+        let (backend, gated) = (backend.clone(), engine.clone());
+        engine
+            .host
+            .spawn(heartbeat.run(move || backend.accepts_writes(), move || gated.withholds_heartbeat()));
     }
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let serving = tokio::spawn(api::serve(listener, backend.clone(), settings, Arc::new(log), stopped));

@@ -228,3 +228,17 @@ fn points_reach_members_whose_hostnames_do_not_resolve() {
         servers[..2].iter().all(has_points)
     });
 }
+
+#[test]
+fn one_command_drops_only_the_servers_own_subscription() {
+    let Some(influxd) = influxd_with_database() else { return };
+    let site = Site::new();
+    create_subscription(&influxd, "kapacitor-old", free_port());
+    let server = subscriber(&site, "new", &influxd, site.port());
+    assert_eq!(names(&influxd), ["kapacitor-old", "kapacitor-new"]);
+    let (code, out) = crate::moving::kapacitorctl(&site, &["unsubscribe"]);
+    assert_eq!((code, names(&influxd)), (0, vec!["kapacitor-old".to_owned()]), "{out}");
+    assert!(server.request("GET", "/kapacitor/v1/cluster", "").body.contains("kapacitorctl unsubscribe"));
+    synchronize(&server);
+    assert_eq!(names(&influxd).len(), 2);
+}

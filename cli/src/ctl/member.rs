@@ -4,8 +4,9 @@ use super::session::{BASE, Failure, Session};
 use super::shapes::{Cluster, Member};
 use super::text::{columns, count, row, span};
 use super::{Command, Given};
-use crate::client::{decode, escape};
+use crate::client::{ClientError, decode, escape};
 use crate::flags::{Flag, Kind};
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -135,7 +136,7 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let begun = Instant::now();
     let server = session.client.server();
     session.progress(&format!("Asking {server} to add {address}..."));
-    let mut answer = session.client.order(&format!("{BASE}/members"), &json!({"address": address}))?;
+    let mut answer = request_join(session, address)?;
     let mut member: Member = decode(answer.clone())?;
     session.progress(&format!(
         "{} is member {}. It is catching up with the cluster; then shards move to it in the background.",
@@ -153,6 +154,26 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         session.progress("Watch the shards move with kapacitorctl status.");
     }
     Ok(())
+}
+
+/// A server without data may first have to restart, to leave its own cluster or to change its number of shards.
+fn request_join(session: &mut Session<'_>, address: &str) -> Result<Value, Failure> {
+    let mut restarted: Option<Instant> = None;
+    loop {
+        match session.client.order(&format!("{BASE}/members"), &json!({"address": address})) {
+            Err(ClientError::Refused { status: StatusCode::SERVICE_UNAVAILABLE, message })
+                if restarted
+                    .map_or(message.ends_with("add it again"), |at| at.elapsed() < session.timeout) =>
+            {
+                if restarted.is_none() {
+                    session.progress(&format!("{address} restarts in order to join; waiting..."));
+                    restarted = Some(Instant::now());
+                }
+                sleep(POLL_INTERVAL_MAX);
+            }
+            response => return Ok(response?),
+        }
+    }
 }
 
 /// Waits until a member is alive, and reports its status meanwhile.

@@ -13,6 +13,8 @@ pub const BASE: &str = "/kapacitor/v1/cluster";
 
 pub struct Session<'a> {
     pub client: Client,
+    /// For clients of other servers.
+    pub tls: http_client::Tls,
     /// For the result.
     pub out: &'a mut dyn Write,
     /// For progress and errors.
@@ -31,8 +33,10 @@ pub enum Failure {
     Help(Option<&'static Command>),
     /// The command could not do its work. Exit code 1.
     Failed(String),
-    /// The output has said that the cluster is not healthy. Exit code 2.
+    /// The output has said that the cluster is not healthy, or differs from another server. Exit code 2.
     Unhealthy,
+    /// The output has said that a comparison is not conclusive. Exit code 3.
+    Undecided,
     /// Nobody reads the output any more.
     Closed,
 }
@@ -71,8 +75,12 @@ impl Session<'_> {
 }
 
 /// Moves credentials from `?u=USER&p=PASSWORD`, as Kapacitor Enterprise took them, to the user part
-/// of the URL. An invalid URL stays as it is: the client reports it.
-pub fn server_url(text: &str) -> String {
+/// of each URL of a list. An invalid URL stays as it is: the client reports it.
+pub fn server_url(list: &str) -> String {
+    Vec::from_iter(crate::client::split_urls(list).into_iter().map(with_user_part)).join(",")
+}
+
+fn with_user_part(text: &str) -> String {
     let Ok(mut url) = Url::parse(text) else { return text.to_owned() };
     let of = |name: &str| url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned());
     let (user, password) = (of("u"), of("p"));

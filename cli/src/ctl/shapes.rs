@@ -23,6 +23,7 @@ pub struct Cluster {
     pub replication_factor: u32,
     /// Servers of cluster version 2 do not report it.
     pub cluster_version: Option<ClusterVersion>,
+    pub trial: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]

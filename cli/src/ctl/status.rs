@@ -35,7 +35,9 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 
 /// Writing to a String cannot fail, here and below.
 fn screen(cluster: &Cluster) -> String {
-    let mut text = format!("Healthy: {}\n{}\n", if cluster.healthy { "yes" } else { "no" }, head(cluster));
+    let mode = if cluster.trial { "Mode: TRIAL, nothing is sent\n" } else { "" };
+    let mut text =
+        format!("Healthy: {}\n{mode}{}\n", if cluster.healthy { "yes" } else { "no" }, head(cluster));
     let _ = write!(text, "{}", members(cluster));
     if cluster.state == "standalone" {
         text.push_str("\nThis server is not clustered: [cluster] enabled is false.\n");

@@ -15,10 +15,12 @@ mod successors;
 mod tasks;
 mod topics;
 mod tree;
+mod trial;
 
 pub use endings::{Orphan, resolved_state};
 pub use on_call::ACKS_MAX;
 pub use tasks::TaskChange;
+pub use trial::Trial;
 
 use crate::Hold;
 use crate::outbox::{Dropped, OutboxLimits};

@@ -28,7 +28,8 @@ mod topic;
 mod topics;
 
 pub use apply::{
-    ACKS_MAX, Decision, Orphan, Published, Reason, TaskChange, Terms, TopicDecision, Verdict, resolved_state,
+    ACKS_MAX, Decision, Orphan, Published, Reason, TaskChange, Terms, TopicDecision, Trial, Verdict,
+    resolved_state,
 };
 pub use error::Error;
 pub use hold::Hold;

@@ -41,6 +41,7 @@ pub struct Alerting {
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,
     pub groups: Groups,
+    pub trial: alert::Tracked<crate::Trial>,
     pub(crate) displaced: Displaced,
     pub(crate) changes: Changes,
 }

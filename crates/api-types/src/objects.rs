@@ -311,6 +311,42 @@ objects! {
         level: String as "Level",
     }
     Events { link: Link, topic: String, events: Option<Vec<Event>> as "Vec<Event>", }
+    Trial {
+        /// `none`, `running` or `ended`.
+        state: String,
+        since: Option<String> as "Option<Time>" omit "Option::is_none",
+        /// The number of withheld side effects since the members started, by kind.
+        counts: BTreeMap<String, u64>,
+        /// The latest 1000 of each kind and member, the newest first.
+        effects: Vec<WithheldEffect>,
+        /// The members that did not respond.
+        missing: Vec<String>,
+    }
+    WithheldEffect { time: String as "Time", kind: String, source: String, what: String, }
+    ComparedTasks { tasks: Vec<ComparedTask>, }
+    /// A running task.
+    ComparedTask {
+        id: String,
+        /// One topic of each alert node.
+        topics: Vec<String>,
+        /// Nanoseconds by which its script can delay an alert.
+        delay: i64,
+        /// Nanoseconds until its windows are full; negative once they are.
+        filling: i64,
+        /// An alert depends on `stateDuration` or `stateCount`.
+        counts_states: bool,
+    }
+    /// The firing alerts at the end of a trial. An alert counts once in each of its topics.
+    Cutover {
+        /// At the same level on both servers.
+        same: usize as "u64",
+        /// At another level on the other server, or not firing there.
+        different: usize as "u64",
+        /// Only on the other server.
+        foreign: usize as "u64",
+        /// The members that may withhold side effects until they catch up.
+        unconfirmed: Vec<String>,
+    }
     /// The number of events that the topic did not know.
     Restored { restored: usize as "u64", }
     Handler {

@@ -190,6 +190,8 @@ objects! {
         dry_run: Option<bool>,
     }
     NewEvents { events: Vec<NewEvent>, }
+    ForeignTopics { topics: Vec<ForeignTopic>, }
+    ForeignTopic { topic: String, events: Vec<NewEvent>, }
     NewEvent { id: String, state: NewEventState, }
     NewEventState {
         message: Option<String>,

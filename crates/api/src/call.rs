@@ -24,6 +24,12 @@ pub struct Call {
 }
 
 impl Call {
+    /// The scheme, host and prefix that the browser uses.
+    pub fn base_url(&self) -> String {
+        crate::origin::address(self.server.has_tls, &self.parts.headers)
+            + self.server.settings.prefix.as_str()
+    }
+
     /// The address of the client.
     pub fn address(&self) -> IpAddr {
         self.parts.extensions.get::<Client>().map_or(IpAddr::from([0; 4]), Client::address)

@@ -35,6 +35,7 @@ mod tables;
 mod tasks;
 mod templates;
 mod topics;
+mod trial;
 mod users;
 mod vars;
 mod write;
@@ -166,6 +167,10 @@ static ROUTES: &[Route] = &[
     route!(POST "/kapacitor/v1/sideload/reload" sideload::reload),
     route!(POST "/kapacitor/v1/load/reload" load::reload),
     route!(POST "/kapacitor/v1/subscriptions" subscriptions::renew),
+    route!(DELETE "/kapacitor/v1/subscriptions" subscriptions::delete),
+    route!(GET "/kapacitor/v1/trial" trial::show),
+    route!(GET "/kapacitor/v1/trial/tasks" trial::tasks),
+    route!(POST "/kapacitor/v1/trial/end" trial::end),
     route!(GET "/kapacitor/v1/api/v2/tasks" flux::list),
     route!(POST "/kapacitor/v1/api/v2/tasks" flux::create),
     route!(GET "/kapacitor/v1/api/v2/tasks/" flux::show),
@@ -254,6 +259,14 @@ fn router_of(routes: impl Iterator<Item = &'static Route>, server: Arc<Server>) 
 
 fn filter(method: &Method) -> MethodFilter {
     MethodFilter::try_from(method.clone()).expect("the list has methods that axum knows")
+}
+
+/// Whether a route has this path, with any method.
+pub fn is_route(path: &str) -> bool {
+    let has = |pattern: &str| {
+        path == pattern || pattern != "/" && pattern.ends_with('/') && path.starts_with(pattern)
+    };
+    path.starts_with(PREVIEW) || ROUTES.iter().chain(CONSOLE_ROUTES).any(|route| has(route.pattern))
 }
 
 /// The path of the route for a preview path; `None` for other paths.

@@ -28,6 +28,7 @@ pub struct Settings {
     pub client_limits: ClientLimits,
     pub timeouts: Timeouts,
     pub origins: Origins,
+    pub prefix: crate::prefix::Prefix,
     pub auth: AuthSettings,
     /// Database and retention policy of what comes to the port of `[opentsdb]`.
     pub opentsdb: (String, String),

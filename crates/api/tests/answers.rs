@@ -73,6 +73,7 @@ async fn many_large_answers_take_little_memory() {
         answer_bytes_max: u64::MAX,
         client_limits: api::ClientLimits::default(),
         timeouts: api::Timeouts::default(),
+        prefix: Default::default(),
         origins: Origins { allowed: Vec::new(), hosts: Vec::new() },
         auth: api::AuthSettings::default(),
         opentsdb: ("d".into(), "r".into()),

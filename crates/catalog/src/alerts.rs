@@ -6,7 +6,7 @@ use alerting::record::Selected;
 use alerting::rejoin::REJOIN_MAX;
 use alerting::resets::Resets;
 use alerting::scripts::DELETED;
-use alerting::{Alerting, Changes, Order, Published, Terms, Topic};
+use alerting::{Alerting, Changes, Order, Published, Terms, Topic, Trial};
 use model::{Event, Identity, Level, Name, Time};
 use routing::Routes;
 use std::sync::Arc;
@@ -59,6 +59,7 @@ impl Catalog {
             Command::Isolate { member, now, limits } => state.isolate(member, terms(now, limits)),
             Command::EndRejoin { member, now, limits } => state.end_rejoin(*member, terms(now, limits)),
             Command::Reconcile { now, limits } => self.time_rejoins(terms(now, limits)),
+            Command::BeginTrial { now } => return Ok(self.begin_trial(*now)),
             other => return self.change_alerts(other),
         }))
     }
@@ -75,6 +76,7 @@ impl Catalog {
             Command::DeleteTopic { topic } => state.delete_topic(topic),
             Command::SetEventState { topic, state: event } => state.import(topic, event, None),
             Command::RestoreEvent { topic, state: event, now } => state.import(topic, event, Some(*now)),
+            Command::EndTrial { shown, now } => state.end_trial(shown, *now),
             Command::RenewReceived { deadlines } => state.deadlines.postpone(deadlines),
             Command::ForgetAlerts { bytes_max } => state.forget_alerts(*bytes_max),
             Command::DefineHandler { topic, handler } => state.define_handler(topic, handler)?,
@@ -154,6 +156,30 @@ impl Catalog {
             }
         }
         published
+    }
+
+    fn begin_trial(&mut self, now: Time) -> Outcome {
+        if self.may_begin_trial() {
+            *self.alerting.trial.edit() = Trial::Running { since: now };
+        }
+        Outcome::Done
+    }
+
+    /// A trial must not mute a cluster on which somebody may rely.
+    pub fn may_begin_trial(&self) -> bool {
+        self.trial() == Trial::None && !self.may_notify()
+    }
+
+    /// Whether it has a definition that can cause a notification or another side effect.
+    pub fn may_notify(&self) -> bool {
+        self.tasks().next().is_some()
+            || self.flux_tasks().next().is_some()
+            || self.routes().is_some()
+            || self.alerting.topics.iter().any(|(_, topic)| !topic.handlers().is_empty())
+    }
+
+    pub fn trial(&self) -> Trial {
+        *self.alerting.trial
     }
 
     pub fn alerting(&self) -> &Alerting {

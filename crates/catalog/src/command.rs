@@ -497,6 +497,16 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
+    /// Does nothing unless [`crate::Catalog::may_begin_trial`].
+    BeginTrial {
+        now: Time,
+    },
+    /// Does nothing unless a trial is running.
+    EndTrial {
+        /// The topics and states of the alerts that fire on the other server.
+        shown: Vec<(Name, EventState)>,
+        now: Time,
+    },
 }
 
 /// Changes of a task. `None` leaves a value as it is. Lists and maps are replaced, not merged.

@@ -123,6 +123,7 @@ pub enum Key {
     Locality,
     /// Consecutive changes of alerts, by the number of their block.
     History(u64),
+    Trial,
 }
 
 impl Key {
@@ -178,6 +179,7 @@ impl Key {
             Key::Renamed => out.push(b'M'),
             Key::Stalled => out.push(b'D'),
             Key::Locality => out.push(b'@'),
+            Key::Trial => out.push(b'!'),
             Key::History(block) => put_number(&mut out, b'#', *block),
             Key::Ahead(shard) => put_shard(&mut out, b'B', *shard),
             Key::Table(name) => put(&mut out, b'1', &[name]),
@@ -304,6 +306,7 @@ fn parse(bytes: &[u8]) -> Option<Key> {
         b'M' => Key::Renamed,
         b'D' => Key::Stalled,
         b'@' => Key::Locality,
+        b'!' => Key::Trial,
         b'#' => Key::History(u64::from_be_bytes(take(&mut rest)?)),
         b'B' => Key::Ahead(u32::from_be_bytes(take(&mut rest)?)),
         b'Q' => Key::Pruned(text(&mut rest)?),
@@ -403,6 +406,7 @@ mod tests {
             Key::Renamed,
             Key::Stalled,
             Key::Locality,
+            Key::Trial,
             Key::Ahead(7),
             Key::Routes,
             Key::Routed("t".into(), "e".into()),

@@ -3,6 +3,7 @@
 mod edits;
 mod pagers;
 mod summaries;
+mod trial;
 
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence};

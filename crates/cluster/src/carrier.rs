@@ -78,6 +78,10 @@ pub mod kind {
     pub const RENEW: u32 = 37;
     /// Has the leaders of shards forget groups.
     pub const FORGET: u32 = 38;
+    /// Asks for the side effects that a trial has withheld.
+    pub const WITHHELD: u32 = 39;
+    /// Has a member drop its InfluxDB subscriptions.
+    pub const UNSUBSCRIBE: u32 = 40;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

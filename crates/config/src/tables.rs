@@ -194,6 +194,7 @@ tables! {
         rpc "rpc": Rpc = Rpc::default(), own;
         retired {
             "static" => "the labels of a [[static-discovery]] belong in [static-discovery.labels]";
+            "enterprise" => "Farad needs no license; this server joins a cluster only with [cluster] enabled and shared-secret";
         }
     }
 }

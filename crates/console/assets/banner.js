@@ -20,7 +20,7 @@ export function banner() {
       template.content.append(notice);
     };
     try {
-      const response = await fetch("/console/banner", { redirect: "manual", signal: AbortSignal.timeout(TIMEOUT) });
+      const response = await fetch(new URL("../../banner", import.meta.url), { redirect: "manual", signal: AbortSignal.timeout(TIMEOUT) });
       if (response.type === "opaqueredirect") say(...loggedOut());
       else if (response.ok) template.innerHTML = await response.text();
       else say(`The server responds with status ${response.status}. This page may be out of date.`);

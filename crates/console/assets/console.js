@@ -6,7 +6,9 @@ import { edit } from "./editor.js";
 import { banner } from "./banner.js";
 import { silence } from "./silence.js";
 import { trial } from "./trial.js";
+import { followAlertmanagerLink } from "./alertmanager.js";
 
+followAlertmanagerLink();
 localTimes(document);
 live();
 for (const editor of document.querySelectorAll(".editor")) {

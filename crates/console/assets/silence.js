@@ -79,7 +79,7 @@ function preview(matchers) {
   const load = async (signal) => {
     const query = new URLSearchParams([["new", "yes"], ...matchers.value.split("\n").map((line) => ["match", line])]);
     try {
-      const response = await fetch(`/console/silences?${query}`, { signal, redirect: "manual" });
+      const response = await fetch(new URL(`../../silences?${query}`, import.meta.url), { signal, redirect: "manual" });
       if (response.type === "opaqueredirect") return fail(loggedOut());
       const page = new DOMParser().parseFromString(await response.text(), "text/html");
       if (!page.getElementById("preview-status")) return fail([`No preview: the server responded with ${response.status}.`]);

@@ -65,7 +65,7 @@ const STYLE: Asset = Asset {
 };
 const ICON: Asset =
     Asset { name: "icon.svg", kind: AssetKind::Image, content: include_str!("../assets/icon.svg") };
-const SCRIPTS: [Asset; 7] = [
+const SCRIPTS: [Asset; 8] = [
     Asset { name: "console.js", kind: AssetKind::Script, content: include_str!("../assets/console.js") },
     Asset { name: "live.js", kind: AssetKind::Script, content: include_str!("../assets/live.js") },
     Asset { name: "editor.js", kind: AssetKind::Script, content: include_str!("../assets/editor.js") },
@@ -73,6 +73,11 @@ const SCRIPTS: [Asset; 7] = [
     Asset { name: "banner.js", kind: AssetKind::Script, content: include_str!("../assets/banner.js") },
     Asset { name: "silence.js", kind: AssetKind::Script, content: include_str!("../assets/silence.js") },
     Asset { name: "trial.js", kind: AssetKind::Script, content: include_str!("../assets/trial.js") },
+    Asset {
+        name: "alertmanager.js",
+        kind: AssetKind::Script,
+        content: include_str!("../assets/alertmanager.js"),
+    },
 ];
 
 fn assets() -> impl Iterator<Item = &'static Asset> {

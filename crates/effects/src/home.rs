@@ -24,6 +24,7 @@ pub struct Home {
     pub find_table: Box<FindTable>,
     /// Finds a running task by its id.
     pub find_task: Box<FindTask>,
+    pub gate: Arc<handler::trial::Gate>,
     pub stopping: watch::Receiver<bool>,
     /// Requests wait here until the server has opened. Each sender awaits its reply, which bounds the queue.
     pub requests: mpsc::UnboundedSender<ServerRequest>,

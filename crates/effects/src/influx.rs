@@ -71,6 +71,9 @@ impl Effects {
     pub(super) async fn call_influx(&self, calls: &[Arc<Call>], cluster: &str, what: &Influx) {
         let call = &calls[0];
         let clusters = self.influx.load_full();
+        if self.withholds(call) {
+            return self.pretend_influx(calls, what).await;
+        }
         match what {
             Influx::Select { .. } | Influx::Flux { .. } => match clusters.find(cluster) {
                 Ok(named) => self.query(call, named, what).await,
@@ -80,6 +83,19 @@ impl Effects {
             // Already counted in `make_calls`.
             Influx::Dropped { .. } => {}
         }
+    }
+
+    /// Responds to calls that the trial withholds: writes succeed, and queries have no rows.
+    async fn pretend_influx(&self, calls: &[Arc<Call>], what: &Influx) {
+        let response = match what {
+            Influx::Select { .. } | Influx::Flux { .. } => {
+                Part { first: true, series: Vec::new(), end: End::Done }.encode()
+            }
+            _ => answer_bytes(&Ok(())),
+        };
+        // The first one is recorded.
+        calls[1..].iter().for_each(|call| _ = self.withholds(call));
+        join_all(calls.iter().map(|call| self.answer(call, true, response.clone()))).await;
     }
 
     async fn query(&self, call: &Call, named: &Named, what: &Influx) {

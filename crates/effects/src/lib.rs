@@ -13,6 +13,7 @@ pub mod outlet;
 mod posts;
 pub mod scale;
 pub mod source;
+mod trial;
 
 pub use home::{Home, ServerRequest};
 

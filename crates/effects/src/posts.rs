@@ -25,6 +25,9 @@ impl Effects {
         let Request::Post { url, headers, basic, body, timeout, capture } = &call.request else {
             return (0, None);
         };
+        if self.withholds(call) {
+            return (200, None);
+        }
         let limit = u64::try_from(if *timeout > 0 { *timeout } else { TIMEOUT }).unwrap_or_default();
         let mut headers = headers.clone();
         let identity = call.identity;

@@ -56,6 +56,8 @@ impl Effects {
         let Resource { platform, cluster, namespace, kind, name } = resource;
         let scaled = scaler::Resource { namespace, kind, name };
         let scalers = self.scalers.load_full();
+        // The node gets the true number, as if somebody else had undone its change.
+        let change = change.filter(|_| !self.withholds(call));
         let outcome = match scalers.find(*platform, cluster) {
             Ok(scaler) => scaler.scale(scaled, change).await,
             Err(why) => Err(why.into()),

@@ -136,6 +136,7 @@ impl Engine {
     pub async fn cluster_status(&self) -> ClusterStatus {
         let (mut status, reports) = tokio::join!(self.membership.status(), self.cardinality_reports());
         status.problems.extend(reports.into_iter().flat_map(|(problems, _)| problems));
+        status.problems.extend(self.trial_problem());
         status
     }
 

@@ -7,7 +7,7 @@ use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
 use crate::unread::Unread;
-use crate::{effect_requests, isolation};
+use crate::{effect_requests, isolation, trial};
 use member::error::Error;
 use member::open::Opened;
 use member::options::Options;
@@ -50,6 +50,7 @@ impl Engine {
             data_dir,
         });
         engine.host.spawn_on(&engine.runtime, effect_requests::serve(engine.weak.clone(), requests));
+        engine.host.spawn_on(&engine.runtime, trial::begin_when_possible(engine.weak.clone()));
         if let Some(settings) = engine.options().alone.clone() {
             isolation::hold_writes(&engine);
             tokio::spawn(isolation::supervise(engine.weak.clone(), settings));

@@ -95,6 +95,7 @@ impl Engine {
         if bytes > limit {
             return Err(TaskError::TooLarge { bytes, limit });
         }
+        self.begin_trial().await?;
         Ok(self.membership.change(command).await?)
     }
 

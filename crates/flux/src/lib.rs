@@ -2,6 +2,7 @@
 //! runs, and what InfluxDB gets of the script. InfluxDB alone parses and runs the rest.
 
 mod change;
+mod effects;
 mod lex;
 mod options;
 mod record;
@@ -10,6 +11,7 @@ mod sent;
 mod written;
 
 pub use change::Changes;
+pub use effects::may_have_effects;
 pub use lex::quote;
 pub use options::Options;
 pub use schedule::schedule;

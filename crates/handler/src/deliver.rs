@@ -15,6 +15,7 @@ pub use remote::{Pause, Peers, RemoteAttempt, RemoteResult};
 pub(crate) use runner::sleep_until;
 pub use stats::LaneStats;
 
+use crate::trial::Gate;
 use crate::{Handlers, Rendering, Retry, Service, ServiceTest, Services, Unusable, service_test};
 use alert::spec::Options;
 use alert::{AlertKey, Delivery, DeliveryId, DropReason, HandlerSpec};
@@ -104,6 +105,7 @@ struct Shared {
     /// Unset on a single server.
     peers: OnceLock<Arc<dyn Peers>>,
     probes: failover::Probes,
+    gate: Arc<Gate>,
 }
 
 impl Deliverer {
@@ -115,7 +117,7 @@ impl Deliverer {
         reports: mpsc::Sender<Report>,
         runtime: Handle,
     ) -> Deliverer {
-        let (lanes, unreported, runners, peers, probes) = Default::default();
+        let (lanes, unreported, runners, peers, probes, gate) = Default::default();
         let closing = AtomicBool::new(false);
         let handlers = ArcSwap::from_pointee(handlers);
         Deliverer {
@@ -130,8 +132,14 @@ impl Deliverer {
                 closing,
                 peers,
                 probes,
+                gate,
             }),
         }
+    }
+
+    /// The server's gate, which other side effects share.
+    pub fn gate(&self) -> &Arc<Gate> {
+        &self.shared.gate
     }
 
     pub fn check(&self, spec: &HandlerSpec) -> Result<(), crate::Error> {
@@ -170,6 +178,9 @@ impl Deliverer {
     pub async fn try_once(&self, delivery: Delivery) -> Result<(), String> {
         let handler = self.shared.handlers.load().build(&delivery.handler);
         let handler = handler.map_err(|error| error.to_string())?;
+        if self.shared.gate.withholds_delivery(&delivery) {
+            return Ok(());
+        }
         let mut retry = Retry::default();
         runner::attempt(&delivery, &*handler, &mut retry).await.map_err(|error| error.to_string())?;
         if let Some(refusal) = &retry.refusal {
@@ -198,6 +209,9 @@ impl Deliverer {
             Ok(handler) => handler,
             Err(error) => return Some(Err(error.to_string())),
         };
+        if let Err(why) = self.shared.gate.require_open() {
+            return Some(Err(why));
+        }
         // Without the fallback, which would hide a refusal.
         Some(runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.error))
     }

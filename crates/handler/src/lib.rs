@@ -26,6 +26,7 @@ mod services;
 mod settings;
 mod template_data;
 mod transport;
+pub mod trial;
 mod trusted;
 mod unusable;
 mod view;

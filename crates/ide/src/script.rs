@@ -190,6 +190,7 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
             edge: nodes[*node.parents.first()?].provides,
             parents: &parents,
             cadences: &[],
+            lookback: &pipeline::lookback::Lookback::default(),
             below_source: node.parents == [0],
             demand: &Demand::All,
             server: &server,

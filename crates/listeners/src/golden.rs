@@ -1,7 +1,7 @@
 //! Golden bytes of the calls about subscriptions.
 
 use crate::addresses::GetAddress;
-use crate::subscriptions::{OpenPorts, Subscribe};
+use crate::subscriptions::{OpenPorts, Subscribe, Unsubscribe};
 use member::calls::{decode_request, decode_response, encode_request, encode_response};
 
 #[test]
@@ -9,6 +9,11 @@ fn formats_are_unchanged() {
     golden::check("listeners", |samples| {
         samples.generated("OpenPorts request", encode_request::<OpenPorts>, decode_request::<OpenPorts>);
         samples.generated("Subscribe request", encode_request::<Subscribe>, decode_request::<Subscribe>);
+        samples.generated(
+            "Unsubscribe request",
+            encode_request::<Unsubscribe>,
+            decode_request::<Unsubscribe>,
+        );
         samples.generated("GetAddress request", encode_request::<GetAddress>, decode_request::<GetAddress>);
         samples.generated(
             "GetAddress response",

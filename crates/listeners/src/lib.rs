@@ -58,6 +58,8 @@ pub struct Listeners {
     inputs: Mutex<Vec<Input>>,
     subscription_ports: udp::Ports,
     addresses: addresses::Addresses,
+    /// An operator has had the subscriptions dropped.
+    is_unsubscribed: std::sync::atomic::AtomicBool,
 }
 
 struct Input {
@@ -73,6 +75,7 @@ impl Listeners {
         let listeners = Arc::new(Listeners {
             engine: engine.clone(),
             inputs: Mutex::default(),
+            is_unsubscribed: false.into(),
             subscription_ports: udp::Ports::default(),
             addresses: addresses::Addresses::default(),
         });

@@ -178,6 +178,15 @@ pub(crate) fn kept_subscription(influxdb: &str, name: &str) -> Problem {
     )
 }
 
+pub(crate) fn dropped_subscriptions(influxdb: &str) -> Problem {
+    warning(
+        format!(
+            "InfluxDB {influxdb} sends no points, because kapacitorctl unsubscribe has dropped the subscriptions"
+        ),
+        "stop all members, or subscribe again with POST /kapacitor/v1/subscriptions",
+    )
+}
+
 fn warning(what: String, advice: &str) -> Problem {
     Problem { severity: Severity::Warning, what, advice: advice.to_owned(), subject: None }
 }

@@ -4,7 +4,7 @@
 use crate::Listeners;
 use crate::Place;
 use crate::addresses::{Generations, GetAddress};
-use crate::ownership::{Owners, UDP, host_of, kept_subscription, name_conflict};
+use crate::ownership::{Owners, UDP, dropped_subscriptions, host_of, kept_subscription, name_conflict};
 use catalog::{Duty, Member, MemberId};
 use effects::clusters::{Clusters, Named, Subscriptions, failure};
 use effects::influx::watch;
@@ -12,6 +12,7 @@ use engine::SUBSCRIBER;
 use engine::status::Problem;
 use influx::{SUBSCRIPTION_PREFIX as PREFIX, Subscription, Wanted};
 use limits::Failure;
+use member::calls::{Call, Envelope};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -26,6 +27,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Interval between local checks for changes of the members, and between calls to a member that has not responded.
 const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const UNSUBSCRIBING_VERSION: u32 = 4;
 
 /// A subscription that this member maintains.
 #[derive(PartialEq)]
@@ -61,6 +64,15 @@ pub struct OpenPorts {
 #[derive(Serialize, Deserialize)]
 pub struct Subscribe;
 
+/// Drops the subscriptions that the member maintains, until it restarts or gets [`Subscribe`]. The response is the first error.
+#[derive(Serialize, Deserialize)]
+pub struct Unsubscribe;
+
+impl Call for Unsubscribe {
+    type Response = Option<String>;
+    const ENVELOPE: Envelope = Envelope::Own(member::calls::kind::UNSUBSCRIBE);
+}
+
 member::gather_calls! {
     OpenPorts => Vec<String>, 7, 8;
     Subscribe => Option<String>, 8, 5;
@@ -72,7 +84,10 @@ pub(crate) fn start(listeners: &Arc<Listeners>) {
         own.open_ports(&influxdb, &places, &[])
     });
     calls.serve(listeners, |own, Subscribe| async move {
-        own.subscribe_everywhere().await.err().map(String::from)
+        own.subscribe_everywhere(true).await.err().map(String::from)
+    });
+    calls.serve(listeners, |own, Unsubscribe| async move {
+        own.subscribe_everywhere(false).await.err().map(String::from)
     });
     tokio::spawn(follow_configuration(Arc::downgrade(listeners)));
 }
@@ -190,12 +205,22 @@ impl Listeners {
 
     /// Updates the subscriptions of all InfluxDBs immediately, whichever member maintains them.
     pub async fn renew_subscriptions(&self) -> Result<(), Failure> {
-        let own = self.subscribe_everywhere().await;
+        let own = self.subscribe_everywhere(true).await;
         self.engine.membership.command_all(&Subscribe, own).await
     }
 
-    /// Updates the subscriptions that this member maintains. The error names the first InfluxDB that failed.
-    async fn subscribe_everywhere(&self) -> Result<(), Failure> {
+    /// Drops this cluster's subscriptions at all InfluxDBs, until they are renewed or a member restarts.
+    pub async fn drop_subscriptions(&self) -> Result<(), Failure> {
+        if self.engine.catalog().version() < UNSUBSCRIBING_VERSION {
+            return Err(Failure::permanent("this needs cluster version 4: finish the upgrade first"));
+        }
+        let own = self.subscribe_everywhere(false).await;
+        self.engine.membership.command_all(&Unsubscribe, own).await
+    }
+
+    /// Updates or drops the subscriptions that this member maintains. The error names the first InfluxDB that failed.
+    async fn subscribe_everywhere(&self, wanted: bool) -> Result<(), Failure> {
+        self.is_unsubscribed.store(!wanted, Relaxed);
         self.engine.ready().await.map_err(Failure::transient)?;
         let (mut failed, clusters) = (Ok(()), self.engine.host.effects.influx.load_full());
         for (cluster, named) in clusters.iter() {
@@ -230,8 +255,13 @@ impl Listeners {
         named: &Named,
         settings: &Subscriptions,
     ) -> Result<(), influx::Error> {
-        let mut problems = self.subscribe(cluster, named, settings, true).await?;
-        problems.extend(self.address_problem(cluster, named, settings).await);
+        let wanted = !self.is_unsubscribed.load(Relaxed);
+        let mut problems = self.subscribe(cluster, named, settings, wanted).await?;
+        if wanted {
+            problems.extend(self.address_problem(cluster, named, settings).await);
+        } else {
+            problems.push(dropped_subscriptions(cluster));
+        }
         let mut known = named.subscription_problems.lock();
         for problem in problems.iter().filter(|problem| !known.contains(problem)) {
             tracing::warn!(advice = problem.advice, "{}", problem.what);

@@ -3,7 +3,7 @@
 use crate::wire;
 use bytes::Bytes;
 use cluster::Topic;
-use cluster::carrier::kind;
+pub use cluster::carrier::kind;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use limits::{Failure, transient};

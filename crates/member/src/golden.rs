@@ -64,6 +64,7 @@ fn calls(samples: &mut Samples) {
     call::<crate::interruption::Backfilling>(samples, "Backfilling");
     call::<crate::renewal::Renew>(samples, "Renew");
     call::<crate::forget::ForgetGroups>(samples, "ForgetGroups");
+    call::<crate::trial::GetWithheld>(samples, "GetWithheld");
     call::<SaveShards>(samples, "SaveShards");
     call::<GetReport>(samples, "GetReport");
     call::<GetReplica>(samples, "GetReplica");

@@ -49,6 +49,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 const STATS_TIMEOUT: Duration = Duration::from_millis(100);
 
 pub struct Host {
+    /// Weak, because the directory must be unlocked when the engine ends.
+    pub(crate) data_dir: std::sync::Weak<store::DataDir>,
     pub options: Arc<Options>,
     pub replicated: Arc<ReplicatedState>,
     pub configuration: Arc<Configuration>,

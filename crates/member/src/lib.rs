@@ -45,6 +45,7 @@ pub mod task_stats;
 mod ticker;
 mod timers;
 pub mod trends;
+pub mod trial;
 pub mod version;
 mod wanted;
 pub mod wire;

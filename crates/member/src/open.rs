@@ -136,7 +136,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let find_table = Box::new(move |name: &str| {
         for_tables.upgrade()?.catalog.read_recursive().tables().get(name).cloned()
     });
-    let home = Home { find_table, find_task, stopping: stopping.subscribe(), requests: to_server };
+    let gate = deliverer.gate().clone();
+    let home = Home { find_table, find_task, gate, stopping: stopping.subscribe(), requests: to_server };
     let effects = Effects::new(shards, bytes_max, (home, outlet), reads_sources, influx, agents, scalers);
     let world: Arc<dyn World> = effects.clone();
     let worker =
@@ -146,6 +147,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let peers = cluster.is_some().then(peer_runtime).transpose()?;
     let runtime = peers.as_ref().map_or_else(Handle::current, |peers| peers.handle().clone());
     let host = Arc::new(Host {
+        data_dir: Arc::downgrade(data_dir),
         router,
         options,
         replicated,
@@ -174,6 +176,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     crate::forget::serve(&host);
     crate::interruption::serve(&host);
     crate::renewal::serve(&host);
+    crate::trial::serve(&host);
     let stopped = |_: &Error| {
         host.close();
         host.end_workers();

@@ -66,6 +66,8 @@ pub struct Options {
     pub future_limit: Duration,
     /// Time before an alert whose source is gone is resolved; zero for never.
     pub orphan_grace: Duration,
+    /// Begin a trial, unless the cluster is live.
+    pub trial: bool,
     /// Retention policy of writes that name none.
     pub default_retention_policy: String,
     /// The `deadman` section of the configuration.
@@ -197,6 +199,7 @@ impl Options {
             data_dir,
             shards: 0,
             workers: 0,
+            trial: false,
             sync: Sync::Interval(Duration::from_secs(1)),
             log_segment_bytes: store::log::Options::default().segment_bytes,
             checkpoint_interval: Duration::from_secs(10),

@@ -86,6 +86,7 @@ impl ReplicatedState {
         deliverer: Deliverer,
         clock: Arc<Clock>,
     ) -> ReplicatedState {
+        deliverer.gate().set_closed(catalog.trial().is_running());
         ReplicatedState {
             me,
             applied: watch::Sender::new(catalog.applied()),
@@ -136,6 +137,8 @@ impl ReplicatedState {
         let defines = !is_traffic || !Arc::ptr_eq(&resets, catalog.resets());
         follow_ups.withdrawn = std::mem::take(&mut catalog.alerting_mut().outbox.withdrawn);
         follow_ups.owners |= catalog.version() != version;
+        // Under the lock: a notification that is planned after the trial's end must not be withheld.
+        self.deliverer.gate().set_closed(catalog.trial().is_running());
         self.notifier.collect(&mut catalog);
         locked(&mut catalog);
         self.note_runs(&catalog);
@@ -164,6 +167,7 @@ impl ReplicatedState {
         let mut catalog = self.catalog.write();
         let before: Vec<Delivery> = catalog.deliveries().collect();
         catalog.replace(frozen::load(entries)?);
+        self.deliverer.gate().set_closed(catalog.trial().is_running());
         let pending: BTreeSet<(Name, DeliveryId)> =
             catalog.deliveries().map(|one| (one.topic, one.id)).collect();
         let gone: Vec<&Delivery> =

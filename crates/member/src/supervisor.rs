@@ -83,15 +83,24 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -
     is_logged
 }
 
+fn is_imported(catalog: &Catalog, alert: &alerting::Alert) -> bool {
+    alert.origin == alerting::record::Origin::Imported && !frozen::is_active(catalog)
+}
+
 /// The resets of a task's alert nodes. `None` if it has none.
-fn resets_of(task: &Task, resets: &Resets) -> Option<Restored> {
+fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<Restored> {
     let mut found: Option<Restored> = None;
     for alert in &task.alerts {
         // A node follows its first topic.
         let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
         let of_topic = resets.range((topic.into(), "".into())..).take_while(|((of, _), _)| **of == *topic);
         for ((_, id), reset) in of_topic {
-            found.get_or_insert_default().add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
+            let found = found.get_or_insert_default();
+            found.add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
+            let catalog = host.catalog();
+            if catalog.alerting().topics.latest(topic, id).is_some_and(|alert| is_imported(&catalog, alert)) {
+                found.set_reset_imported(&alert.node, id);
+            }
         }
     }
     found
@@ -102,13 +111,15 @@ async fn log_resets(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     let resets = host.catalog().resets().clone();
     let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
     let has_new_task =
-        || changes.tasks.values().flatten().any(|(_, task)| resets_of(task, &resets).is_some());
+        || changes.tasks.values().flatten().any(|(_, task)| resets_of(host, task, &resets).is_some());
     if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_task() {
         return true;
     }
     let tasks = host.router.tasks();
-    let by_task =
-        tasks.iter().filter_map(|task| Some((task.id.to_string(), resets_of(task, &resets)?))).collect();
+    let by_task = tasks
+        .iter()
+        .filter_map(|task| Some((task.id.to_string(), resets_of(host, task, &resets)?)))
+        .collect();
     let logged = replica.log_task(&TaskEntry::Resets(by_task)).await;
     if let Err(error) = &logged {
         tracing::warn!(shard = replica.shard, %error, "cannot log the resets of alerts; retrying");
@@ -245,7 +256,10 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
             .filter(is_own)
             .map(|(_, alert)| (&alert.state.id, alert))
             .collect();
-        for (id, alerting::Alert { state, source, .. }) in firing {
+        for (id, record @ alerting::Alert { state, source, .. }) in firing {
+            if is_imported(catalog, record) {
+                restored.set_imported(&alert.node, id);
+            }
             if source.task != task.id && !source.task.is_empty() && !frozen::is_active(catalog) {
                 restored.set_inherited(&alert.node, id);
             }

@@ -165,6 +165,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<Vec<Option<Group>>>("checkpoint groups");
     samples.postcard::<SavedTask>("checkpoint task");
     samples.postcard::<Vec<nodes::alert::timeline::Timeline>>("trailer of alert states");
+    samples.postcard::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>("warm-ups in the trailer of alert states");
     samples.postcard::<crate::trace::Trace>("checkpoint trace");
     samples.postcard::<crate::traces::AlertTrace>("trace of an alert");
 

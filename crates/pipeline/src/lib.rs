@@ -26,6 +26,7 @@ pub mod idle;
 mod kept;
 pub mod lines;
 pub mod logfmt;
+pub mod lookback;
 pub mod memory;
 pub mod merge;
 pub mod node;

@@ -10,6 +10,7 @@ use crate::args::{Args, Refused};
 use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::group::{Group, GroupBy, GroupTable};
+use crate::lookback::Lookback;
 use crate::partition::Placement;
 use crate::reshard::{AnyTargets, Targets};
 use crate::state::{AnyStates, GroupState, States, Trailer};
@@ -113,6 +114,9 @@ pub trait Definition: Any + Send + Sync {
         Cadence::of(parents)
     }
 
+    /// Adds the past that the node remembers to that of its input, which has the type `edge`.
+    fn extend_lookback(&self, _lookback: &mut Lookback, _edge: EdgeKind) {}
+
     /// The name of the InfluxDB that the node uses, as the script has it. Empty for the default one.
     fn influxdb(&self) -> Option<&str> {
         None
@@ -206,6 +210,7 @@ pub struct Build<'a> {
     pub parents: &'a [GroupBy],
     /// Cadence of each parent.
     pub cadences: &'a [Cadence],
+    pub lookback: &'a Lookback,
     /// Its parent is the source of the task.
     pub below_source: bool,
     /// The part of each point that its children need, if the node keeps points.

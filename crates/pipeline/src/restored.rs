@@ -14,6 +14,7 @@ type Table = BTreeMap<String, (Level, Time)>;
 
 const BEGUN: &str = " begun";
 const INHERITED: &str = " inherited";
+const IMPORTED: &str = " imported";
 const RESETS: &str = " resets";
 
 /// The levels that a node is to take, and when the alerts left OK. A reset applies to an alert only while the node's last
@@ -36,6 +37,10 @@ impl Resets<'_> {
         let untimed = || self.table.get(&reset_key(Time::MIN, id)).filter(|(_, begun)| last < *begun);
         self.table.get(&reset_key(last, id)).or_else(untimed).copied()
     }
+
+    pub fn is_imported(self, id: &str) -> bool {
+        self.table.contains_key(&imported_key(id))
+    }
 }
 
 fn has_time(resets: &Table, after: Time) -> bool {
@@ -45,6 +50,11 @@ fn has_time(resets: &Table, after: Time) -> bool {
 
 fn reset_key(after: Time, id: &str) -> String {
     format!("{after} {id}")
+}
+
+/// It begins with no time, so it is no [`reset_key`].
+fn imported_key(id: &str) -> String {
+    format!("{IMPORTED} {id}")
 }
 
 impl Restored {
@@ -64,6 +74,20 @@ impl Restored {
 
     pub(crate) fn is_inherited(&self, node: &str, id: &str) -> bool {
         self.0.get(&format!("{node}{INHERITED}")).is_some_and(|table| table.contains_key(id))
+    }
+
+    /// Notes that another server has raised a restored alert, from points that this task has not seen.
+    pub fn set_imported(&mut self, node: &str, id: &str) {
+        self.0.entry(format!("{node}{IMPORTED}")).or_default().insert(id.to_owned(), (Level::Ok, 0));
+    }
+
+    pub(crate) fn is_imported(&self, node: &str, id: &str) -> bool {
+        self.0.get(&format!("{node}{IMPORTED}")).is_some_and(|table| table.contains_key(id))
+    }
+
+    /// [`Self::set_imported`] for the level of a reset.
+    pub fn set_reset_imported(&mut self, node: &str, id: &str) {
+        self.0.entry(format!("{node}{RESETS}")).or_default().insert(imported_key(id), (Level::Ok, 0));
     }
 
     /// Has a node continue from `level`, if its last event for the alert has the time `after`.
@@ -86,7 +110,7 @@ impl Restored {
 
     /// Replaces the tables of the node `to` by those of the node `from` in the task's previous run.
     pub(crate) fn take_over(&mut self, to: &str, old: &mut Restored, from: &str) {
-        for suffix in ["", BEGUN, INHERITED, RESETS] {
+        for suffix in ["", BEGUN, INHERITED, IMPORTED, RESETS] {
             match old.0.remove(&format!("{from}{suffix}")) {
                 Some(table) => self.0.insert(format!("{to}{suffix}"), table),
                 None => self.0.remove(&format!("{to}{suffix}")),

@@ -6,6 +6,7 @@ use crate::fusion::{self, Half};
 use crate::graph::Graph;
 use crate::group::GroupBy;
 use crate::health::Verdict;
+use crate::lookback::{self, Lookback};
 use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
@@ -116,7 +117,7 @@ impl Task {
         graph.nodes.shrink_to_fit();
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
-        let cadences = cadences(&graph);
+        let (cadences, lookbacks) = (cadences(&graph), lookback::of_inputs(&graph));
         let (mut operators, mut needs) = (Vec::with_capacity(graph.nodes.len()), Vec::new());
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
@@ -129,6 +130,7 @@ impl Task {
                 edge: graph.nodes[first].provides,
                 parents: &inputs.of_parents[at],
                 cadences: &cadences[at],
+                lookback: &lookbacks[at],
                 below_source: node.parents == [0],
                 demand: &demand(&graph, at),
                 server,
@@ -216,6 +218,16 @@ impl Task {
             Some(tag) => placement.preferring(tag),
             None => placement,
         }
+    }
+
+    /// The longest lookback of its alerts, and the nanoseconds by which the script can delay one of them.
+    pub fn alert_lookback(&self) -> (Lookback, i64) {
+        let inputs = lookback::of_inputs(&self.graph).into_iter().zip(cadences(&self.graph));
+        let alerts =
+            self.graph.nodes.iter().zip(inputs).filter(|(node, _)| node.downcast::<Alert>().is_some());
+        alerts.fold((Lookback::default(), 0), |(longest, delay), (_, (lookback, parents))| {
+            (longest.merged(&lookback), delay.max(Cadence::of(&parents).latency()))
+        })
     }
 
     /// About how long its slowest alert needs to fire after a start: the window and the pending period.

@@ -228,7 +228,9 @@ fn refuse_taken_names(path: &Path) -> Result<()> {
     for name in FOLDERS {
         let folder = path.join(name);
         let is_free = match fs::read_dir(&folder) {
-            Ok(mut entries) => entries.next().is_none(),
+            Ok(mut entries) => {
+                entries.all(|entry| *name == "log" && entry.is_ok_and(|entry| is_text_log(&entry)))
+            }
             Err(error) if error.kind() == ErrorKind::NotFound => true,
             Err(error) if error.kind() == ErrorKind::NotADirectory => false,
             Err(source) => return Err(Error::io("list", &folder, 0, source)),
@@ -238,6 +240,11 @@ fn refuse_taken_names(path: &Path) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// A configuration may put the server's own log file there, and its rotated copies. They are left alone.
+fn is_text_log(entry: &fs::DirEntry) -> bool {
+    entry.file_name().to_string_lossy().contains(".log")
 }
 
 fn take_lock(dir: &Path) -> Result<File> {

@@ -23,13 +23,14 @@ impl Heartbeat {
         Ok(Heartbeat { client, url: url.to_owned(), interval })
     }
 
-    /// Sends heartbeats while `is_working` returns true, and never returns.
-    pub async fn run(self, is_working: impl Fn() -> bool) {
+    /// Sends heartbeats while `is_working` returns true and `is_withheld` returns false. Never returns.
+    pub async fn run(self, is_working: impl Fn() -> bool, is_withheld: impl Fn() -> bool) {
         let mut ticks = tokio::time::interval(self.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
             let result = match is_working() {
+                true if is_withheld() => Ok(()),
                 true => self.send().await,
                 false => Err("this server accepts no writes; see /health".to_owned()),
             };

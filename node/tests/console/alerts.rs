@@ -190,3 +190,26 @@ async fn the_list_holds_still_under_the_focus_and_resolve_asks_first() -> Result
     .await;
     browser.driver.quit().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn links_to_alertmanagers_pages_lead_to_their_equivalents_below_a_prefix() -> Result {
+    let Some(driver) = start_driver() else { return Ok(()) };
+    let site = Site::new();
+    site.configure("[farad]\nexternal-url = 'http://localhost/farad'\n");
+    let server = site.start();
+    define(&server, DISK);
+    server.write("d", "r", &[line(0, 99.0, 0), line(1, 99.0, 0)].concat());
+    let browser = Browser::start(&driver, &site).await;
+
+    browser.open("/farad/#/alerts?receiver=ops&filter=%7Bhost%3D%22web01%22%7D").await?;
+    browser.sees(".summary", "1 critical").await;
+    // This alert arrives in an update of the open page.
+    server.write("d", "r", &line(1, 85.0, 0));
+    browser.sees("li.alert:has(a[href^='/farad/console/alert'])", "WARNING").await;
+
+    browser.open("/farad/#/silences/new?filter=%7Bhost%3D%22web00%22%2C%20dc%3D~%22eu%7Ca%2Cb%22%7D").await?;
+    browser.sees("main", "web00").await;
+    let matchers = browser.evaluate("document.querySelector('textarea[name=match]').value").await?;
+    assert_eq!(matchers.as_str().map(|text| text.lines().count()), Some(2), "{matchers}");
+    browser.driver.quit().await
+}

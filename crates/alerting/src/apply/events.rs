@@ -201,7 +201,10 @@ impl Alerting {
                 && latest.is_some_and(|old| old.origin == Origin::Imported && old.withheld.is_some()),
         };
         let mut verdicts = Vec::new();
-        let mut needs_sample = step.hold.is_some() || self.rejoins.is_active() || self.rejoins.fork.is_some();
+        let mut needs_sample = step.hold.is_some()
+            || self.rejoins.is_active()
+            || self.rejoins.fork.is_some()
+            || self.trial.is_running();
         for handler in self.topics.handlers(&topic).to_vec() {
             let verdict = self.offer(publication, &handler, &step, &alert);
             if !handler.defined && alert.origin == Origin::Reported {

@@ -94,6 +94,7 @@ impl Alerting {
                 continue;
             }
             match outcome {
+                Outcome::Delivered(content) if self.trial.has_withheld(content.revision) => {}
                 Outcome::Delivered(content) => self.record_delivery(key, content, member, *at),
                 Outcome::Uncertain(content) if self.is_stale(key, content) && content.listing.is_none() => {}
                 Outcome::Uncertain(content) => self.record_doubt(key, content),

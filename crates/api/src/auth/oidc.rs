@@ -153,7 +153,8 @@ impl Oidc {
         if !Url::parse(&settings.issuer).is_ok_and(|url| is_protected(&url)) {
             return Err("auth.oidc-issuer: must be an https URL, or an http URL on loopback".to_owned());
         }
-        let is_callback = |url: Url| matches!(url.scheme(), "http" | "https") && url.path() == CALLBACK;
+        let is_callback =
+            |url: Url| matches!(url.scheme(), "http" | "https") && url.path().ends_with(CALLBACK);
         if !settings.redirect_url.is_empty() && !Url::parse(&settings.redirect_url).is_ok_and(is_callback) {
             return Err(format!(
                 "auth.oidc-redirect-url: must be a URL such as https://farad.example{CALLBACK}"

@@ -22,6 +22,8 @@ pub struct Cluster {
     #[serde(flatten)]
     status: ClusterStatus,
     cluster_version: ClusterVersion,
+    /// The cluster causes no side effects.
+    trial: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -43,6 +45,7 @@ pub async fn show(call: Call) -> Reply {
     Reply::object(Cluster {
         status: engine.cluster_status().await,
         cluster_version: engine.cluster_version(),
+        trial: engine.deliverer.gate().is_closed(),
     })
 }
 

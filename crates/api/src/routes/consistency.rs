@@ -15,7 +15,7 @@ use std::sync::Arc;
 const AGREED: [&str; 7] = ["tasks", "templates", "recordings", "replays", "alerts", "cluster", "api"];
 
 /// Changes below these are refused or taken by the catalog of this member. It must have what another one has just confirmed.
-const DEFINED: [&str; 4] = ["tasks", "templates", "alerts", "users"];
+const DEFINED: [&str; 5] = ["tasks", "templates", "alerts", "users", "trial"];
 
 /// Reads the parameter. The error is the answer to an unknown value. Other routes ignore the parameter, and changes of
 /// definitions always wait.

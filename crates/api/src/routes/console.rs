@@ -71,7 +71,7 @@ impl Asked {
             query: Query(query.collect()),
             may_change: change.is_ok(),
             user,
-            address: crate::origin::address(call.server.has_tls, &call.parts.headers),
+            address: call.base_url(),
             notices: (!crate::pages::is_open_page(&call.path)).then(|| call.server.banner.last()),
             is_cross_site: call.parts.headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site"),
             is_update: call.header(ACCEPT).contains("text/event-stream"),
@@ -156,7 +156,7 @@ pub async fn show(call: Call) -> Reply {
             let (server, asked) = (server.clone(), asked.clone());
             async move {
                 let page = page(&server, &asked).await.ok().filter(|page| page.is_live)?;
-                Some(page.content.into_string())
+                Some(server.settings.prefix.added_to_page(page.content.into_string()))
             }
         })
     } else {

@@ -23,7 +23,7 @@ pub async fn start(call: Call) -> Result<Reply, Reply> {
     let back = call.param("back");
     let back = pages::own_page(if back.len() <= BACK_BYTES_MAX { &back } else { "" });
     let attempt = Attempt::random();
-    let url = provider(&call)?.authorization_url(&attempt, &origin(&call)).await;
+    let url = provider(&call)?.authorization_url(&attempt, &call.base_url()).await;
     let url = url.map_err(|error| failed(&call, StatusCode::BAD_GATEWAY, back, &error))?;
     let value = format!("{}.{}", attempt.secret, BASE64_URL_SAFE_NO_PAD.encode(back));
     Ok(Reply::see_other(&url).header(SET_COOKIE, &cookie(&call, &attempt, &value, ATTEMPT_SECONDS)))
@@ -53,7 +53,7 @@ fn sign_on<'a>(
     // A call cannot be shared between threads, so the future must not borrow it.
     let [error, description, code] =
         ["error", "error_description", "code"].map(|name| call.param(name).to_string());
-    let (server, origin, client) = (call.server.clone(), origin(call), call.address());
+    let (server, origin, client) = (call.server.clone(), call.base_url(), call.address());
     let is_secure = is_secure(server.has_tls, &call.parts.headers);
     async move {
         if !error.is_empty() {
@@ -74,10 +74,6 @@ fn sign_on<'a>(
 
 fn provider(call: &Call) -> Result<&Oidc, Reply> {
     call.server.settings.auth.oidc.as_deref().ok_or_else(Reply::not_found)
-}
-
-fn origin(call: &Call) -> String {
-    crate::origin::address(call.server.has_tls, &call.parts.headers)
 }
 
 /// Each attempt has its own cookie, so that links in several tabs return to their own pages.

@@ -1,6 +1,6 @@
 //! Shows alert topics, their events and their handlers, and deletes topics.
 
-mod events;
+pub(super) mod events;
 pub mod handlers;
 
 use crate::call::{Call, number};

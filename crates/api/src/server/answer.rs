@@ -88,6 +88,10 @@ pub async fn answer(
 ) -> Response<Body> {
     let logged = server.settings.log_enabled && !is_health_check(&request);
     let access = logged.then(|| Access::of(&request, peer));
+    let prefix = &server.settings.prefix;
+    if let Some(uri) = prefix.removed(request.uri(), routes::is_route) {
+        *request.uri_mut() = uri;
+    }
     let origins = &server.settings.origins;
     let origin = request.headers().get(ORIGIN).filter(|origin| origins.allow(origin)).cloned();
     let gzip = gzip::is_accepted(request.headers());
@@ -109,7 +113,7 @@ pub async fn answer(
     };
     let user = client.user_name();
     let reply = if is_page { pages::readable(reply, user) } else { reply };
-    let mut response = respond_in_turn(&server, reply, gzip).await;
+    let mut response = respond_in_turn(&server, prefix.added_to_reply(reply), gzip).await;
     let status = response.status();
     let headers = response.headers_mut();
     if let Some(origin) = origin {

@@ -135,6 +135,7 @@ impl Fixture {
                 page_refresh: Duration::ZERO,
                 ..Timeouts::default()
             },
+            prefix: Default::default(),
             origins: Origins { allowed: vec!["https://dash.example".into()], hosts: Vec::new() },
             auth: AuthSettings { bcrypt_cost: 4, ..AuthSettings::default() },
             opentsdb: ("tsdb".into(), "autogen".into()),

@@ -58,13 +58,15 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
     if take(&mut rejoins.has_changed) {
         keys.extend([Key::Rejoining, Key::Fork]);
     }
+    keys.extend(state.trial.take_changed().then_some(Key::Trial));
     keys
 }
 
 /// Some have no value.
 pub fn keys(state: &Alerting) -> Vec<Key> {
     let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
-    let mut keys = vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork];
+    let mut keys =
+        vec![Key::Clock, Key::Tree, Key::Fading, Key::Renamed, Key::Rejoining, Key::Fork, Key::Trial];
     for (name, topic) in topics.iter() {
         keys.extend([Key::TopicDefinition(name.clone()), Key::TopicCount(name.clone())]);
         keys.extend(topic.ids().map(|id| Key::Alerts(name.clone(), id.clone())));
@@ -101,6 +103,7 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
     };
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
+        Key::Trial => (*state.trial != alerting::Trial::None).then(|| codec::encode(&*state.trial)),
         Key::Tree => {
             let tree =
                 state.tree.as_ref().map(|tree| (tree.routes.document.to_string(), tree.sees_derived_labels));
@@ -145,6 +148,7 @@ pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
     let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,
+        Key::Trial => *state.trial.edit() = decode("the trial", value)?,
         Key::Tree => {
             let (tree, urgency): (Option<(String, bool)>, _) = decode("the routing tree", value)?;
             state.tree =

@@ -80,7 +80,10 @@ tables! {
         heartbeat_url "heartbeat-url": String = "", own, redacted;
         /// Interval between requests to heartbeat-url.
         heartbeat_interval "heartbeat-interval": Duration = minutes(1), own, filled;
-        /// URL at which people reach Farad, such as https://farad.example.com, without a path. If set,
+        /// Begins a trial in a cluster that has no tasks or receivers yet: it sends no notifications and causes no side
+        /// effects until kapacitorctl trial end. Has no effect on a live cluster.
+        trial "trial": bool = false, own;
+        /// URL at which people reach Farad, such as https://farad.example.com or https://example.com/farad. If set,
         /// notifications link to the page of their alert.
         external_url "external-url": String = "", own;
         /// Handlers whose notifications carry a chart of the alert: any of discord, ntfy, pushover, smtp, telegram
@@ -133,6 +136,11 @@ tables! {
         alone_bytes_max "alone-bytes-max": Size = Size(10 << 30), own, filled;
         /// Roles of this member. A "witness" only votes and stores logs; other roles are only displayed.
         roles "roles": Vec<String> = Vec::new(), own, commas;
+        retired {
+            "gossip-members" => "gossip needs no tuning";
+            "gossip-interval" => "gossip needs no tuning";
+            "gossip-sync-interval" => "gossip needs no tuning";
+        }
     }
 
     /// RPC between cluster members.
@@ -151,5 +159,8 @@ tables! {
         ssl_cert "ssl-cert": String = "", own;
         /// Path of this member's private key (PEM).
         ssl_key "ssl-key": String = "", own;
+        retired {
+            "enable-grpc-logging" => "calls between members are not logged";
+        }
     }
 }

@@ -14,6 +14,11 @@ tables! {
         persist_topics "persist-topics": bool = true;
         /// Ignored: delivery queues are limited by memory.
         topic_buffer_length "topic-buffer-length": i64 = 5000;
+        retired {
+            "redundancy" => "alerts are replicated to every member";
+            "delay-per-member" => "another member delivers as soon as one fails";
+            "full-sync-interval" => "alerts are replicated to every member";
+        }
     }
 
     /// Users and their permissions.

@@ -33,10 +33,18 @@ fn external_url(text: &str) -> Result<(), String> {
         return Err("must name a host, as in https://farad.example.com".to_owned());
     }
     if let Some(c) = text.chars().find(|c| c.is_whitespace() || "?#\"'<>\\|`".contains(*c)) {
-        return Err(format!("must not contain {c:?}: give only the scheme, host and port"));
+        return Err(format!("must not contain {c:?}: give only the scheme, host, port and path"));
     }
-    if rest.trim_end_matches('/') != authority {
-        return Err("must not have a path: the console is always at /console".to_owned());
+    let mut segments = rest.trim_end_matches('/').split('/').skip(1);
+    let is_plain = |segment: &str| {
+        !matches!(segment, "" | "." | "..")
+            && segment.chars().all(|c| c.is_ascii_alphanumeric() || "-._~".contains(c))
+    };
+    if !segments.clone().all(is_plain) {
+        return Err("must have only letters, digits and - . _ ~ between the slashes of its path".to_owned());
+    }
+    if segments.any(|segment| segment == "console") {
+        return Err("must not contain /console, which is added to it".to_owned());
     }
     url(text)
 }
@@ -54,7 +62,7 @@ mod tests {
 
     #[test]
     fn external_urls() {
-        for good in ["", "http://f:9092", "https://f.example/", "http://[::1]:80"] {
+        for good in ["", "http://f:9092", "https://f.example/", "http://[::1]:80", "https://f/ops/farad/"] {
             assert_eq!(problems(|farad| farad.external_url = good.into()), "", "{good}");
         }
         for (bad, part) in [
@@ -65,7 +73,8 @@ mod tests {
             ("https://ann:s3cret@f", "user or password"),
             ("https://f/?a=b", "'?'"),
             ("https://f/a b", "' '"),
-            ("https://f/console", "must not have a path"),
+            ("https://f/console", "must not contain /console"),
+            ("https://f/a;b", "only letters"),
             ("https://f:port", "invalid url"),
         ] {
             let found = problems(|farad| farad.external_url = bad.into());

@@ -115,6 +115,9 @@ impl Route {
 /// Makes an attempt on the member whose turn it is.
 pub(super) async fn attempt(shared: &Shared, job: Job) -> Outcome {
     let Job { delivery, handler, mut retry, route } = job;
+    if shared.gate.withholds_delivery(&delivery) {
+        return (Ok(()), retry);
+    }
     let available = shared.peers.get().map(|peers| peers.available()).unwrap_or_default();
     let (via, connect_timeout) = route.lock().choose(&available);
     let started = Instant::now();

@@ -55,6 +55,7 @@ impl Deliverer {
         };
         let (event, topic) = (Arc::new(event), topic.clone());
         let delivery = Delivery { event, topic, handler: spec.clone(), created: now, group, ..sample };
+        self.shared.gate.require_open()?;
         // Without the fallback, which would hide a refusal.
         runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.to_string())
     }

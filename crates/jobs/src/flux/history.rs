@@ -196,6 +196,9 @@ fn read_row(series: &Series, row: usize) -> Option<FluxRun> {
 
 /// Writes a finished run. Drops it if InfluxDB is unavailable for half a minute: the catalog has the latest runs.
 pub async fn record(host: &Host, task: u64, run: &FluxRun) {
+    if host.replicated.deliverer.gate().is_closed() {
+        return;
+    }
     let Ok(_permit) = WRITES.try_acquire() else {
         tracing::warn!("InfluxDB is too slow for the history of runs of Flux tasks; some are missing there");
         return;

@@ -5,6 +5,7 @@ use super::attempt::{attempt, influxdb};
 use super::history::record;
 use super::{new_run, wall};
 use catalog::{Command, FluxLog, FluxRun, FluxRuns, FluxStatus, FluxTask, MemberId};
+use handler::trial::Kind;
 use jiff::tz::TimeZone;
 use limits::{Backoff, Failure};
 use member::host::Host;
@@ -227,7 +228,16 @@ async fn execute(
 ) {
     let mut log = vec![entry(format!("Started task from script: {}", tick::quote(&task.flux)))];
     let (mut attempts, mut backoff) = (1, ATTEMPT_BACKOFF);
+    let is_withheld = host
+        .replicated
+        .deliverer
+        .gate()
+        .withholds(Kind::FluxRun, || (task.name.to_string(), "a run".to_owned()));
     let ended = loop {
+        if is_withheld {
+            log.push(entry("Not executed during the trial".to_owned()));
+            break Ok(());
+        }
         match attempt(&host, task, &run, succeeded).await {
             Err(failure) if failure.is_transient() && attempts < task.retry => {
                 log.push(entry(format!("Attempt {attempts} of {} failed: {failure}", task.retry)));

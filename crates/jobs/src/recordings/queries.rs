@@ -111,6 +111,16 @@ impl Jobs {
         self.end_recording(&id, recorded.map(|size| (size, String::new()))).await;
     }
 
+    fn check_trial(&self, queries: &Queries) -> Result<(), Failure> {
+        let effects = &self.engine.host.effects;
+        match queries {
+            Queries::Task { task, stop, .. } => {
+                task.queries.iter().try_for_each(|(_, past)| effects.check_query(&past.question(*stop)))
+            }
+            Queries::Query { text, .. } => effects.check_query(&Influx::Select { query: text.clone() }),
+        }
+    }
+
     /// Writes the query results to a file. Returns its size.
     pub(crate) async fn write_query_results(
         &self,
@@ -120,6 +130,7 @@ impl Jobs {
         job: &Job,
     ) -> Result<u64, Failure> {
         let (influx, local) = (&*self.engine.host.effects.influx.load_full(), &self.local);
+        self.check_trial(queries)?;
         let all = self.recordings_folder().await?;
         let quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
         match queries {

@@ -96,6 +96,9 @@ impl World for ReplayWorld {
                 let failure = failure.map_or(Ok(()), |(message, pairs)| Err(format!("{message}{pairs}")));
                 (http_post::answer_bytes(status, &[]), failure)
             }
+            Request::Influx { .. } if self.engine.host.effects.withholds(call) => {
+                (influxdb_out::answer_bytes(&Ok(())), Ok(()))
+            }
             Request::Influx { cluster, what } => {
                 let written =
                     self.influx().find(cluster).map_err(|why| Refused::all(why.into())).and_then(|named| {

@@ -304,7 +304,7 @@ impl Member {
         match wire::decode(&response).map_err(|why| ClusterError::Unavailable(why.into()))? {
             Joined::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
                 Err(ClusterError::Invalid(format!(
-                    "the member at {address} belongs to another cluster, {cluster}"
+                    "the member at {address} belongs to another cluster, {cluster}, which is in use; to discard its data, start it with an empty data directory and [cluster] bootstrap-expect = 0"
                 )))
             }
             Joined::Welcome { uuid, .. } => {

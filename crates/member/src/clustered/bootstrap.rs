@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use shard::clock::wall;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use store::{Batch, Family, State};
+use store::{Batch, DataDir, Family, State};
 use tokio::task::block_in_place;
 
 /// Key of the promise, stored alongside Raft's own state.
@@ -119,6 +119,42 @@ impl Member {
             return Err(permanent!("it belongs to a cluster already"));
         }
         block_in_place(|| self.promise.grant(candidate))
+    }
+
+    /// Whether this member has only bootstrapped a cluster of one, as it does by default, and nobody has defined anything in it.
+    pub(super) fn has_unused_cluster(&self) -> bool {
+        let catalog = self.catalog();
+        catalog.cluster().is_some()
+            && catalog.members().count() == 1
+            && !catalog.may_notify()
+            && catalog.templates().next().is_none()
+            && catalog.tables().is_empty()
+            && catalog.silences().iter().next().is_none()
+            && catalog.config_overrides().revision == 0
+            && catalog.users().all(|user| &*user.name == "admin")
+    }
+
+    /// Restarts without data, and then waits for the member `id` at `address` instead of bootstrapping again. Returns why this
+    /// member cannot join yet.
+    pub(super) fn abandon_cluster(&self, id: MemberId, address: &str) -> String {
+        let replace = || {
+            let data_dir =
+                self.host.data_dir.upgrade().ok_or_else(|| transient!("the server is stopping"))?;
+            let empty = DataDir::open(data_dir.alone_dir()).map_err(Failure::transient)?;
+            std::fs::create_dir_all(empty.log_dir()).map_err(Failure::transient)?;
+            let state = Arc::new(State::open(empty.state_dir()).map_err(Failure::transient)?);
+            let founder = Founder { id, name: address.to_owned(), attempt: 0 };
+            Promise { state, candidate: Mutex::default() }.grant(&founder)?;
+            data_dir.replace_at_next_open().map_err(Failure::transient)
+        };
+        if !*self.host.restart.borrow() {
+            if let Err(why) = block_in_place(replace) {
+                return format!("the new member cannot leave its own, empty cluster: {why}");
+            }
+            tracing::info!(address, "leaving this member's empty cluster to join another one");
+            self.host.restart.send_replace(true);
+        }
+        "the new member restarts to leave its own, empty cluster; add it again".to_owned()
     }
 
     /// Whether this member is about to bootstrap a cluster, or has done so.

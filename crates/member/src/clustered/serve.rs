@@ -135,7 +135,7 @@ impl Member {
                     Err(permanent!("a member can only ask for itself"))
                 }
                 Join::TakeIn { member, shards } => Ok(wire::encode(&self.admit_member(member, shards).await)),
-                Join::Ask { address } => Ok(wire::encode(&self.join_via(&address).await)),
+                Join::Ask { address } => Ok(wire::encode(&self.join_via(from, &address).await)),
                 Join::WaitFor(candidate) => {
                     Ok(wire::encode(&self.wait_for(&candidate).map_err(String::from)))
                 }
@@ -202,7 +202,10 @@ impl Member {
     }
 
     /// Joins the cluster of the member at `address`, on an operator's request.
-    async fn join_via(&self, address: &str) -> Joined {
+    async fn join_via(&self, from: MemberId, address: &str) -> Joined {
+        if from != self.me() && self.has_unused_cluster() {
+            return Joined::NotNow(self.abandon_cluster(from, address));
+        }
         if let Some(cluster) = self.cluster_id() {
             return Joined::Welcome { cluster, uuid: self.uuid.clone() };
         }

@@ -18,6 +18,7 @@ pub(crate) mod templates;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
+pub(crate) mod warm_up;
 mod watched;
 
 pub use conflict::CONFLICT;

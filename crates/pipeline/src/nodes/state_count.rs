@@ -1,6 +1,8 @@
 //! `|stateCount()`: adds how many consecutive points of a group have been in a state, or -1 to points outside
 //! the state.
 
+use crate::edge::EdgeKind;
+use crate::lookback::Lookback;
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
 use crate::rowwise::{Predicate, compile_lambda};
@@ -31,6 +33,11 @@ pub struct StateCount {
 }
 
 impl Definition for StateCount {
+    fn extend_lookback(&self, lookback: &mut Lookback, edge: EdgeKind) {
+        // Each batch starts from scratch.
+        lookback.counters.extend((edge == EdgeKind::Stream).then(|| self.as_.as_str().into()));
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

@@ -1,6 +1,8 @@
 //! `|stateDuration()`: adds how long a group has been in a state, or -1 to points outside the state.
 
 use crate::args::Duration;
+use crate::edge::EdgeKind;
+use crate::lookback::Lookback;
 use crate::node::{AnyNode, Build, Definition, Kind};
 use crate::properties;
 use crate::rowwise::{Predicate, compile_lambda};
@@ -35,6 +37,11 @@ pub struct StateDuration {
 }
 
 impl Definition for StateDuration {
+    fn extend_lookback(&self, lookback: &mut Lookback, edge: EdgeKind) {
+        // Each batch starts from scratch.
+        lookback.counters.extend((edge == EdgeKind::Stream).then(|| self.as_.as_str().into()));
+    }
+
     fn is_stateful(&self) -> bool {
         true
     }

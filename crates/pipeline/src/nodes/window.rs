@@ -14,6 +14,7 @@ use crate::buffer::{Buffer, Wanted};
 use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
+use crate::lookback::Lookback;
 use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
 use crate::properties;
 use crate::state::States;
@@ -109,6 +110,17 @@ impl Window {
 impl Definition for Window {
     fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
         Cadence::of(parents).every(self.every).every_nth(self.every_count).delayed(self.lateness)
+    }
+
+    fn extend_lookback(&self, lookback: &mut Lookback, _edge: EdgeKind) {
+        if self.fill_period {
+            return;
+        }
+        // An aligned window emits its first batch at any time.
+        let filled = if self.align { 0 } else { self.every };
+        lookback.span = lookback.span.saturating_add(self.period.saturating_sub(filled).max(0));
+        lookback.messages =
+            lookback.messages.saturating_add((self.period_count - 1).max(0) / self.every_count.max(1));
     }
 
     fn keeps_points(&self) -> bool {

@@ -19,9 +19,12 @@ async fn find(own: Arc<Server>) -> Vec<Notice> {
     let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
     // A problem that is over needs no action.
     let open = status.problems.iter().filter(|problem| !problem.advice.starts_with("nothing"));
-    let worst = open.min_by_key(|problem| problem.severity != Severity::Critical);
-    let cluster = worst.map(|problem| Notice {
-        is_critical: problem.severity == Severity::Critical,
+    // Neither a trial nor another problem may hide the other.
+    let trial = own.engine.trial_problem().filter(|_| own.engine.deliverer.gate().is_closed());
+    let others = open.filter(|problem| Some(*problem) != trial.as_ref());
+    let worst = others.min_by_key(|problem| problem.severity != Severity::Critical);
+    let cluster = trial.iter().chain(worst).map(|problem| Notice {
+        is_critical: problem.severity == Severity::Critical || Some(problem) == trial.as_ref(),
         text: problem.what.clone(),
         page: "/console/cluster",
     });
@@ -39,5 +42,5 @@ async fn find(own: Arc<Server>) -> Vec<Notice> {
         let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
         Notice { is_critical: false, text: format!("{what}: {}{more}", named.join(", ")), page }
     });
-    cluster.into_iter().chain(lists).collect()
+    cluster.chain(lists).collect()
 }

@@ -200,6 +200,10 @@ pub fn all() -> Vec<Operation> {
         post("/kapacitor/v1/sideload/reload", "Reload the sources of sideload nodes").done(),
         post("/kapacitor/v1/load/reload", "Reload the load directory").gives::<Loaded>(),
         post("/kapacitor/v1/subscriptions", "Update the InfluxDB subscriptions").done(),
+        delete("/kapacitor/v1/subscriptions", "Drop the InfluxDB subscriptions until they are updated or a member restarts"),
+        get("/kapacitor/v1/trial", "Show the trial, and the side effects that it has withheld").gives::<Trial>(),
+        get("/kapacitor/v1/trial/tasks", "List what a comparison must know of the running tasks").gives::<ComparedTasks>(),
+        post("/kapacitor/v1/trial/end", "End the trial, given the alerts of the other server").takes::<ForeignTopics>().gives::<Cutover>(),
 
         get("/kapacitor/v1/api/v2/tasks", "List Flux tasks").query("after user status name limit").gives::<FluxTasks>().errors(json::<PlatformError>()),
         post("/kapacitor/v1/api/v2/tasks", "Define a Flux task").takes::<NewFluxTask>().answer(201, json::<FluxTask>()).errors(json::<PlatformError>()),

@@ -14,7 +14,7 @@ struct Given {
 }
 
 #[derive(Deserialize)]
-struct Event {
+pub struct Event {
     id: String,
     state: State,
 }
@@ -34,7 +34,7 @@ struct State {
 }
 
 impl Event {
-    fn read(self) -> Result<EventState, String> {
+    pub fn read(self) -> Result<EventState, String> {
         let Event { id, state: State { message, details, time, duration, level } } = self;
         if id.is_empty() {
             return Err("an event has no id".to_owned());

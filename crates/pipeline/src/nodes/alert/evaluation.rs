@@ -43,6 +43,10 @@ impl Rules {
         Ok(Rules { rules, remembers })
     }
 
+    pub fn is_stateful(&self) -> bool {
+        self.rules.iter().flatten().any(|rule| rule.lambda.is_stateful())
+    }
+
     /// Whether an expression refers to a tag or field.
     pub fn reads(&self, name: &str) -> bool {
         self.rules.iter().flatten().any(|rule| rule.lambda.references().iter().any(|one| **one == *name))

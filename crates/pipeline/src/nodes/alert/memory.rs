@@ -6,6 +6,7 @@ use super::departed::{Departed, Legacy};
 use super::levels::SLOTS;
 use super::suppressed::Suppressed;
 use super::timeline::Timeline;
+use super::warm_up::WarmUp;
 use crate::state::{AnyStates, States, Trailer};
 use model::{Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -43,25 +44,40 @@ pub(super) struct Memory {
     /// This isolated member has reported that it gets the points of the firing alert.
     #[serde(skip)]
     pub is_confirmed: bool,
-    /// With `.for()`. It is stored in [`TIMELINES`].
+    /// For an imported alert. It is stored in [`TRAILER`].
+    #[serde(skip)]
+    pub warm_up: Option<Box<WarmUp>>,
+    /// With `.for()`. It is stored in [`TRAILER`].
     #[serde(skip)]
     pub timeline: Timeline,
     #[serde(skip)]
     pub conflict: Option<Box<Conflict>>,
 }
 
-/// The timeline of each state of a chunk. It is empty for an alert without a pending period.
-pub(super) const TIMELINES: Trailer<Memory> = Trailer {
+/// The timeline of each state of a chunk, and then any warm-ups with their positions. It is empty for most alerts.
+pub(super) const TRAILER: Trailer<Memory> = Trailer {
     write: |states| {
-        if states.iter().all(|memory| memory.timeline == Timeline::default()) {
+        let warm_ups = (0..).zip(states).filter_map(|(at, memory)| Some((at, memory.warm_up.as_deref()?)));
+        let warm_ups: Vec<(u32, &WarmUp)> = warm_ups.collect();
+        if warm_ups.is_empty() && states.iter().all(|memory| memory.timeline == Timeline::default()) {
             return Vec::new();
         }
         let timelines: Vec<Timeline> = states.iter().map(|memory| memory.timeline).collect();
-        postcard::to_allocvec(&timelines).expect("plain values always encode")
+        let bytes = match warm_ups.is_empty() {
+            true => postcard::to_allocvec(&timelines),
+            false => postcard::to_allocvec(&(timelines, warm_ups)),
+        };
+        bytes.expect("plain values always encode")
     },
     read: |states, bytes| {
-        let timelines: Vec<Timeline> = postcard::from_bytes(bytes)?;
+        let (timelines, rest): (Vec<Timeline>, _) = postcard::take_from_bytes(bytes)?;
         states.iter_mut().zip(timelines).for_each(|(memory, timeline)| memory.timeline = timeline);
+        let warm_ups: Vec<(u32, WarmUp)> =
+            if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
+        for (at, warm_up) in warm_ups {
+            let memory = states.get_mut(at as usize).ok_or(postcard::Error::DeserializeBadEncoding)?;
+            memory.warm_up = Some(Box::new(warm_up));
+        }
         Ok(())
     },
 };

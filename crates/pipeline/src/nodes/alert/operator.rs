@@ -5,6 +5,7 @@ mod expiry;
 mod latest;
 mod pending;
 mod tracing;
+mod warming;
 
 use super::conflict::Conflict;
 use super::delays::Delays;
@@ -12,14 +13,16 @@ use super::departed::Departed;
 use super::evaluation::{Evaluation, Rules};
 use super::levels::determine;
 use super::marks::Marks;
-use super::memory::{Flapping, Memory, TIMELINES};
+use super::memory::{Flapping, Memory, TRAILER};
 use super::suppressed::{Observed, Suppressed};
 use super::templates::{Subject, Templates};
+use super::warm_up::WarmUp;
 use super::watched::Watched;
 use super::{Alert, Inhibits};
 use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
+use crate::lookback::Lookback;
 use crate::node::{Build, Cx, Isolation, LatestRequest, Node};
 use crate::reshard::Targets;
 use crate::restored::Resets;
@@ -28,6 +31,7 @@ use crate::state::{States, Trailer};
 use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use warming::Evaluated;
 
 /// Indices of the counters. Those of the levels follow each other.
 pub(super) const TRIGGERED: usize = 0;
@@ -40,6 +44,7 @@ pub(super) struct Operator {
     delays: Delays,
     /// The longest time between two points of a group that the script causes, in nanoseconds.
     latency: i64,
+    lookback: Lookback,
     flapping: Option<Flapping>,
     templates: Templates,
     marks: Marks,
@@ -134,6 +139,7 @@ impl Operator {
             watched: Watched::of(&alert.levels),
             delays: alert.delays,
             latency: Cadence::of(cx.cadences).latency(),
+            lookback: cx.lookback.clone(),
             flapping: alert.flapping()?,
             marks: alert.marks.clone(),
             all: alert.all,
@@ -156,7 +162,7 @@ impl Operator {
 impl Node for Operator {
     type State = Memory;
 
-    const TRAILER: Option<Trailer<Memory>> = Some(TIMELINES);
+    const TRAILER: Option<Trailer<Memory>> = Some(TRAILER);
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
         let mut context = FeedContext::new(cx, states);
@@ -298,6 +304,8 @@ impl Operator {
         if level != Level::Ok || memory.is_some_and(|memory| memory.conflict.is_some()) {
             Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);
         }
+        let evaluated = Evaluated { level, time: rows.times[row], point: Some((rows, row)) };
+        let level = self.warm_up(cx, states, group, evaluated);
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
         let point = Observed { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
@@ -340,6 +348,7 @@ impl Operator {
         }
         let before = level_of(states, batch.group);
         let (level, highest) = self.weigh(cx, states, batch);
+        let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
         let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
         for row in 0..batch.rows.len() {
             let level = if row < highest { before } else { level };
@@ -416,6 +425,9 @@ impl Operator {
         let found = remembered.get(&id).filter(|(level, _)| *level != Level::Ok);
         if let Some(&known) = found {
             states.get(group).legacy(&group_id).found = true;
+            if cx.restored.is_imported(cx.name, &id) {
+                states.get(group).warm_up = WarmUp::new(known.0, &self.lookback);
+            }
             self.go_on(cx, states, (group, &group_id), known, Some(id));
         }
     }
@@ -434,7 +446,12 @@ impl Operator {
         let group_id: Name = cx.group(group).id().into();
         let id =
             self.templates.id(Subject { name, task: cx.task, group: &group_id, tags }, &mut context.scratch);
-        let Some((level, begun)) = id.ok().and_then(|id| context.resets?.get(last, &id)) else { return };
+        let (Ok(id), Some(resets)) = (id, context.resets) else { return };
+        let Some((level, begun)) = resets.get(last, &id) else { return };
+        if level != level_of(states, group) {
+            states.get(group).warm_up =
+                WarmUp::new(level, &self.lookback).filter(|_| resets.is_imported(&id));
+        }
         states.get(group).reset(level, begun);
         let inhibits = self.note(cx, states, group, &group_id, level);
         self.tell_inhibitors(cx, &group_id, inhibits);

@@ -1,0 +1,146 @@
+//! `kapacitorctl compare`: watches the alerts of a Kapacitor and of this cluster, and reports for each task whether they agree.
+
+mod episode;
+mod report;
+mod tally;
+
+use super::predecessor;
+use super::session::{Failure, Session};
+use super::{Command, Given, duration};
+use crate::client::{BASE, Client, ClientError, decode, escape, topic_path};
+use crate::flags::{Flag, Kind};
+use api_types::{ComparedTask, ComparedTasks};
+use episode::{Allowance, Seen, Side};
+use jiff::Timestamp;
+use model::Level;
+use serde_json::Value;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+use tally::{Firing, Key, Tally, Task};
+
+pub(super) const COMPARE: Command = Command {
+    name: "compare",
+    arguments: "[-for 10m] URL",
+    summary: "Compare the alerts of each task with those of a running Kapacitor.",
+    more: "
+	URL is Kapacitor's, and may include a user name and password. Both servers are only read.
+	Ctrl-C ends the comparison early, and prints the result.
+
+	The exit code is 0 if all tasks with alert nodes agree, 2 if any differs or does not run
+	here, and 3 if none differs, but some have had no alert or are still warming up.
+
+		$ kapacitorctl -url http://new:9092 compare -for 24h http://old:9092
+",
+    flags: &[
+        Flag { name: "for", kind: Kind::Text, doc: "How long to watch. Defaults to 10m." },
+        Flag {
+            name: "every",
+            kind: Kind::Text,
+            doc: "The interval at which both servers are read. Defaults to 5s.",
+        },
+        Flag {
+            name: "tolerance",
+            kind: Kind::Text,
+            doc: "How long an alert's levels may differ, in addition to its task's window interval. Defaults to 30s.",
+        },
+        Flag {
+            name: "warm-up",
+            kind: Kind::Text,
+            doc: "How long after a task's start its stateDuration and stateCount may differ. Defaults to 15m.",
+        },
+    ],
+    run,
+};
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
+
+const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The longest page of alerts that the server gives.
+const PAGE: usize = 10_000;
+
+fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+    let old = predecessor::connect(session, given.only("the URL of Kapacitor")?)?;
+    let option = |name, seconds| duration(&given.flags, name, Duration::from_secs(seconds));
+    let (length, every) = (option("for", 600)?, option("every", 5)?);
+    let (tolerance, warm_up) = (option("tolerance", 30)?, option("warm-up", 900)?);
+    let running: ComparedTasks = decode(session.client.json(&format!("{BASE}/trial/tasks"), &[])?)?;
+    let enabled = old.tasks("", &["id", "status"])?.into_iter().filter(|task| task.status == "enabled");
+    let tasks = running.tasks.into_iter().map(|one| task(one, tolerance, warm_up));
+    let mut tally = Tally::new(tasks.collect(), enabled.map(|task| task.id).collect());
+
+    let (begun, interrupted) = (Instant::now(), crate::interrupt::interrupted());
+    observe(&mut tally, [&old, &session.client], Duration::ZERO)?;
+    let mut reported: Option<Instant> = None;
+    while begun.elapsed() < length && !interrupted.load(Relaxed) {
+        if reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+            session.progress(&report::progress(&tally.results(), begun.elapsed(), length));
+            reported = Some(Instant::now());
+        }
+        let next = (begun.elapsed() + every).min(length);
+        while begun.elapsed() < next && !interrupted.load(Relaxed) {
+            std::thread::sleep(INTERRUPT_POLL_INTERVAL);
+        }
+        if let Err(error) = observe(&mut tally, [&old, &session.client], begun.elapsed()) {
+            session.progress(&format!("Skipping one reading: {error}"));
+        }
+    }
+    report::print(session, &tally)
+}
+
+fn task(task: ComparedTask, tolerance: Duration, warm_up: Duration) -> Task {
+    let positive = |nanos: i64| Duration::from_nanos(u64::try_from(nanos).unwrap_or_default());
+    let counting = if task.counts_states { i64::try_from(warm_up.as_nanos()).unwrap_or(i64::MAX) } else { 0 };
+    let warm_at = positive(task.filling.saturating_add(counting));
+    Task {
+        id: task.id,
+        topics: task.topics,
+        allowance: Allowance { tolerance: tolerance + positive(task.delay), warm_at },
+    }
+}
+
+/// Reads the old server and the new one.
+fn observe(tally: &mut Tally, [old, new]: [&Client; 2], now: Duration) -> Result<(), ClientError> {
+    let mut on_old = Firing::new();
+    for (topic, events) in predecessor::firing(old, |topic| tally.has_topic(topic))? {
+        on_old.extend(events.iter().map(|event| (key(&topic, event), seen(&event["state"]))));
+    }
+    let last_event = |side, key: &Key| {
+        let client = if side == Side::Old { old } else { new };
+        let event =
+            client.json(&format!("{}/events/{}", topic_path(&key.topic), escape(&key.id)), &[]).ok()?;
+        Some(seen(&event["state"]).time)
+    };
+    tally.observe(now, [&on_old, &firing(new)?], last_event);
+    Ok(())
+}
+
+/// Unlike topics, this list has the task of each alert.
+fn firing(client: &Client) -> Result<Firing, ClientError> {
+    let mut found = Firing::new();
+    for offset in (0..).step_by(PAGE) {
+        let query = [("min-level", "INFO"), ("offset", &offset.to_string()), ("limit", &PAGE.to_string())];
+        let alerts = client.array(&format!("{BASE}/alerts"), "alerts", &query)?;
+        for alert in &alerts {
+            let topics = alert["topics"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            found.extend(topics.map(|topic| (key(topic, alert), seen(alert))));
+        }
+        if alerts.len() < PAGE {
+            break;
+        }
+    }
+    Ok(found)
+}
+
+fn key(topic: &str, alert: &Value) -> Key {
+    Key { topic: topic.to_owned(), id: alert["id"].as_str().unwrap_or_default().to_owned() }
+}
+
+fn seen(state: &Value) -> Seen {
+    let text = |name: &str| state[name].as_str().unwrap_or_default();
+    Seen {
+        level: Level::parse(text("level")).unwrap_or_default(),
+        time: text("time").parse::<Timestamp>().unwrap_or_default(),
+        task: Some(text("task").to_owned()).filter(|task| !task.is_empty()),
+    }
+}

@@ -1,0 +1,221 @@
+//! Follows the alerts of both servers, and sums their outcomes for each task.
+
+use super::episode::{Allowance, Episode, Outcome, Seen, Side};
+use jiff::Timestamp;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The differences of one task that are listed. Further ones are only counted.
+const LISTED_MAX: usize = 100;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key {
+    pub topic: String,
+    pub id: String,
+}
+
+pub type Firing = BTreeMap<Key, Seen>;
+
+/// A task that runs on the new server.
+pub struct Task {
+    pub id: String,
+    pub topics: Vec<String>,
+    pub allowance: Allowance,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Verdict {
+    Agrees,
+    Differs,
+    /// It runs only on the old server.
+    Missing,
+    WarmingUp,
+    #[default]
+    Unproven,
+    /// It has no alert node with a handler or topic, or runs only on the new server.
+    NotCompared,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct TaskResult {
+    pub verdict: Verdict,
+    pub same: usize,
+    pub undecided: usize,
+    pub only_old: usize,
+    pub only_new: usize,
+    pub level: usize,
+    pub timing: usize,
+    /// The longest time for which an alert that fired on both had different levels.
+    pub lag: Duration,
+    pub differences: Vec<(Key, Episode)>,
+}
+
+pub type Results = BTreeMap<String, TaskResult>;
+
+pub struct Tally {
+    /// The tasks that run on both servers, by each of their topics.
+    by_topic: BTreeMap<String, Vec<(String, Allowance)>>,
+    open: BTreeMap<Key, Episode>,
+    /// Without the open episodes.
+    ended: Results,
+    /// The time of the last reading.
+    pub watched: Duration,
+}
+
+impl TaskResult {
+    fn add(&mut self, key: &Key, episode: &Episode) {
+        let outcome = episode.outcome();
+        *match outcome {
+            Outcome::Same => &mut self.same,
+            Outcome::Undecided => &mut self.undecided,
+            Outcome::OnlyOn(Side::Old) => &mut self.only_old,
+            Outcome::OnlyOn(Side::New) => &mut self.only_new,
+            Outcome::Level => &mut self.level,
+            Outcome::Timing => &mut self.timing,
+        } += 1;
+        if episode.missing_on().is_none() {
+            self.lag = self.lag.max(episode.lag);
+        }
+        if !matches!(outcome, Outcome::Same | Outcome::Undecided) && self.differences.len() < LISTED_MAX {
+            self.differences.push((key.clone(), episode.clone()));
+        }
+    }
+
+    fn judge(&self, is_warm: bool) -> Verdict {
+        if !self.differences.is_empty() {
+            Verdict::Differs
+        } else if self.same > 0 && (is_warm || self.undecided == 0) {
+            Verdict::Agrees
+        } else if is_warm {
+            Verdict::Unproven
+        } else {
+            Verdict::WarmingUp
+        }
+    }
+}
+
+impl Tally {
+    /// `on_old` are the IDs of the tasks that the old server runs.
+    pub fn new(tasks: Vec<Task>, on_old: BTreeSet<String>) -> Tally {
+        let result = |verdict| TaskResult { verdict, ..TaskResult::default() };
+        let mut ended: Results = on_old.iter().map(|id| (id.clone(), result(Verdict::Missing))).collect();
+        let mut by_topic: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for Task { id, topics, allowance } in tasks {
+            for topic in BTreeSet::from_iter(topics).into_iter().filter(|_| on_old.contains(&id)) {
+                by_topic.entry(topic).or_default().push((id.clone(), allowance));
+            }
+            ended.insert(id, result(Verdict::NotCompared));
+        }
+        Tally { by_topic, open: BTreeMap::new(), ended, watched: Duration::ZERO }
+    }
+
+    pub fn has_topic(&self, topic: &str) -> bool {
+        self.by_topic.contains_key(topic)
+    }
+
+    /// Takes a reading of the old server and the new one. `last_event` asks a server for the time of an alert's last event.
+    pub fn observe(
+        &mut self,
+        now: Duration,
+        firing: [&Firing; 2],
+        last_event: impl Fn(Side, &Key) -> Option<Timestamp>,
+    ) {
+        self.watched = now;
+        for (key, seen) in firing.into_iter().flatten() {
+            if let Some(tasks) = self.by_topic.get(&key.topic).filter(|_| !self.open.contains_key(key)) {
+                let longest = |of: fn(&Allowance) -> Duration| {
+                    tasks.iter().map(|(_, one)| of(one)).max().unwrap_or_default()
+                };
+                let allowance = Allowance {
+                    tolerance: longest(|one| one.tolerance),
+                    warm_at: longest(|one| one.warm_at),
+                };
+                self.open.insert(key.clone(), Episode::new(allowance, seen.time));
+            }
+        }
+        self.open
+            .iter_mut()
+            .for_each(|(key, episode)| episode.observe(now, firing.map(|side| side.get(key))));
+        for (key, mut episode) in self.open.extract_if(.., |_, episode| episode.is_over()).collect::<Vec<_>>()
+        {
+            let recovered = episode.missing_on().and_then(|side| last_event(side, &key));
+            if recovered.is_some_and(|recovered| recovered >= episode.time) {
+                episode.assume_on_both();
+            }
+            for task in self.tasks_of(&key, &episode) {
+                self.ended.entry(task).or_default().add(&key, &episode);
+            }
+        }
+    }
+
+    /// An alert of an unknown task in a shared topic proves none of them, and casts doubt on all.
+    fn tasks_of(&self, key: &Key, episode: &Episode) -> Vec<String> {
+        let all = self.by_topic.get(&key.topic).into_iter().flatten().map(|(task, _)| task);
+        let tasks: Vec<String> =
+            all.filter(|task| episode.task.as_ref().is_none_or(|own| own == *task)).cloned().collect();
+        if tasks.len() > 1 && episode.outcome() == Outcome::Same { Vec::new() } else { tasks }
+    }
+
+    pub fn results(&self) -> Results {
+        let mut results = self.ended.clone();
+        for (key, episode) in &self.open {
+            for task in self.tasks_of(key, episode) {
+                results.entry(task).or_default().add(key, episode);
+            }
+        }
+        for (task, allowance) in self.by_topic.values().flatten() {
+            let result = results.entry(task.clone()).or_default();
+            result.verdict = result.judge(self.watched >= allowance.warm_at);
+        }
+        results
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::Level;
+
+    fn firing(alerts: &[(&str, &str, Option<&str>)]) -> Firing {
+        let alert = |&(topic, id, task): &(&str, &str, Option<&str>)| {
+            let seen =
+                Seen { level: Level::Critical, time: Timestamp::UNIX_EPOCH, task: task.map(str::to_owned) };
+            (Key { topic: topic.to_owned(), id: id.to_owned() }, seen)
+        };
+        alerts.iter().map(alert).collect()
+    }
+
+    #[test]
+    fn only_a_tasks_own_alerts_prove_it() {
+        let task = |id: &str, topics: &[&str], warm_at| Task {
+            id: id.to_owned(),
+            topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
+            allowance: Allowance { tolerance: Duration::ZERO, warm_at: Duration::from_secs(warm_at) },
+        };
+        let tasks = vec![
+            task("a", &["shared"], 0),
+            task("b", &["shared"], 0),
+            task("brief", &["brief"], 0),
+            task("cold", &["cold"], 60),
+            task("lost", &["lost"], 0),
+            task("new", &["shared"], 0),
+            task("rollup", &[], 0),
+        ];
+        let on_old = ["a", "b", "brief", "cold", "gone", "lost", "rollup"].map(str::to_owned);
+        let mut tally = Tally::new(tasks, on_old.into());
+        let old =
+            firing(&[("shared", "1", None), ("cold", "1", None), ("brief", "1", None), ("lost", "1", None)]);
+        let new = firing(&[("shared", "1", Some("a")), ("shared", "2", Some("new"))]);
+        tally.observe(Duration::ZERO, [&old, &new], |_, _| None);
+        let old = firing(&[("shared", "1", None), ("cold", "1", None)]);
+        let last_event =
+            |side, key: &Key| (side == Side::New && key.topic == "brief").then_some(Timestamp::MAX);
+        tally.observe(Duration::from_secs(5), [&old, &new], last_event);
+        let verdicts: Vec<String> =
+            tally.results().iter().map(|(id, result)| format!("{id} {:?}", result.verdict)).collect();
+        assert_eq!(
+            verdicts.join(", "),
+            "a Agrees, b Unproven, brief Agrees, cold WarmingUp, gone Missing, lost Differs, new NotCompared, rollup NotCompared"
+        );
+    }
+}

@@ -1,0 +1,174 @@
+//! `kapacitorctl trial` and `unsubscribe`: what a trial has withheld, and the two ways out of it.
+
+use super::predecessor;
+use super::session::{Failure, Session};
+use super::text::{columns, count, row};
+use super::{Command, Given};
+use crate::client::{BASE, decode};
+use crate::flags::{Flag, Kind};
+use crate::printable::{self, Lines};
+use api_types::{Cutover, Trial};
+use jiff::SignedDuration;
+use kapacitor_db::bolt::Bolt;
+use kapacitor_db::objects::{self, Object};
+use serde_json::{Value, json};
+use std::path::Path;
+
+pub(super) const SHOW: Command = Command {
+    name: "trial show",
+    arguments: "[-all]",
+    summary: "Show what the trial would have sent.",
+    more: "
+	Counts the notifications and other side effects that were withheld since the members
+	started, and lists the latest ten of each kind.
+",
+    flags: &[Flag {
+        name: "all",
+        kind: Kind::Switch,
+        doc: "List all that are recorded: 1000 of each kind and member.",
+    }],
+    run: show,
+};
+
+pub(super) const END: Command = Command {
+    name: "trial end",
+    arguments: "FILE | URL | -notify-all",
+    summary: "End the trial for the whole cluster, and go live.",
+    more: "
+	FILE is the kapacitor.db of the stopped Kapacitor, and URL the address of one that still
+	runs. Alerts that it has at the same level are not sent again, and their recoveries will
+	be. All other firing alerts are sent now. This cannot be undone.
+
+		$ sudo systemctl stop kapacitor
+		$ sudo kapacitorctl -url http://new:9092 trial end /var/lib/kapacitor/kapacitor.db
+",
+    flags: &[Flag {
+        name: "notify-all",
+        kind: Kind::Switch,
+        doc: "There is no Kapacitor: send all firing alerts.",
+    }],
+    run: end,
+};
+
+pub(super) const UNSUBSCRIBE: Command = Command {
+    name: "unsubscribe",
+    arguments: "",
+    summary: "Drop the cluster's InfluxDB subscriptions.",
+    more: "
+	Run it before you stop a cluster for good, as after an abandoned trial. Subscriptions of
+	other servers stay. A member that restarts subscribes again.
+",
+    flags: &[],
+    run: unsubscribe,
+};
+
+const LISTED_PER_KIND: usize = 10;
+
+fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+    given.nothing()?;
+    let value = session.client.json(&format!("{BASE}/trial"), &[])?;
+    if session.json {
+        return session.print(&value);
+    }
+    let trial: Trial = printable::escaped(value, Lines::One).map_err(crate::client::ClientError::Decode)?;
+    match (trial.state.as_str(), &trial.since) {
+        ("running", Some(since)) => {
+            writeln!(session.out, "Trial since {}: nothing is sent.", crate::go::rfc822(since))?
+        }
+        ("ended", _) => writeln!(session.out, "The trial has ended: the cluster is live.")?,
+        _ => writeln!(session.out, "The cluster is live, and has had no trial.")?,
+    }
+    let listed = if given.flags.on("all") { usize::MAX } else { LISTED_PER_KIND };
+    for (kind, total) in &trial.counts {
+        let effects = trial.effects.iter().filter(|effect| effect.kind == *kind).take(listed);
+        let mut rows = vec![row(["Time", "Source", "What"])];
+        rows.extend(
+            effects.map(|effect| row([&crate::go::rfc822(&effect.time), &effect.source, &effect.what])),
+        );
+        write!(session.out, "\nWithheld of the kind {kind}: {total}\n{}", columns(&rows))?;
+    }
+    if !trial.missing.is_empty() {
+        session.progress(&format!("No response from {}.", trial.missing.join(", ")));
+    }
+    Ok(())
+}
+
+fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+    let source = match given.flags.on("notify-all") {
+        true => given.nothing().map(|()| None)?,
+        false => Some(given.only("Kapacitor's kapacitor.db or URL, or -notify-all,")?),
+    };
+    let is_running = source.is_some_and(|source| source.contains("://"));
+    let topics = match source {
+        None => Vec::new(),
+        Some(url) if is_running => predecessor::firing(&predecessor::connect(session, url)?, |_| true)?,
+        Some(file) => {
+            stored(file).map_err(|error| Failure::Failed(format!("cannot read {file}: {error}")))?
+        }
+    };
+    let topic = |(topic, events): (String, Vec<Value>)| json!({"topic": topic, "events": Vec::from_iter(events.iter().filter_map(firing_event))});
+    let request = json!({"topics": Vec::from_iter(topics.into_iter().map(topic))});
+    let response = session.client.order(&format!("{BASE}/trial/end"), &request)?;
+    let Cutover { same, different, foreign, unconfirmed } = decode(response.clone())?;
+    if session.json {
+        session.print(&response)?;
+    } else {
+        writeln!(session.out, "The trial has ended: the cluster is live.")?;
+        writeln!(
+            session.out,
+            "Not repeated, because Kapacitor has sent the same level: {}",
+            count(same, "alert")
+        )?;
+        writeln!(session.out, "Sent now, unless silenced or acknowledged: {}", count(different, "alert"))?;
+        writeln!(
+            session.out,
+            "Firing only on Kapacitor, and resolved when their tasks say so: {}",
+            count(foreign, "alert")
+        )?;
+    }
+    if is_running {
+        session.progress("Stop Kapacitor now. Until then, both servers notify.");
+    }
+    if !unconfirmed.is_empty() {
+        let members = unconfirmed.join(", ");
+        session.progress(&format!(
+            "Not confirmed by {members}: a member sends nothing until it has caught up with the cluster."
+        ));
+    }
+    Ok(())
+}
+
+fn stored(file: &str) -> Result<Vec<(String, Vec<Value>)>, kapacitor_db::Error> {
+    let mut topics = Vec::new();
+    objects::each::<kapacitor_db::Error>(&Bolt::open(Path::new(file))?, &mut |object| {
+        if let Object::Events { topic, events } = object {
+            topics.push((topic, events));
+        }
+        Ok(())
+    })?;
+    Ok(topics)
+}
+
+/// The API shows a duration as text, and the database has nanoseconds.
+fn firing_event(event: &Value) -> Option<Value> {
+    let state = Some(&event["state"]).filter(|state| state["level"] != "OK")?;
+    let parsed =
+        || i64::try_from(state["duration"].as_str()?.parse::<SignedDuration>().ok()?.as_nanos()).ok();
+    let duration = state["duration"].as_i64().or_else(parsed).unwrap_or_default();
+    let message = state["message"].as_str().unwrap_or_default();
+    let state =
+        json!({"message": message, "time": state["time"], "duration": duration, "level": state["level"]});
+    Some(json!({"id": event["id"], "state": state}))
+}
+
+fn unsubscribe(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+    given.nothing()?;
+    session.client.delete(&format!("{BASE}/subscriptions"))?;
+    if session.json {
+        return session.print(&json!({"unsubscribed": true}));
+    }
+    Ok(writeln!(
+        session.out,
+        "Dropped the subscriptions. Stop all members now; one that restarts subscribes again."
+    )?)
+}

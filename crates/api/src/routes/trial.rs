@@ -1,0 +1,96 @@
+//! The trial beside another server: what it has withheld, what a comparison must know, and its end.
+
+use super::tasks::failed;
+use super::topics::events::Event;
+use crate::call::Call;
+use crate::reply::Reply;
+use alerting::Trial;
+use api_types::{ComparedTask, ComparedTasks, Cutover, WithheldEffect};
+use engine::Engine;
+use jiff::Timestamp;
+use model::Time;
+use pipeline::task::Task;
+use serde::Deserialize;
+use std::cmp::Reverse;
+
+fn text(time: Time) -> String {
+    Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_string()
+}
+
+/// GET /trial
+pub async fn show(call: Call) -> Reply {
+    let engine = &call.server.engine;
+    let (withheld, missing) = engine::withheld(&engine.host, &*engine.membership).await;
+    let mut latest: Vec<_> =
+        withheld.iter().flat_map(|(kind, all)| all.latest.iter().map(move |effect| (kind, effect))).collect();
+    latest.sort_by_key(|(_, effect)| Reverse(effect.time));
+    let effects = latest.into_iter().map(|(kind, effect)| WithheldEffect {
+        time: text(effect.time),
+        kind: kind.name().to_owned(),
+        source: effect.source.clone(),
+        what: effect.what.clone(),
+    });
+    let (state, since) = match engine.catalog().trial() {
+        Trial::None => ("none", None),
+        Trial::Running { since } => ("running", Some(text(since))),
+        Trial::Ended { .. } => ("ended", None),
+    };
+    Reply::object(api_types::Trial {
+        state: state.to_owned(),
+        since,
+        counts: withheld.iter().map(|(kind, all)| (kind.name().to_owned(), all.count)).collect(),
+        effects: effects.collect(),
+        missing,
+    })
+}
+
+/// GET /trial/tasks
+pub async fn tasks(call: Call) -> Reply {
+    let engine = &call.server.engine;
+    Reply::object(ComparedTasks {
+        tasks: engine.host.router.tasks().iter().map(|task| compared(engine, task)).collect(),
+    })
+}
+
+fn compared(engine: &Engine, task: &Task) -> ComparedTask {
+    let (lookback, delay) = task.alert_lookback();
+    let enabled = engine.catalog().task(&task.id).and_then(|task| task.last_enabled).unwrap_or_default();
+    let filling = lookback.span.max(delay.saturating_mul(lookback.messages)).saturating_add(delay);
+    ComparedTask {
+        id: task.id.to_string(),
+        topics: task
+            .alerts
+            .iter()
+            .filter_map(|alert| alert.named.clone().or(alert.anonymous.clone()))
+            .collect(),
+        delay,
+        filling: enabled.saturating_add(filling).saturating_sub(engine::clock::wall()),
+        counts_states: !lookback.counters.is_empty(),
+    }
+}
+
+#[derive(Deserialize)]
+struct Shown {
+    topics: Vec<Topic>,
+}
+
+#[derive(Deserialize)]
+struct Topic {
+    topic: String,
+    events: Vec<Event>,
+}
+
+/// POST /trial/end
+pub async fn end(mut call: Call) -> Result<Reply, Reply> {
+    let invalid = |why: String| Reply::bad_request(&format!("invalid topics: {why}"));
+    let given = call.read_json().await?.and_then(serde_json::from_value::<Shown>);
+    let mut shown = Vec::new();
+    for Topic { topic, events } in given.map_err(|error| invalid(error.to_string()))?.topics {
+        for event in events {
+            shown.push((topic.as_str().into(), event.read().map_err(invalid)?));
+        }
+    }
+    let ended = call.server.engine.end_trial(shown).await.map_err(|error| failed(&error))?;
+    let engine::Cutover { same, different, foreign, unconfirmed } = ended;
+    Ok(Reply::object(Cutover { same, different, foreign, unconfirmed }))
+}

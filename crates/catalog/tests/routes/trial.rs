@@ -1,0 +1,67 @@
+//! The end of a trial. Until then, what a story's receivers get stands for what the trial withholds.
+
+use super::{SECOND, Story, spec};
+use crate::common::{Member, event};
+use catalog::Command;
+use model::Level::{self, Critical, Ok};
+use serde_json::json;
+
+fn in_trial(kind: &str) -> Story {
+    let mut story = Story { member: Member::current(), ..Story::default() };
+    story.apply(Command::BeginTrial { now: 0 });
+    story.apply(Command::DefineHandler { topic: "cpu".into(), handler: spec("h", kind, json!({})) });
+    story
+}
+
+impl Story {
+    fn cut_over(&mut self, shown: &[(&str, Level)]) -> &mut Story {
+        let state =
+            |(host, level): &(&str, Level)| ("cpu".into(), event(0, 0, &[], host, *level).state.clone());
+        self.got.clear();
+        self.apply(Command::EndTrial { shown: shown.iter().map(state).collect(), now: self.now })
+    }
+}
+
+#[test]
+fn a_group_is_sent_only_if_the_other_server_lacks_one_of_its_alerts() {
+    for (shown, expected) in [
+        (&[("a", Critical), ("b", Critical)][..], &["210 webhook0 -a -b"][..]),
+        (&[("a", Critical)], &["110 webhook0 +a +b", "210 webhook0 -a -b"]),
+        (&[], &["110 webhook0 +a +b", "210 webhook0 -a -b"]),
+    ] {
+        let mut story = in_trial("route");
+        story.set_route(json!({ "repeat_interval": "1d", "group_interval": "10s" }));
+        story.level("a", Critical).level("b", Critical).until(100).cut_over(shown).until(200);
+        story.level("a", Ok).level("b", Ok).until(300);
+        assert_eq!(story.got, expected, "{shown:?}");
+    }
+}
+
+#[test]
+fn queued_events_are_dropped_and_a_silence_still_holds() {
+    let mut story = in_trial("post");
+    story.level("shown", Critical).level("brief", Critical).level("brief", Ok).level("held", Critical);
+    story.silence("host=held", 50).cut_over(&[("shown", Critical)]).until(100);
+    assert_eq!(story.got, ["50 h +held"]);
+}
+
+#[test]
+fn a_withheld_notification_that_is_reported_after_the_end_is_still_sent() {
+    let mut story = in_trial("post");
+    story.silence("host=a", 10).level("a", Critical).now = 20 * SECOND;
+    story.owner.plan(&mut story.member, story.now);
+    let withheld = story.owner.deliveries(&story.member).remove(0);
+    story.cut_over(&[]);
+    story.owner.delivered(&mut story.member, withheld.id, story.now);
+    assert_eq!(story.until(100).got, ["30 h +a"]);
+}
+
+#[test]
+fn only_an_unused_cluster_begins_a_trial_and_only_once() {
+    let mut live = Story::with("post", json!({}));
+    assert!(!live.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+    let mut story = Story { member: Member::current(), ..Story::default() };
+    assert!(story.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+    story.cut_over(&[]).member.restart();
+    assert!(!story.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+}

@@ -1,0 +1,52 @@
+//! Decides which calls of nodes are side effects, and passes those to the trial's gate.
+
+use crate::Effects;
+use handler::trial::Kind;
+use limits::Failure;
+use pipeline::node::{Call, Influx, Request};
+
+impl Effects {
+    /// Returns true if the call must not be made, and records it then.
+    pub fn withholds(&self, call: &Call) -> bool {
+        if !self.home.gate.is_closed() {
+            return false;
+        }
+        let effect = match &call.request {
+            Request::Post { body, .. } => Some((Kind::Post, format!("{} bytes", body.len()))),
+            Request::Scale { resource, change } => {
+                change.map(|(old, new)| (Kind::Scaling, format!("{resource} from {old} to {new} replicas")))
+            }
+            Request::Influx { what, .. } => influx_effect(what),
+            Request::Agent { .. } => None,
+        };
+        effect.is_some_and(|(kind, what)| {
+            self.home.gate.withholds(kind, || (format!("{}/{}", call.task, call.node), what))
+        })
+    }
+
+    /// Fails for a query of a recording or a replay that the trial does not allow.
+    pub fn check_query(&self, what: &Influx) -> Result<(), Failure> {
+        match self.home.gate.is_closed() && influx_effect(what).is_some() {
+            true => Err(Failure::permanent(format!("the query may write, and {}", handler::trial::REFUSAL))),
+            false => Ok(()),
+        }
+    }
+}
+
+fn influx_effect(what: &Influx) -> Option<(Kind, String)> {
+    match what {
+        Influx::Write { db, rp, points, .. } => Some((Kind::Write, format!("{points} points to {db}.{rp}"))),
+        Influx::CreateDatabase { db, .. } => {
+            Some((Kind::Write, format!("the creation of the database {db}")))
+        }
+        Influx::Select { query } => {
+            let only_reads = influxql::parse(query).is_ok_and(|select| select.into.is_none());
+            (!only_reads).then(|| (Kind::Query, query.clone()))
+        }
+        // Its text may contain a token.
+        Influx::Flux { query, .. } => {
+            flux::may_have_effects(query).then(|| (Kind::Query, "a Flux query that may write".to_owned()))
+        }
+        Influx::Dropped { .. } => None,
+    }
+}
