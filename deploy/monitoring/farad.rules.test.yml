@@ -21,3 +21,15 @@ tests:
           - {labels: '{alertname="FaradTaskStopped", instance="a"}', value: 1}
           - {labels: '{alertname="FaradBehind", instance="a"}', value: 1}
           - {labels: '{alertname="FaradNoLeader", group="control"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'farad_deliveries_dropped_total{handler="new"}', values: '_x20 1x30'}
+      - {series: 'farad_deliveries_dropped_total{handler="old"}', values: '1x50'}
+    promql_expr_test:
+      - expr: count by (handler) (ALERTS{alertname="FaradAlertsLost"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{handler="new"}', value: 1}
+      - expr: ALERTS{alertname="FaradAlertsLost"}
+        eval_time: 45m
+        exp_samples: []

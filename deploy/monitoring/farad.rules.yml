@@ -10,11 +10,20 @@ groups:
           summary: "{{ $labels.instance }} is unreachable"
           do: "restart it and check its log"
       - alert: FaradAlertsLost
-        expr: increase(farad_deliveries_dropped_total[15m]) > 0
+        # A handler's series begins with its first notification, so it may never have been zero.
+        expr: >-
+          increase(farad_deliveries_dropped_total[15m]) > 0
+          or (farad_deliveries_dropped_total > 0 unless last_over_time(farad_deliveries_dropped_total[1h] offset 15m))
         labels: {severity: critical}
         annotations:
           summary: "notifications of topic {{ $labels.topic }} for {{ $labels.handler }} were dropped"
           do: "kapacitor alerts -history -last 1h"
+      - alert: FaradIsolated
+        expr: farad_alone == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum, and notifies only of the points that it receives itself"
+          do: "kapacitorctl status"
       - alert: FaradReceiverDown
         expr: farad_deliveries_oldest_seconds > 300
         labels: {severity: critical}

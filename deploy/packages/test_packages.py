@@ -120,6 +120,16 @@ class Packages(unittest.TestCase):
     def assert_task_runs(self):
         self.machine.until("kapacitor list tasks | grep -q 'cpu *stream *enabled *true'")
 
+    def test_reload_and_an_invalid_configuration(self):
+        run = self.machine.run
+        self.install("0.1.0")
+        run("systemctl start kapacitor")
+        self.machine.until("kapacitor list tasks")
+        run("systemctl reload kapacitor")
+        self.machine.until("journalctl -u kapacitor | grep -q SIGHUP")
+        run("echo '[slak]' >>/etc/kapacitor/kapacitor.conf")
+        self.assertEqual(run("systemctl restart kapacitor 2>/dev/null || echo failed"), "failed\n")
+
     def test_install_upgrade_remove(self):
         run = self.machine.run
         self.install("0.1.0")

@@ -49,6 +49,22 @@ class Templates(unittest.TestCase):
         self.assertEqual({key: pod["spec"][key] for key in settings}, settings)
         self.assertEqual((pod["metadata"]["annotations"], pod["metadata"]["labels"]["team"]), ({"note": "two\nlines"}, "ops"))
 
+    def test_ingress_and_input_ports(self) -> None:
+        ingress = {"enabled": True, "host": "ops.example", "path": "/farad", "tlsSecret": "tls", "className": "nginx"}
+        ports = [{"name": "udp", "port": 8089, "protocol": "UDP"}]
+        objects = self.render(ingress=ingress, extraPorts=ports, networkPolicy={"enabled": True})
+        path = objects["Ingress"]["spec"]["rules"][0]["http"]["paths"][0]
+        self.assertEqual((path["path"], path["backend"]["service"]["name"]), ("/farad", "kapacitor"))
+        self.assertIn({"port": 8089, "protocol": "UDP"}, objects["NetworkPolicy"]["spec"]["ingress"][1]["ports"])
+        self.assertIn("port: 8089", self.template("--show-only=templates/service.yaml", extraPorts=ports))
+        self.assertEqual(self.variables(ingress=ingress)["KAPACITOR_FARAD_EXTERNAL_URL"], "https://ops.example/farad")
+
+    def test_service_monitor_selects_one_service(self) -> None:
+        monitor = self.template(serviceMonitor={"enabled": True, "labels": {"release": "p"}, "endpoint": {"interval": "7s"}})
+        for text in "kind: ServiceMonitor", "    release: p\n", "interval: 7s", "values: [members]":
+            self.assertIn(text, monitor)
+        self.assertEqual(monitor.count("app.kubernetes.io/component: members"), 1)
+
     def test_only_a_changed_configuration_restarts_pods(self) -> None:
         self.assertEqual(self.pod(replicaCount=3), self.pod(replicaCount=5))
         self.assertNotEqual(self.pod(config="# one"), self.pod(config="# two"))

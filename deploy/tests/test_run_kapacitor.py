@@ -109,6 +109,19 @@ class Filling(MachineTest):
         self.assertIn(f"shared-secret = '\"{SECRET}'\n", written)
         self.assertEqual(machine.config.stat().st_mode & 0o777, 0o600)
 
+    def test_completes_the_template_of_a_single_kapacitor(self):
+        for arguments in [], LICENSE:
+            machine = Machine(self.stack, config='hostname = "<__HOST_NAME__>"\ndata_dir = "<__STORAGE_DIR__>"\n')
+            machine.has_systemd()
+            written = set()
+            for _ in range(2):
+                found = machine.run("--peers", "a,b", *arguments)
+                self.assertEqual(found.returncode, 0, found.stderr)
+                written.add(machine.config.read_text())
+            (config,) = written
+            self.assertIn('peers = ["a:9090", "b:9090"]', config)
+            self.assertEqual(SECRET in config, bool(arguments))
+
     def test_refuses_what_it_cannot_fill(self):
         machine = Machine(self.stack)
         before = machine.config.read_text()

@@ -61,6 +61,11 @@ const COMMANDS: &[Command] = &[
                 kind: Kind::Switch,
                 doc: "Begin a trial without notifications or other side effects, unless the cluster is live.",
             },
+            Flag {
+                name: "check",
+                kind: Kind::Switch,
+                doc: "Only read the configuration, and exit with 1 if it is invalid.",
+            },
             Flag { name: "cpuprofile", kind: Kind::Text, doc: "Write a CPU profile to a file." },
             Flag {
                 name: "memprofile",
@@ -224,6 +229,9 @@ For a Kapacitor before 1.7, convert the database with the kapacitord of the late
 
 fn serve(flags: &Parsed) -> Result<(), String> {
     let mut loaded = load(flags, false).map_err(|error| format!("run: parse config: {error}"))?;
+    if flags.on("check") {
+        return Ok(());
+    }
     loaded.config.farad.trial |= flags.on("trial");
     let path = |flag| Some(flags.text(flag)).filter(|path| !path.is_empty()).map(PathBuf::from);
     if path("memprofile").is_some() {

@@ -56,6 +56,12 @@ impl Image<'_> {
         run(engine.docker_within(LIMIT).args(args).arg(context.path()))?;
         Ok(image)
     }
+
+    /// Makes an image of a root file system.
+    pub fn import<'e>(engine: &'e Engine, archive: &Path, name: &str) -> Outcome<Image<'e>> {
+        run(engine.docker_within(LIMIT).arg("import").arg(archive).arg(name))?;
+        Ok(Image { engine, name: name.to_owned() })
+    }
 }
 
 impl Drop for Image<'_> {

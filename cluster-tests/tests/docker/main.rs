@@ -4,6 +4,7 @@
 
 mod document;
 mod image;
+mod production;
 mod project;
 mod receiver;
 
@@ -35,6 +36,11 @@ fn a_cluster_in_containers_outlives_a_member() {
 #[test]
 fn commands_for_kapacitors_image_work() {
     check(document::works);
+}
+
+#[test]
+fn the_production_cluster_keeps_exact_sums_at_its_one_address() {
+    check(production::keeps_exact_sums);
 }
 
 fn check(test: fn(&Engine) -> Outcome) {

@@ -18,6 +18,27 @@ service:
   type: ClusterIP
   annotations: {}
 
+# Ports of the Service for the inputs that `config` enables: [{name: graphite, port: 2003}, {name: udp, port: 8089, protocol: UDP}]
+extraPorts: []
+
+ingress:
+  # Also sets [farad] external-url, unless `config` or `envVars` does. Set auth.enabled, too.
+  enabled: false
+  host: ""
+  # A path such as /farad needs no rewrite rule.
+  path: /
+  className: ""
+  # A Secret with the certificate. Empty: plain HTTP.
+  tlsSecret: ""
+  annotations: {}
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  # Further settings of the endpoint, such as interval, and basicAuth if auth.enabled is set.
+  endpoint: {}
+
 persistence:
   enabled: true
   # "-" for no class, which disables dynamic provisioning. Empty: the cluster's default.

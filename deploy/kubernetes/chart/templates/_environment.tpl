@@ -33,6 +33,13 @@
     secretKeyRef: {name: {{ include "kapacitor.adminSecret" . | quote }}, key: admin-password}
 {{- end }}
 
+{{- if and (.Values.ingress).enabled (not (regexMatch `(?m)^\s*external-url` $config)) }}
+{{- with .Values.ingress }}
+- name: KAPACITOR_FARAD_EXTERNAL_URL
+  value: "{{ if .tlsSecret }}https{{ else }}http{{ end }}://{{ .host }}{{ .path | default "" | trimSuffix "/" }}"
+{{- end }}
+{{- end }}
+
 {{- if not (regexMatch `(?m)^\s*\[\[?kubernetes\]` $config) }}
 - {name: KAPACITOR_KUBERNETES_ENABLED, value: "true"}
 - {name: KAPACITOR_KUBERNETES_IN_CLUSTER, value: "true"}

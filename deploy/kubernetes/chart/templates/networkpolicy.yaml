@@ -18,6 +18,9 @@ spec:
               {{- include "kapacitor.selector" . | nindent 14 }}
     - ports:
         - {port: 9092, protocol: TCP}
+        {{- range .Values.extraPorts }}
+        - {port: {{ .targetPort | default .port }}, protocol: {{ .protocol | default "TCP" }}}
+        {{- end }}
       from:
         - podSelector: {}
         {{- with .Values.networkPolicy.apiFrom }}

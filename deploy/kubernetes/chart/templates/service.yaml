@@ -9,12 +9,16 @@ spec:
     {{- include "kapacitor.selector" . | nindent 4 }}
   ports:
     - {name: api, port: 9092}
+    {{- with .Values.extraPorts }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 ---
 # Resolves the names of all members, including unready ones, which must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
   {{- include "kapacitor.metadata" (list . "-members") | nindent 2 }}
+    app.kubernetes.io/component: members
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -52,5 +52,6 @@ resource "aws_iam_role_policy" "report_readiness" {
 
 resource "aws_iam_instance_profile" "kapacitor" {
   name_prefix = "${var.cluster_name}-"
+  path        = var.instance_profile_path
   role        = aws_iam_role.kapacitor.name
 }

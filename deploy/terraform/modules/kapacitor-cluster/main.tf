@@ -52,8 +52,30 @@ resource "aws_launch_template" "kapacitor" {
   instance_type          = var.instance_type
   key_name               = var.ssh_key_name == "" ? null : var.ssh_key_name
   user_data              = base64encode(var.user_data)
-  vpc_security_group_ids = [aws_security_group.kapacitor.id]
+  vpc_security_group_ids = var.associate_public_ip_address == null ? [aws_security_group.kapacitor.id] : null
+  ebs_optimized          = var.root_volume_ebs_optimized
   update_default_version = true
+
+  dynamic "network_interfaces" {
+    for_each = var.associate_public_ip_address[*]
+
+    content {
+      associate_public_ip_address = network_interfaces.value
+      security_groups             = [aws_security_group.kapacitor.id]
+    }
+  }
+
+  dynamic "instance_market_options" {
+    for_each = var.spot_price[*]
+
+    content {
+      market_type = "spot"
+
+      spot_options {
+        max_price = instance_market_options.value
+      }
+    }
+  }
 
   iam_instance_profile {
     name = aws_iam_instance_profile.kapacitor.name
@@ -74,9 +96,29 @@ resource "aws_launch_template" "kapacitor" {
     ebs {
       volume_type           = var.root_volume_type
       volume_size           = var.root_volume_size
-      delete_on_termination = true
+      iops                  = var.root_volume_iops
+      delete_on_termination = var.root_volume_delete_on_termination
       encrypted             = true
       kms_key_id            = var.kms_key_arn
+    }
+  }
+
+  dynamic "block_device_mappings" {
+    for_each = var.ebs_block_devices
+    iterator = device
+
+    content {
+      device_name = device.value.device_name
+
+      ebs {
+        volume_type           = device.value.volume_type
+        volume_size           = device.value.volume_size
+        iops                  = device.value.iops
+        snapshot_id           = device.value.snapshot_id
+        delete_on_termination = device.value.delete_on_termination
+        encrypted             = device.value.encrypted
+        kms_key_id            = device.value.encrypted ? var.kms_key_arn : null
+      }
     }
   }
 
@@ -92,9 +134,10 @@ resource "aws_autoscaling_group" "kapacitor" {
   max_size                  = var.cluster_size + 1 # Room for the new instance when one is replaced.
   desired_capacity          = var.cluster_size
   vpc_zone_identifier       = local.subnet_ids
-  health_check_type         = "EC2"
-  health_check_grace_period = 600
-  wait_for_capacity_timeout = "30m" # Includes the wait for readiness.
+  health_check_type         = var.health_check_type
+  health_check_grace_period = var.health_check_grace_period
+  wait_for_capacity_timeout = var.wait_for_capacity_timeout
+  termination_policies      = var.termination_policies == null ? null : regexall("[^, ]+", var.termination_policies)
 
   launch_template {
     id      = aws_launch_template.kapacitor.id

@@ -20,3 +20,8 @@ output "iam_role_id" {
   description = "The role of the instances. Attach further policies to it."
   value       = aws_iam_role.kapacitor.id
 }
+
+output "load_balancer_dns_name" {
+  description = "The host name of the API. Null without a load balancer."
+  value       = one(aws_lb.api[*].dns_name)
+}

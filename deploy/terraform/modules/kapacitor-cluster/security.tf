@@ -1,5 +1,9 @@
 # SSH in, everything out. The module kapacitor-security-group-rules opens the ports of Kapacitor.
 
+locals {
+  ssh_security_group_ids = concat(var.allowed_inbound_ssh_security_group_ids, var.allowed_ssh_security_group_ids)
+}
+
 resource "aws_security_group" "kapacitor" {
   name_prefix = "${var.cluster_name}-"
   description = "Kapacitor servers of ${var.cluster_name}"
@@ -29,11 +33,11 @@ resource "aws_vpc_security_group_ingress_rule" "ssh_from_cidr_blocks" {
 
 # Counted, because the ids of groups that are yet to be made are not known when Terraform plans.
 resource "aws_vpc_security_group_ingress_rule" "ssh_from_security_groups" {
-  count = length(var.allowed_inbound_ssh_security_group_ids)
+  count = length(local.ssh_security_group_ids)
 
   security_group_id            = aws_security_group.kapacitor.id
   ip_protocol                  = "tcp"
   from_port                    = var.ssh_port
   to_port                      = var.ssh_port
-  referenced_security_group_id = var.allowed_inbound_ssh_security_group_ids[count.index]
+  referenced_security_group_id = local.ssh_security_group_ids[count.index]
 }

@@ -129,3 +129,106 @@ variable "tags" {
   type        = map(string)
   default     = {}
 }
+
+variable "load_balancer" {
+  description = "Adds an internal Network Load Balancer for the API. Set https if the members use it. It needs at most one subnet in each zone."
+  type = object({
+    allowed_cidr_blocks = list(string)
+    port                = optional(number, 9092)
+    https               = optional(bool, false)
+    subnet_ids          = optional(list(string))
+  })
+  default = null
+}
+
+variable "target_group_arns" {
+  description = "Target groups of your own load balancers. They should check /ready."
+  type        = list(string)
+  default     = []
+}
+
+variable "health_check_type" {
+  description = "\"ELB\" also replaces an instance whose member is not ready, which discards its data."
+  type        = string
+  default     = "EC2"
+}
+
+variable "health_check_grace_period" {
+  description = "Seconds after an instance's launch before its health counts."
+  type        = number
+  default     = 600
+}
+
+variable "wait_for_capacity_timeout" {
+  description = "How long Terraform waits for the instances, including their readiness. \"0\": not at all."
+  type        = string
+  default     = "30m"
+}
+
+variable "termination_policies" {
+  description = "The policies that choose the instance to terminate, separated by commas. Default: those of AWS."
+  type        = string
+  default     = null
+}
+
+variable "associate_public_ip_address" {
+  description = "Whether instances get a public address. Default: as their subnet says."
+  type        = bool
+  default     = null
+}
+
+variable "spot_price" {
+  description = "The highest hourly price for Spot Instances, which AWS may reclaim together. Default: On-Demand Instances."
+  type        = string
+  default     = null
+}
+
+variable "root_volume_ebs_optimized" {
+  description = "Whether instances are EBS-optimized. Default: as their type says."
+  type        = bool
+  default     = null
+}
+
+variable "root_volume_delete_on_termination" {
+  description = "Whether the root volume is deleted with its instance."
+  type        = bool
+  default     = true
+}
+
+variable "root_volume_iops" {
+  description = "The provisioned IOPS of the root volume."
+  type        = number
+  default     = null
+}
+
+variable "ebs_block_devices" {
+  description = "Further volumes of each instance. The user data must mount them."
+  type = list(object({
+    device_name           = string
+    volume_type           = optional(string)
+    volume_size           = optional(number)
+    iops                  = optional(number)
+    snapshot_id           = optional(string)
+    encrypted             = optional(bool, true)
+    delete_on_termination = optional(bool, true)
+  }))
+  default = []
+}
+
+variable "instance_profile_path" {
+  description = "The IAM path of the instance profile."
+  type        = string
+  default     = "/"
+}
+
+variable "allowed_ssh_security_group_ids" {
+  description = "Another name for allowed_inbound_ssh_security_group_ids."
+  type        = list(string)
+  default     = []
+}
+
+variable "allowed_ssh_security_group_ids_num" {
+  description = "Has no effect: the length of that list is used."
+  type        = number
+  default     = null
+}

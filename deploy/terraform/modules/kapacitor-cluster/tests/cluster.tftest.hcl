@@ -162,3 +162,37 @@ run "wrong_inputs" {
 
   expect_failures = [var.cluster_size, var.tenancy, var.cluster_name, var.readiness_timeout]
 }
+
+run "load_balancer_and_volumes" {
+  command = plan
+
+  variables {
+    load_balancer                  = { allowed_cidr_blocks = ["10.0.0.0/8"] }
+    target_group_arns              = ["arn:aws:elasticloadbalancing:us-east-1:123456789012:targetgroup/own/0123456789abcdef"]
+    associate_public_ip_address    = false
+    spot_price                     = "0.05"
+    termination_policies           = "OldestInstance, Default"
+    allowed_ssh_security_group_ids = ["sg-1"]
+    ebs_block_devices              = [{ device_name = "/dev/xvdh", volume_size = 300 }]
+  }
+
+  assert {
+    condition     = aws_lb.api[0].internal && aws_lb_target_group.api[0].health_check[0].path == "/ready"
+    error_message = "The load balancer must be internal, and use only members that are ready."
+  }
+
+  assert {
+    condition     = length(aws_autoscaling_attachment.target_groups) == 2
+    error_message = "Both target groups must get the instances."
+  }
+
+  assert {
+    condition     = length(aws_launch_template.kapacitor.block_device_mappings) == 2 && length(aws_launch_template.kapacitor.network_interfaces) == 1
+    error_message = "The volume and the choice of address must reach the instances."
+  }
+
+  assert {
+    condition     = join("|", aws_autoscaling_group.kapacitor.termination_policies) == "OldestInstance|Default" && length(aws_vpc_security_group_ingress_rule.ssh_from_security_groups) == 1
+    error_message = "The variables of the original module must take effect."
+  }
+}
