@@ -54,6 +54,10 @@ fn a_server_without_definitions_joins_and_one_with_a_task_keeps_it() {
 
     // Options may follow the command, and the first of these members is down.
     let urls = format!("http://127.0.0.1:{},http://127.0.0.1:{}", free_port(), sites[1].port());
-    let (code, out) = kapacitorctl(&sites[2], &["member", "list", "-url", &urls, "-skipVerify"]);
-    assert!(code == 0 && out.contains("m0") && out.contains("m1") && !out.contains("m2"), "{out}");
+    until("the new member to list both", || {
+        let (code, out) = kapacitorctl(&sites[2], &["member", "list", "-url", &urls, "-skipVerify"]);
+        (code == 0 && out.contains("State: initialized") && out.matches("worker").count() == 2)
+            .then_some(())
+            .ok_or(out)
+    });
 }

@@ -177,7 +177,8 @@ fn a_live_server_ignores_the_flag() {
 fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_misses() {
     let (old_site, sites) = (Site::new(), Site::cluster("[farad]\ntrial = true\n", ""));
     let receiver = http::Server::start(|_| Response::status(200));
-    let (old, members) = (old_site.start(), sites.each_ref().map(Site::start));
+    let (old, members) =
+        (old_site.start(), [0, 1, 2].map(|at| sites[at].start_with(&["-hostname", &format!("m{at}")])));
     for (server, planted) in [(&old, 5), (&members[0], 50)] {
         define(server, "same", &threshold(&receiver.url(), "m", 5));
         define(server, "planted", &threshold(&receiver.url(), "p", planted));
