@@ -185,15 +185,26 @@ impl Client {
 
     /// The first candidate that responds. A request is never repeated on another one, because it may have taken effect.
     fn base(&self) -> &Url {
-        let responds = |base: &&Url| {
-            let ping =
-                self.http.get(address::below(base, &format!("{BASE}/ping"))).timeout(PING_TIMEOUT).send();
-            ping.is_ok_and(|ping| ping.status() != StatusCode::NOT_FOUND && !ping.status().is_server_error())
-        };
         self.base.get_or_init(|| {
-            let chosen = self.candidates.iter().filter(|_| self.candidates.len() > 1).find(responds);
-            chosen.unwrap_or(&self.candidates[0]).clone()
+            let first = &self.candidates[0];
+            if self.candidates.len() == 1 && first.path() == "/" {
+                return first.clone();
+            }
+            self.candidates.iter().find_map(|base| self.responding(base)).unwrap_or_else(|| first.clone())
         })
+    }
+
+    /// Kapacitor's client ignores the path of a URL, so this drops one below which the server has no API.
+    fn responding(&self, base: &Url) -> Option<Url> {
+        let ping =
+            self.http.get(address::below(base, &format!("{BASE}/ping"))).timeout(PING_TIMEOUT).send().ok()?;
+        // A user with narrow permissions is refused on an unknown path.
+        let is_unknown = ping.status() == StatusCode::NOT_FOUND
+            || ping.status() == StatusCode::FORBIDDEN && ping.headers().contains_key("x-kapacitor-version");
+        if is_unknown && base.path() != "/" {
+            return self.responding(&base.join("/").ok()?);
+        }
+        (ping.status() != StatusCode::NOT_FOUND && !ping.status().is_server_error()).then(|| base.clone())
     }
 
     fn url(&self, path: &str) -> Url {

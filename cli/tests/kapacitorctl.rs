@@ -111,7 +111,7 @@ fn completion() {
     for (line, expected) in [
         (
             "kapacitorctl ",
-            "member\nstatus\nshards\nshard\nleader\nuser\nrecover\nimport\nsecret\nversion\nhelp\n",
+            "member\nstatus\nshards\nshard\nleader\nuser\nrecover\nimport\ncompare\ntrial\nunsubscribe\nsecret\nversion\nhelp\n",
         ),
         ("kapacitorctl -url http://h:9092 member ", "list\nadd\nremove\ncan-stop\n"),
         ("kapacitorctl help member a", "add\n"),

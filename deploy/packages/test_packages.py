@@ -129,6 +129,12 @@ class Packages(unittest.TestCase):
         self.machine.until("journalctl -u kapacitor | grep -q SIGHUP")
         run("echo '[slak]' >>/etc/kapacitor/kapacitor.conf")
         self.assertEqual(run("systemctl restart kapacitor 2>/dev/null || echo failed"), "failed\n")
+        self.addCleanup(run, "rm -r /etc/systemd/system/kapacitor.service.d; systemctl daemon-reload")
+        run("mkdir /etc/systemd/system/kapacitor.service.d; grep -v slak /etc/kapacitor/kapacitor.conf >/other.conf")
+        drop_in = "[Service]\nExecStart=\nExecStart=/usr/bin/kapacitord -config /other.conf\n"
+        (self.machine.root / "etc/systemd/system/kapacitor.service.d/own.conf").write_text(drop_in)
+        run("systemctl daemon-reload; systemctl restart kapacitor")
+        self.machine.until("kapacitor list tasks")
 
     def test_install_upgrade_remove(self):
         run = self.machine.run

@@ -110,17 +110,22 @@ class Filling(MachineTest):
         self.assertEqual(machine.config.stat().st_mode & 0o777, 0o600)
 
     def test_completes_the_template_of_a_single_kapacitor(self):
-        for arguments in [], LICENSE:
-            machine = Machine(self.stack, config='hostname = "<__HOST_NAME__>"\ndata_dir = "<__STORAGE_DIR__>"\n')
-            machine.has_systemd()
-            written = set()
-            for _ in range(2):
-                found = machine.run("--peers", "a,b", *arguments)
-                self.assertEqual(found.returncode, 0, found.stderr)
-                written.add(machine.config.read_text())
-            (config,) = written
-            self.assertIn('peers = ["a:9090", "b:9090"]', config)
-            self.assertEqual(SECRET in config, bool(arguments))
+        machine = Machine(self.stack, config='hostname = "<__HOST_NAME__>"\ndata_dir = "<__STORAGE_DIR__>"\n')
+        machine.has_systemd()
+        self.assertIn("several members need a secret", machine.run("--peers", "a,b").stderr)
+        found = machine.run("--peers", "a,b", *LICENSE)
+        self.assertEqual(found.returncode, 0, found.stderr)
+        written = machine.config.read_text()
+        self.assertEqual((written.count("[cluster]"), written.count(SECRET)), (1, 1))
+        self.assertIn('peers = ["a:9090", "b:9090"]', written)
+
+    def test_a_group_of_one_gets_a_secret_and_keeps_it(self):
+        config = Path(self.enterContext(tempfile.TemporaryDirectory())) / "kapacitor.conf"
+        script = """config=$1 desired=1 from_user=0 template=$ADDED_SECTIONS
+            set_known_placeholders; supply_secret; replace '  shared-secret = "<__SHARED_SECRET__>"' 0"""
+        config.write_text(bash(script, str(config)))
+        self.assertRegex(config.read_text(), '"[0-9a-f]{48}"')
+        self.assertEqual(bash(script, str(config)), config.read_text())
 
     def test_refuses_what_it_cannot_fill(self):
         machine = Machine(self.stack)

@@ -64,7 +64,7 @@ const COMMANDS: &[Command] = &[
             Flag {
                 name: "check",
                 kind: Kind::Switch,
-                doc: "Only read the configuration, and exit with 1 if it is invalid.",
+                doc: "Only check the configuration, and exit with 1 if the server would not start.",
             },
             Flag { name: "cpuprofile", kind: Kind::Text, doc: "Write a CPU profile to a file." },
             Flag {
@@ -230,7 +230,7 @@ For a Kapacitor before 1.7, convert the database with the kapacitord of the late
 fn serve(flags: &Parsed) -> Result<(), String> {
     let mut loaded = load(flags, false).map_err(|error| format!("run: parse config: {error}"))?;
     if flags.on("check") {
-        return Ok(());
+        return run::check(&loaded.config).map_err(|error| format!("run: {error}"));
     }
     loaded.config.farad.trial |= flags.on("trial");
     let path = |flag| Some(flags.text(flag)).filter(|path| !path.is_empty()).map(PathBuf::from);

@@ -205,7 +205,9 @@ fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_m
     );
     assert_eq!(report["tasks"][0]["differences"][0]["kind"], "level");
 
-    // The servers differ in every way at the cutover.
+    // The servers differ in every way at the cutover, and an edit has renumbered an alert node.
+    let edited = threshold(&receiver.url(), "m", 5).replace("|alert()", "|default().field('z', 1)|alert()");
+    sites[0].kapacitor(&["define", "same", "-tick", &sites[0].save("same.tick", &edited)]);
     old.write("db", "rp", "m,host=old v=9 101");
     members[1].write("db", "rp", "m,host=ended v=1 101\nm,host=new v=9 101");
     let mut expected =
@@ -260,6 +262,9 @@ fn an_imported_alert_recovers_only_on_evidence() {
     };
     write(&server, 100..108, 9);
     receives(&receiver, &[("count good", "OK"), ("duration good", "OK")]);
+    until("the tags and tasks of the imported alerts", || {
+        get(&server, "/alerts?match=host%3Dbad&match=task%3D~.%2B")["total"] == 4
+    });
     // The warm-up is part of the checkpoint.
     server.terminate();
     let server = site.start();

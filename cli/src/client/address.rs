@@ -28,13 +28,8 @@ pub(super) fn candidates(list: &str) -> Result<Vec<Url>, ClientError> {
         }
         let path = url.path().trim_end_matches('/');
         let prefix = path.strip_suffix(BASE).unwrap_or(path).to_owned();
-        // Kapacitor's client ignores the path, so a URL may have one that is no prefix.
-        for path in [prefix.as_str(), ""] {
-            url.set_path(path);
-            if !found.contains(&url) {
-                found.push(url.clone());
-            }
-        }
+        url.set_path(&prefix);
+        found.push(url);
     }
     Ok(found)
 }
@@ -74,7 +69,7 @@ mod tests {
         for (list, expected) in [
             ("http://a:1", "http://a:1/"),
             ("http://a:1/kapacitor/v1/?x=1", "http://a:1/"),
-            ("https://a/farad/", "https://a/farad https://a/"),
+            ("https://a/farad/", "https://a/farad"),
             (
                 "http://u:p,w@a:1, http://b:1,http://v@c:1",
                 "http://u:p,w@a:1/ http://u:p,w@b:1/ http://v@c:1/",

@@ -52,6 +52,9 @@ pub(super) const COMPARE: Command = Command {
     run,
 };
 
+/// Long enough for a restart of either server.
+const OUTAGE_MAX: Duration = Duration::from_secs(300);
+
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -71,7 +74,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 
     let (begun, interrupted) = (Instant::now(), crate::interrupt::interrupted());
     observe(&mut tally, [&old, &session.client], Duration::ZERO)?;
-    let mut reported: Option<Instant> = None;
+    let (mut reported, mut failure) = (None::<Instant>, None);
     while begun.elapsed() < length && !interrupted.load(Relaxed) {
         if reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
             session.progress(&report::progress(&tally.results(), begun.elapsed(), length));
@@ -81,11 +84,19 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         while begun.elapsed() < next && !interrupted.load(Relaxed) {
             std::thread::sleep(INTERRUPT_POLL_INTERVAL);
         }
-        if let Err(error) = observe(&mut tally, [&old, &session.client], begun.elapsed()) {
-            session.progress(&format!("Skipping one reading: {error}"));
+        let Err(error) = observe(&mut tally, [&old, &session.client], begun.elapsed()) else {
+            failure = None;
+            continue;
+        };
+        session.progress(&format!("Skipping one reading: {error}"));
+        tally.skip();
+        failure = Some(error);
+        if begun.elapsed() - tally.watched > OUTAGE_MAX + every {
+            break;
         }
     }
-    report::print(session, &tally)
+    let result = report::print(session, &tally);
+    failure.map_or(result, |error| Err(Failure::Failed(format!("the comparison is incomplete: {error}"))))
 }
 
 fn task(task: ComparedTask, tolerance: Duration, warm_up: Duration) -> Task {

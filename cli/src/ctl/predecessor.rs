@@ -5,24 +5,51 @@ use crate::client::{BASE, Client, ClientError, topic_path};
 use reqwest::StatusCode;
 use serde_json::Value;
 
+/// Topics with their events.
+pub type Topics = Vec<(String, Vec<Value>)>;
+
 pub fn connect(session: &Session<'_>, url: &str) -> Result<Client, Failure> {
     Ok(Client::with_limit(&server_url(url), &session.tls, session.timeout)?)
 }
 
-/// The `wanted` topics that have firing alerts, each with those events as the API shows them.
-pub fn firing(
-    client: &Client,
-    wanted: impl Fn(&str) -> bool,
-) -> Result<Vec<(String, Vec<Value>)>, ClientError> {
-    let (query, mut found) = ([("min-level", "INFO")], Vec::new());
-    let topics = client.array(&format!("{BASE}/alerts/topics"), "topics", &query)?;
+/// The `wanted` topics, each with its firing events as the API shows them.
+pub fn firing(client: &Client, wanted: impl Fn(&str) -> bool) -> Result<Topics, ClientError> {
+    let mut found = Vec::new();
+    let topics = client.array(&format!("{BASE}/alerts/topics"), "topics", &[])?;
     for topic in topics.iter().filter_map(|topic| topic["id"].as_str()).filter(|topic| wanted(topic)) {
-        match client.array(&format!("{}/events", topic_path(topic)), "events", &query) {
-            Ok(events) => found.push((topic.to_owned(), events)),
+        // With `min-level`, Kapacitor 1.5 can omit firing events that follow a recovered one.
+        match client.array(&format!("{}/events", topic_path(topic)), "events", &[]) {
+            Ok(mut events) => {
+                events.retain(|event| event["state"]["level"] != "OK");
+                found.push((topic.to_owned(), events));
+            }
             // Its task has just stopped.
             Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {}
             Err(error) => return Err(error),
         }
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+    use test_support::http::{Response, Server};
+
+    #[test]
+    fn the_servers_own_filter_is_not_used() {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let event = |level: &str| json!({"id": level, "state": {"level": level}});
+        let server = Server::start(move |request| {
+            let body = match request.target() {
+                "/kapacitor/v1/alerts/topics" => json!({"topics": [{"id": "t"}]}),
+                "/kapacitor/v1/alerts/topics/t/events" => json!({"events": [event("OK"), event("WARNING")]}),
+                _ => json!({}),
+            };
+            Response::new(200, &[], body.to_string())
+        });
+        let client = Client::new(&server.url(), &Default::default()).unwrap();
+        assert_eq!(firing(&client, |_| true).unwrap(), [("t".to_owned(), vec![event("WARNING")])]);
+    }
 }

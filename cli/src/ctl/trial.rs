@@ -32,12 +32,13 @@ pub(super) const SHOW: Command = Command {
 
 pub(super) const END: Command = Command {
     name: "trial end",
-    arguments: "FILE | URL | -notify-all",
+    arguments: "FILE... | URL... | -notify-all",
     summary: "End the trial for the whole cluster, and go live.",
     more: "
 	FILE is the kapacitor.db of the stopped Kapacitor, and URL the address of one that still
 	runs. Alerts that it has at the same level are not sent again, and their recoveries will
-	be. All other firing alerts are sent now. This cannot be undone.
+	be. All other firing alerts are sent now. This cannot be undone, so name every
+	Kapacitor that you have imported.
 
 		$ sudo systemctl stop kapacitor
 		$ sudo kapacitorctl -url http://new:9092 trial end /var/lib/kapacitor/kapacitor.db
@@ -94,22 +95,24 @@ fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 }
 
 fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
-    let source = match given.flags.on("notify-all") {
-        true => given.nothing().map(|()| None)?,
-        false => Some(given.only("Kapacitor's kapacitor.db or URL, or -notify-all,")?),
-    };
-    let is_running = source.is_some_and(|source| source.contains("://"));
-    let topics = match source {
-        None => Vec::new(),
-        Some(url) if is_running => predecessor::firing(&predecessor::connect(session, url)?, |_| true)?,
-        Some(file) => {
-            stored(file).map_err(|error| Failure::Failed(format!("cannot read {file}: {error}")))?
+    match (given.flags.on("notify-all"), given.rest.is_empty()) {
+        (true, _) => given.nothing()?,
+        (false, true) => {
+            return Err(Failure::Usage("give Kapacitor's kapacitor.db or URL, or -notify-all".to_owned()));
         }
-    };
+        (false, false) => {}
+    }
+    let (is_url, mut topics) = (|source: &String| source.contains("://"), Vec::new());
+    for source in &given.rest {
+        topics.extend(match is_url(source) {
+            true => predecessor::firing(&predecessor::connect(session, source)?, |_| true)?,
+            false => stored(source).map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?,
+        });
+    }
     let topic = |(topic, events): (String, Vec<Value>)| json!({"topic": topic, "events": Vec::from_iter(events.iter().filter_map(firing_event))});
     let request = json!({"topics": Vec::from_iter(topics.into_iter().map(topic))});
     let response = session.client.order(&format!("{BASE}/trial/end"), &request)?;
-    let Cutover { same, different, foreign, unconfirmed } = decode(response.clone())?;
+    let Cutover { same, different, foreign, unknown_topics, unconfirmed } = decode(response.clone())?;
     if session.json {
         session.print(&response)?;
     } else {
@@ -122,12 +125,18 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         writeln!(session.out, "Sent now, unless silenced or acknowledged: {}", count(different, "alert"))?;
         writeln!(
             session.out,
-            "Firing only on Kapacitor, and resolved when their tasks say so: {}",
+            "Firing only on Kapacitor, and resolved as soon as Farad sees the recovery: {}",
             count(foreign, "alert")
         )?;
     }
-    if is_running {
+    if given.rest.iter().any(is_url) {
         session.progress("Stop Kapacitor now. Until then, both servers notify.");
+    }
+    if !unknown_topics.is_empty() {
+        let topics = unknown_topics.join(", ");
+        session.progress(&format!(
+            "Close the incidents of these topics yourself, because Farad does not have them: {topics}"
+        ));
     }
     if !unconfirmed.is_empty() {
         let members = unconfirmed.join(", ");
@@ -138,11 +147,15 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     Ok(())
 }
 
-fn stored(file: &str) -> Result<Vec<(String, Vec<Value>)>, kapacitor_db::Error> {
+fn stored(file: &str) -> Result<predecessor::Topics, Box<dyn std::error::Error>> {
     let mut topics = Vec::new();
-    objects::each::<kapacitor_db::Error>(&Bolt::open(Path::new(file))?, &mut |object| {
-        if let Object::Events { topic, events } = object {
-            topics.push((topic, events));
+    objects::each::<Box<dyn std::error::Error>>(&Bolt::open(Path::new(file))?, &mut |object| {
+        match object {
+            Object::Events { topic, events } => topics.push((topic, events)),
+            Object::Left { kind: kind @ ("topic" | "event"), id, why } => {
+                return Err(format!("{kind} {id:?}: {why}; start Kapacitor, and give its URL instead").into());
+            }
+            _ => {}
         }
         Ok(())
     })?;

@@ -6,6 +6,7 @@ mod endings;
 mod events;
 mod handlers;
 mod history;
+mod imports;
 mod on_call;
 mod queue;
 mod received;

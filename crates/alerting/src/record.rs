@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// What raises alerts: an alert node, an `aggregate`, another program or Farad itself. Its alerts share it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
-    /// With the ID, it identifies an alert in a topic. Empty without a task, and for imported alerts.
+    /// With the ID, it identifies an alert in a topic. Empty without a task, and for an imported alert until its node reports it.
     pub task: Name,
     pub node: Name,
     /// The topic that the source names, or else its anonymous one.
@@ -119,7 +119,7 @@ impl Origin {
 }
 
 impl Source {
-    fn of(event: &Event) -> Source {
+    pub(crate) fn of(event: &Event) -> Source {
         let utc_offset = event.fields.iter().find_map(|(name, value)| match value {
             Value::Int(seconds) if **name == *UTC_OFFSET => i32::try_from(*seconds).ok(),
             _ => None,

@@ -344,6 +344,8 @@ objects! {
         different: usize as "u64",
         /// Only on the other server.
         foreign: usize as "u64",
+        /// Topics with firing alerts that only the other server has. Nobody sends their recoveries.
+        unknown_topics: Vec<String>,
         /// The members that may withhold side effects until they catch up.
         unconfirmed: Vec<String>,
     }

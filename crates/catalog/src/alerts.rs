@@ -158,16 +158,13 @@ impl Catalog {
         published
     }
 
+    /// A trial must not mute a cluster on which somebody may rely.
     fn begin_trial(&mut self, now: Time) -> Outcome {
-        if self.may_begin_trial() {
-            *self.alerting.trial.edit() = Trial::Running { since: now };
+        if self.trial() == Trial::None {
+            *self.alerting.trial.edit() =
+                if self.may_notify() { Trial::Declined } else { Trial::Running { since: now } };
         }
         Outcome::Done
-    }
-
-    /// A trial must not mute a cluster on which somebody may rely.
-    pub fn may_begin_trial(&self) -> bool {
-        self.trial() == Trial::None && !self.may_notify()
     }
 
     /// Whether it has a definition that can cause a notification or another side effect.

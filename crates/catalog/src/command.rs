@@ -497,7 +497,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Does nothing unless [`crate::Catalog::may_begin_trial`].
+    /// Only the first one counts. It is declined if the cluster [may notify](crate::Catalog::may_notify).
     BeginTrial {
         now: Time,
     },

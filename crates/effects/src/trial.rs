@@ -35,7 +35,9 @@ impl Effects {
 
 fn influx_effect(what: &Influx) -> Option<(Kind, String)> {
     match what {
-        Influx::Write { db, rp, points, .. } => Some((Kind::Write, format!("{points} points to {db}.{rp}"))),
+        Influx::Write { db, rp, points, .. } => {
+            Some((Kind::Write, format!("points for {db}.{rp}: {points}")))
+        }
         Influx::CreateDatabase { db, .. } => {
             Some((Kind::Write, format!("the creation of the database {db}")))
         }

@@ -3,11 +3,14 @@
 use crate::engine::Engine;
 use crate::error::TaskError;
 use alerting::Trial;
+use alerting::record::Origin;
+use alerting::scripts::task_of_topic;
 use catalog::Command;
 use limits::{Backoff, Failure, transient};
 use member::wire::Settled;
 use model::{EventState, Level, Name};
 use status::{Problem, Severity};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -26,6 +29,8 @@ pub struct Cutover {
     pub different: usize,
     /// They fire only on the other server.
     pub foreign: usize,
+    /// The other server's topics with firing alerts that this cluster lacks. Nobody sends their recoveries.
+    pub unknown_topics: Vec<String>,
     /// The members that may still withhold side effects.
     pub unconfirmed: Vec<String>,
 }
@@ -48,18 +53,20 @@ pub(crate) async fn begin_when_possible(engine: Weak<Engine>) {
 impl Engine {
     /// Whether the configuration asks for a trial, and the catalog has yet to decide.
     fn awaits_trial(&self) -> bool {
-        self.options().trial && self.options().provisional.is_none() && self.catalog().may_begin_trial()
+        self.options().trial && self.options().provisional.is_none() && self.catalog().trial() == Trial::None
     }
 
     /// Returns true if no heartbeat may be sent, and records it then. It would hide an outage of the server that notifies.
     pub fn withholds_heartbeat(&self) -> bool {
         let describe = || (self.options().server.hostname.clone(), "a heartbeat".to_owned());
-        self.awaits_trial() || self.deliverer.gate().withholds(handler::trial::Kind::Heartbeat, describe)
+        self.awaits_trial() && !self.catalog().may_notify()
+            || self.deliverer.gate().withholds(handler::trial::Kind::Heartbeat, describe)
     }
 
     /// Must precede every definition, which would make the cluster live.
     pub(crate) async fn begin_trial(&self) -> Result<(), Failure> {
-        if !self.awaits_trial() {
+        // A live cluster must not wait for its upgrade.
+        if !self.awaits_trial() || self.catalog().version() < VERSION && self.catalog().may_notify() {
             return Ok(());
         }
         let mut applied = self.host.replicated.applied.subscribe();
@@ -78,29 +85,57 @@ impl Engine {
         shown.retain(|(_, state)| state.level != Level::Ok);
         // Most of the size, and only for display until the alert's next event.
         shown.iter_mut().for_each(|(_, state)| state.details = String::new());
+        self.follow_renames(&mut shown);
         let mut cutover = self.preview_cutover(&shown)?;
         let index = self.propose(Command::EndTrial { shown, now: self.now() }).await?.index;
-        let are_confirmed = self.membership.settle(index, Settled::InForce).await;
-        let (reachable, me) = (self.membership.reachable(), self.host.replicated.me);
-        let catalog = self.catalog();
-        let others = catalog.members().filter(|member| member.id != me).map(|member| member.name.to_string());
-        cutover.unconfirmed = others.filter(|name| !are_confirmed || !reachable.contains(name)).collect();
+        self.membership.settle(index, Settled::InForce).await;
+        cutover.unconfirmed = member::trial::still_withholding(&self.host, &*self.membership).await;
         tracing::info!(cutover.same, cutover.different, cutover.foreign, "the trial has ended");
         Ok(cutover)
+    }
+
+    /// An edit that only this cluster has got may have renumbered a task's alert nodes. Its old names are unknown here then.
+    fn follow_renames(&self, shown: &mut [(Name, EventState)]) {
+        let catalog = self.catalog();
+        let unknown = shown.iter().filter(|(topic, _)| catalog.topic(topic).is_none());
+        let edited: BTreeSet<String> =
+            unknown.filter_map(|(topic, _)| task_of_topic(topic).map(str::to_owned)).collect();
+        for (topic, _) in shown {
+            if task_of_topic(topic).is_some_and(|task| edited.contains(task)) {
+                *topic = catalog.alerting().scripts.renames.present_name(topic, 0);
+            }
+        }
     }
 
     fn preview_cutover(&self, shown: &[(Name, EventState)]) -> Result<Cutover, TaskError> {
         let catalog = self.catalog();
         match catalog.trial() {
             Trial::Running { .. } => {}
-            Trial::None => return Err(TaskError::invalid("this cluster is live, and has had no trial")),
+            Trial::None | Trial::Declined => {
+                return Err(TaskError::invalid("this cluster is live, and has had no trial"));
+            }
             Trial::Ended { .. } => return Err(TaskError::invalid("the trial has already ended")),
         }
-        let ours = |topic: &Name, id: &str| catalog.alerting().topics.level(topic, id);
-        let same = shown.iter().filter(|(topic, state)| ours(topic, &state.id) == state.level).count();
-        let foreign = shown.iter().filter(|(topic, state)| ours(topic, &state.id) == Level::Ok).count();
-        let firing: usize = catalog.topics().map(|(_, topic)| topic.events(Level::Info).count()).sum();
-        Ok(Cutover { same, different: firing.saturating_sub(same), foreign, unconfirmed: Vec::new() })
+        let levels: BTreeMap<(&str, &str), Level> =
+            shown.iter().map(|(topic, state)| ((&**topic, &*state.id), state.level)).collect();
+        let mut cutover = Cutover::default();
+        for (name, topic) in catalog.topics() {
+            for alert in topic.latest().filter(|alert| alert.is_firing()) {
+                match levels.get(&(&**name, &*alert.state.id)) {
+                    Some(level) if *level == alert.level() => cutover.same += 1,
+                    None if alert.origin == Origin::Imported => {}
+                    _ => cutover.different += 1,
+                }
+            }
+        }
+        let is_foreign = |(topic, id): &&(&str, &str)| {
+            catalog.topic(topic).is_some() && catalog.alerting().topics.level(topic, id) == Level::Ok
+        };
+        cutover.foreign = levels.keys().filter(is_foreign).count();
+        let topics: BTreeSet<&str> = levels.keys().map(|(topic, _)| *topic).collect();
+        cutover.unknown_topics =
+            topics.into_iter().filter(|topic| catalog.topic(topic).is_none()).map(str::to_owned).collect();
+        Ok(cutover)
     }
 
     pub fn trial_problem(&self) -> Option<Problem> {
@@ -110,7 +145,7 @@ impl Engine {
                 "this is a trial: no notification is sent, and tasks have no side effects".to_owned(),
                 "compare with kapacitorctl compare, then go live with kapacitorctl trial end",
             )
-        } else if self.options().trial && !self.awaits_trial() {
+        } else if self.options().trial && (trial != Trial::None || self.catalog().may_notify()) {
             (
                 format!(
                     "the trial setting of {} has no effect: this cluster is live",

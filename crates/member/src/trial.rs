@@ -10,16 +10,20 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The response also says whether the member's gate is closed.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct GetWithheld;
 
 impl Call for GetWithheld {
-    type Response = BTreeMap<Kind, Withheld>;
+    type Response = (BTreeMap<Kind, Withheld>, bool);
     const ENVELOPE: Envelope = Envelope::Own(kind::WITHHELD);
 }
 
 pub(crate) fn serve(host: &Arc<Host>) {
-    host.calls.serve(host, |host, GetWithheld| async move { host.replicated.deliverer.gate().withheld() });
+    host.calls.serve(host, |host, GetWithheld| async move {
+        let gate = host.replicated.deliverer.gate();
+        (gate.withheld(), gate.is_closed())
+    });
 }
 
 /// Also returns the names of the members that did not respond.
@@ -30,10 +34,22 @@ pub async fn withheld(host: &Host, membership: &dyn Membership) -> (BTreeMap<Kin
         return (all, Vec::new());
     }
     let responses = membership.call_all(&GetWithheld).await;
-    for (kind, withheld) in responses.received.into_iter().flat_map(|(_, of_member)| of_member) {
+    for (kind, withheld) in responses.received.into_iter().flat_map(|(_, (of_member, _))| of_member) {
         let sum = all.entry(kind).or_default();
         sum.count += withheld.count;
         sum.latest.extend(withheld.latest);
     }
     (all, responses.missing)
+}
+
+/// The names of the other members that do not confirm that their gates are open.
+pub async fn still_withholding(host: &Host, membership: &dyn Membership) -> Vec<String> {
+    let responses = membership.call_all(&GetWithheld).await.received;
+    let is_live =
+        |id| id == host.replicated.me || responses.iter().any(|(of, (_, is_closed))| *of == id && !is_closed);
+    host.catalog()
+        .members()
+        .filter(|member| !is_live(member.id))
+        .map(|member| member.name.to_string())
+        .collect()
 }

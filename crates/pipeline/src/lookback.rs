@@ -1,7 +1,6 @@
 //! How much of the past the input of a node reflects. For that long after a task's start, it differs from what a task that
 //! has always run would compute.
 
-use crate::graph::Graph;
 use model::Name;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,19 +29,4 @@ impl Lookback {
         let mut prefixes = self.counters.iter().filter_map(|counter| field.strip_suffix(&**counter));
         prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
     }
-}
-
-/// For each node, the lookback of its input.
-pub(crate) fn of_inputs(graph: &Graph) -> Vec<Lookback> {
-    let (mut inputs, mut outputs) = (Vec::new(), Vec::<Lookback>::new());
-    for node in &graph.nodes {
-        let input =
-            node.parents.iter().fold(Lookback::default(), |all, &parent| all.merged(&outputs[parent]));
-        let edge = node.parents.first().map_or(node.provides, |&parent| graph.nodes[parent].provides);
-        let mut output = input.clone();
-        node.definition.extend_lookback(&mut output, edge);
-        inputs.push(input);
-        outputs.push(output);
-    }
-    inputs
 }

@@ -6,7 +6,7 @@ use crate::fusion::{self, Half};
 use crate::graph::Graph;
 use crate::group::GroupBy;
 use crate::health::Verdict;
-use crate::lookback::{self, Lookback};
+use crate::lookback::Lookback;
 use crate::memory::Limit;
 use crate::node::needs::{Need, PastRuns, Sideload, Source, Target};
 use crate::node::{AnyNode, Build, Demand, Server};
@@ -117,7 +117,7 @@ impl Task {
         graph.nodes.shrink_to_fit();
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
-        let (cadences, lookbacks) = (cadences(&graph), lookback::of_inputs(&graph));
+        let (cadences, lookbacks) = (cadences(&graph), lookbacks(&graph));
         let (mut operators, mut needs) = (Vec::with_capacity(graph.nodes.len()), Vec::new());
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
@@ -222,7 +222,7 @@ impl Task {
 
     /// The longest lookback of its alerts, and the nanoseconds by which the script can delay one of them.
     pub fn alert_lookback(&self) -> (Lookback, i64) {
-        let inputs = lookback::of_inputs(&self.graph).into_iter().zip(cadences(&self.graph));
+        let inputs = lookbacks(&self.graph).into_iter().zip(cadences(&self.graph));
         let alerts =
             self.graph.nodes.iter().zip(inputs).filter(|(node, _)| node.downcast::<Alert>().is_some());
         alerts.fold((Lookback::default(), 0), |(longest, delay), (_, (lookback, parents))| {
@@ -399,6 +399,21 @@ fn cadences(graph: &Graph) -> Vec<Vec<Cadence>> {
         of_parents.push(parents);
     }
     of_parents
+}
+
+/// For each node, the lookback of its input.
+fn lookbacks(graph: &Graph) -> Vec<Lookback> {
+    let (mut inputs, mut outputs) = (Vec::new(), Vec::<Lookback>::new());
+    for node in &graph.nodes {
+        let input =
+            node.parents.iter().fold(Lookback::default(), |all, &parent| all.merged(&outputs[parent]));
+        let edge = node.parents.first().map_or(node.provides, |&parent| graph.nodes[parent].provides);
+        let mut output = input.clone();
+        node.definition.extend_lookback(&mut output, edge);
+        inputs.push(input);
+        outputs.push(output);
+    }
+    inputs
 }
 
 /// The placement of a task, from how the inputs of its nodes are grouped (`inputs[node]` has one

@@ -11,7 +11,9 @@ use std::time::{Duration, Instant};
 const SCENARIO: &str = "node/tests/surface/scenario.txt";
 
 /// Operations with a JSON response that the scenario cannot obtain. Their fields are pinned as declared.
-const UNREACHABLE: [&str; 4] = [
+const UNREACHABLE: [&str; 5] = [
+    // Needs a trial, in which nothing is delivered.
+    "POST /kapacitor/v1/trial/end",
     // Needs a second member.
     "POST /kapacitor/v1/cluster/members",
     // Needs a lost shard.

@@ -15,7 +15,7 @@ pub enum Side {
 pub struct Seen {
     pub level: Level,
     pub time: Timestamp,
-    /// Only the new server tells, and not for an imported alert.
+    /// Only the new server tells, and for an imported alert only once its task has got a point of it.
     pub task: Option<String>,
 }
 
@@ -51,6 +51,7 @@ pub struct Episode {
     /// The longest time for which the levels have differed after the warm-up.
     pub lag: Duration,
     has_differed_when_warm: bool,
+    is_warm: bool,
 }
 
 impl Episode {
@@ -64,6 +65,7 @@ impl Episode {
             differs_since: None,
             lag: Duration::ZERO,
             has_differed_when_warm: false,
+            is_warm: false,
         }
     }
 
@@ -71,12 +73,18 @@ impl Episode {
         self.current = seen.map(|seen| seen.map_or(Level::Ok, |seen| seen.level));
         self.highest = [0, 1].map(|side| self.highest[side].max(self.current[side]));
         self.task = seen[1].and_then(|seen| seen.task.clone()).or(self.task.take());
+        self.is_warm = now >= self.allowance.warm_at;
         if self.current[0] == self.current[1] {
             self.differs_since = None;
-        } else if now >= self.allowance.warm_at {
+        } else if self.is_warm {
             self.has_differed_when_warm = true;
             self.lag = self.lag.max(now - *self.differs_since.get_or_insert(now));
         }
+    }
+
+    /// Time that nobody has observed is no lag.
+    pub fn interrupt(&mut self) {
+        self.differs_since = None;
     }
 
     pub fn is_over(&self) -> bool {
@@ -112,7 +120,8 @@ impl Episode {
                 Outcome::Timing
             };
         }
-        let is_evaluated = self.task.is_some() || self.is_over();
+        // Until its task is warm, an imported alert only keeps its level.
+        let is_evaluated = self.task.is_some() && self.is_warm || self.is_over();
         if old == new && is_evaluated { Outcome::Same } else { Outcome::Undecided }
     }
 }
@@ -160,6 +169,7 @@ mod tests {
             ("C- C- C- C- CC", 30, Outcome::Same),
             ("C- C- --", 30, Outcome::Undecided),
             ("C- C- C- C- C- C-", 30, Outcome::OnlyOn(Side::Old)),
+            ("CC CC", 30, Outcome::Undecided),
             ("Ci Ci Ci", 0, Outcome::Undecided),
             ("Ci Ci --", 0, Outcome::Same),
         ] {

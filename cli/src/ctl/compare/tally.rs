@@ -148,6 +148,11 @@ impl Tally {
         }
     }
 
+    /// Notes that a reading has failed.
+    pub fn skip(&mut self) {
+        self.open.values_mut().for_each(Episode::interrupt);
+    }
+
     /// An alert of an unknown task in a shared topic proves none of them, and casts doubt on all.
     fn tasks_of(&self, key: &Key, episode: &Episode) -> Vec<String> {
         let all = self.by_topic.get(&key.topic).into_iter().flatten().map(|(task, _)| task);

@@ -131,7 +131,11 @@ impl Alerting {
     /// `fork` is the last command that both the member and the cluster had applied before the isolation.
     pub fn merge(&mut self, member: u64, fork: u64, reports: &[Report]) {
         self.rejoins.set_deadline(member, None);
-        let sent = |entry: &LogEntry| entry.sent.map(|sent| Sent { member, isolated: true, ..sent });
+        // A member that has missed the end of the trial has sent nothing.
+        let has_sent = !self.trial.has_withheld(fork);
+        let sent = |entry: &LogEntry| {
+            entry.sent.filter(|_| has_sent).map(|sent| Sent { member, isolated: true, ..sent })
+        };
         for report in reports {
             match report {
                 Report::Alert { topic, alert, deadline, entries } => {

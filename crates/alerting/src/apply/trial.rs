@@ -2,6 +2,7 @@
 
 use crate::Alerting;
 use crate::log::{GroupKey, Has, MemberKey, ReceiverId};
+use crate::record::Origin;
 use crate::resets::Reset;
 use crate::subscription::Mode;
 use alert::{AlertKey, DeliveryId, Role};
@@ -21,6 +22,8 @@ pub enum Trial {
         /// The index of the command.
         index: u64,
     },
+    /// A member has asked for one while the cluster was live. That stays so, even if all definitions are deleted.
+    Declined,
 }
 
 impl Trial {
@@ -28,7 +31,7 @@ impl Trial {
         matches!(self, Trial::Running { .. })
     }
 
-    /// Whether a notification that was planned at this index was withheld, and its result has come after the end.
+    /// Whether a member that reports after the end has withheld what it planned with the state of this index.
     pub(super) fn has_withheld(self, planned: u64) -> bool {
         matches!(self, Trial::Ended { index } if planned < index)
     }
@@ -53,6 +56,7 @@ impl Alerting {
             .iter()
             .map(|(topic, state)| ((topic.clone(), state.id.as_str().into()), state.level))
             .collect();
+        self.drop_withdrawn_imports(&levels);
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
             if matches!(subscription.mode, Mode::Routed(_)) {
@@ -65,15 +69,40 @@ impl Alerting {
 
     /// Takes over an alert that fires only on the other server, so that its task decides when it is resolved.
     fn continue_foreign(&mut self, topic: &Name, theirs: &EventState) {
-        let Some(is_open) = self.topics.get(topic).map(|topic| topic.is_open()) else { return };
-        let ours = self.topics.latest(topic, &theirs.id).map(|alert| alert.state.clone());
-        if ours.as_ref().is_some_and(|ours| ours.level != Level::Ok || ours.time >= theirs.time) {
-            return;
+        let ours = self.topics.latest(topic, &theirs.id);
+        if ours.is_none_or(|ours| !ours.is_firing() && ours.state.time < theirs.time) {
+            self.replace_state(topic, theirs);
         }
-        self.import(topic, theirs, None);
+    }
+
+    /// Ends the imported alerts that the other server no longer shows. Their tasks raise them again if there is cause.
+    fn drop_withdrawn_imports(&mut self, levels: &Levels) {
+        let firing = self
+            .topics
+            .iter()
+            .flat_map(|(name, topic)| topic.firing().map(move |(id, alert)| (name, id, alert)));
+        let withdrawn = firing.filter(|&(topic, id, alert)| {
+            alert.origin == Origin::Imported && !levels.contains_key(&(topic.clone(), id.clone()))
+        });
+        let recoveries: Vec<(Name, EventState)> = withdrawn
+            .map(|(topic, _, alert)| {
+                (topic.clone(), EventState { level: Level::Ok, ..EventState::clone(&alert.state) })
+            })
+            .collect();
+        recoveries.iter().for_each(|(topic, state)| self.replace_state(topic, state));
+    }
+
+    /// Gives an existing topic and its alert node a state, without notifying anybody.
+    fn replace_state(&mut self, topic: &Name, state: &EventState) {
+        let Some(is_open) = self.topics.get(topic).map(|topic| topic.is_open()) else { return };
+        let last_event = self.topics.latest(topic, &state.id).map_or(Time::MIN, |ours| ours.state.time);
+        self.import(topic, state, None);
         if is_open {
-            let reset = Reset::to(Some(theirs), ours.map_or(Time::MIN, |ours| ours.time), self.revision);
-            self.resets.put(topic, &theirs.id.as_str().into(), reset);
+            self.resets.put(
+                topic,
+                &state.id.as_str().into(),
+                Reset::to(Some(state), last_event, self.revision),
+            );
         } else {
             self.close_topic(topic);
         }

@@ -31,7 +31,7 @@ pub async fn show(call: Call) -> Reply {
         what: effect.what.clone(),
     });
     let (state, since) = match engine.catalog().trial() {
-        Trial::None => ("none", None),
+        Trial::None | Trial::Declined => ("none", None),
         Trial::Running { since } => ("running", Some(text(since))),
         Trial::Ended { .. } => ("ended", None),
     };
@@ -91,6 +91,6 @@ pub async fn end(mut call: Call) -> Result<Reply, Reply> {
         }
     }
     let ended = call.server.engine.end_trial(shown).await.map_err(|error| failed(&error))?;
-    let engine::Cutover { same, different, foreign, unconfirmed } = ended;
-    Ok(Reply::object(Cutover { same, different, foreign, unconfirmed }))
+    let engine::Cutover { same, different, foreign, unknown_topics, unconfirmed } = ended;
+    Ok(Reply::object(Cutover { same, different, foreign, unknown_topics, unconfirmed }))
 }

@@ -60,8 +60,35 @@ fn a_withheld_notification_that_is_reported_after_the_end_is_still_sent() {
 fn only_an_unused_cluster_begins_a_trial_and_only_once() {
     let mut live = Story::with("post", json!({}));
     assert!(!live.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+    live.apply(Command::DeleteHandler {
+        topic: "cpu".into(),
+        id: "h".into(),
+        now: 0,
+        limits: Default::default(),
+    });
+    assert!(!live.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
     let mut story = Story { member: Member::current(), ..Story::default() };
     assert!(story.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
     story.cut_over(&[]).member.restart();
     assert!(!story.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+}
+
+#[test]
+fn an_import_that_the_other_server_has_resolved_since_is_not_sent() {
+    let mut story = in_trial("post");
+    let state = event(0, 0, &[], "a", Critical).state.clone();
+    story.apply(Command::RestoreEvent { topic: "cpu".into(), state, now: 0 });
+    assert!(story.cut_over(&[]).until(50).got.is_empty());
+    assert_eq!(story.member.catalog.alerting().topics.level("cpu", "a"), Ok);
+}
+
+#[test]
+fn what_an_isolated_member_has_withheld_after_the_end_is_sent() {
+    let (mut cluster, mut isolated) = (in_trial("post"), in_trial("post"));
+    let (fork, limits) = (cluster.member.index, Default::default());
+    isolated.apply(Command::Isolate { member: "m".into(), now: 0, limits }).level("a", Critical).until(10);
+    let reports = isolated.member.catalog.alerting().reports_after(fork);
+    assert_eq!((isolated.got.len(), reports.len()), (1, 1));
+    cluster.cut_over(&[]).apply(Command::MergeReports { member: 1, fork, reports }).level("a", Critical);
+    assert_eq!(cluster.apply(Command::EndRejoin { member: 1, now: 0, limits }).until(50).got, ["10 h +a"]);
 }

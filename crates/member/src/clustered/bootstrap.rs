@@ -128,6 +128,8 @@ impl Member {
             && catalog.members().count() == 1
             && !catalog.may_notify()
             && catalog.templates().next().is_none()
+            && catalog.recordings().next().is_none()
+            && catalog.topics().next().is_none()
             && catalog.tables().is_empty()
             && catalog.silences().iter().next().is_none()
             && catalog.config_overrides().revision == 0

@@ -1,7 +1,10 @@
 # SSH in, everything out. The module kapacitor-security-group-rules opens the ports of Kapacitor.
 
 locals {
-  ssh_security_group_ids = concat(var.allowed_inbound_ssh_security_group_ids, var.allowed_ssh_security_group_ids)
+  ssh_security_group_ids = concat(
+    var.allowed_inbound_ssh_security_group_ids,
+    [for at in range(coalesce(var.allowed_ssh_security_group_ids_num, length(var.allowed_ssh_security_group_ids))) : var.allowed_ssh_security_group_ids[at]],
+  )
 }
 
 resource "aws_security_group" "kapacitor" {

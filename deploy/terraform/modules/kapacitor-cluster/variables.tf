@@ -228,7 +228,7 @@ variable "allowed_ssh_security_group_ids" {
 }
 
 variable "allowed_ssh_security_group_ids_num" {
-  description = "Has no effect: the length of that list is used."
+  description = "The length of that list, if Terraform cannot know it when it plans."
   type        = number
   default     = null
 }

@@ -427,6 +427,7 @@ impl Operator {
             states.get(group).legacy(&group_id).found = true;
             if cx.restored.is_imported(cx.name, &id) {
                 states.get(group).warm_up = WarmUp::new(known.0, &self.lookback);
+                self.identify(cx, &group_id, id.clone(), (name, tags));
             }
             self.go_on(cx, states, (group, &group_id), known, Some(id));
         }
@@ -449,8 +450,11 @@ impl Operator {
         let (Ok(id), Some(resets)) = (id, context.resets) else { return };
         let Some((level, begun)) = resets.get(last, &id) else { return };
         if level != level_of(states, group) {
-            states.get(group).warm_up =
-                WarmUp::new(level, &self.lookback).filter(|_| resets.is_imported(&id));
+            states.get(group).warm_up = None;
+            if level != Level::Ok && resets.is_imported(&id) {
+                states.get(group).warm_up = WarmUp::new(level, &self.lookback);
+                self.identify(cx, &group_id, id, (name, tags));
+            }
         }
         states.get(group).reset(level, begun);
         let inhibits = self.note(cx, states, group, &group_id, level);

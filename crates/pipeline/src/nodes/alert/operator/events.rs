@@ -112,8 +112,20 @@ impl Operator {
         id: String,
         inhibits: Option<Vec<Inhibitor>>,
     ) {
+        let event = Event { inhibits, ..self.notice(cx, purpose, group, id) };
+        cx.effects.events.push(event);
+    }
+
+    /// Gives the topics the measurement and the tags of an imported alert, which may never have another event while it fires.
+    pub(super) fn identify(&self, cx: &mut Cx<'_>, group: &Name, id: String, (name, tags): (&Name, &TagSet)) {
+        let event =
+            Event { name: name.clone(), tags: tags.clone(), ..self.notice(cx, Purpose::Restore, group, id) };
+        cx.effects.events.push(event);
+    }
+
+    fn notice(&self, cx: &mut Cx<'_>, purpose: Purpose, group: &Name, id: String) -> Event {
         let (message, details) = (String::new(), String::new());
-        let event = Event {
+        Event {
             identity: cx.next_identity(),
             topics: if purpose == Purpose::Restore { self.topics.clone() } else { Vec::new() },
             state: EventState { id, message, details, time: 0, duration: 0, level: Level::Ok },
@@ -128,10 +140,9 @@ impl Operator {
             data: Vec::new(),
             node: cx.name.clone(),
             purpose,
-            inhibits,
+            inhibits: None,
             via: Vec::new(),
-        };
-        cx.effects.events.push(event);
+        }
     }
 
     /// Sends what a group inhibits from now on, if that has changed.

@@ -1,0 +1,54 @@
+//! Completes an imported alert, of which the other server has kept only the level and the texts.
+
+use super::queue::refusal;
+use crate::log::Has;
+use crate::record::{Origin, Source};
+use crate::{Alert, Alerting};
+use alert::Role;
+use model::{Event, Level, Name};
+use std::sync::Arc;
+
+impl Alerting {
+    /// Gives an imported alert the task and the tags that its node has reported, so that silences, routes and escalations find it.
+    pub(super) fn identify_import(&mut self, event: &Event) {
+        // Other restoring events describe no point.
+        if event.name.is_empty() {
+            return;
+        }
+        let (id, source) = (Name::from(event.state.id.as_str()), Arc::new(Source::of(event)));
+        let is_unidentified = |alert: &&Alert| {
+            alert.origin == Origin::Imported && alert.is_firing() && alert.source.measurement.is_empty()
+        };
+        let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
+        for topic in event.topics.iter().cloned().chain(downstream).collect::<Vec<_>>() {
+            let Some(imported) = self.topics.latest(&topic, &id).filter(is_unidentified) else { continue };
+            let (source, group, tags) = (source.clone(), event.group.clone(), event.tags.clone());
+            let mut alert = Alert { source, group, tags, revision: self.revision, ..imported.clone() };
+            alert.phase.routed = None;
+            self.offer_import(&topic, &id, &mut alert);
+            self.put_alert(&topic, alert);
+        }
+    }
+
+    /// Offers an alert to the handlers that act on its state. The others have got it from the other server.
+    fn offer_import(&mut self, topic: &Name, id: &Name, alert: &mut Alert) {
+        let (event, now) = (alert.event(topic), self.clock);
+        for handler in self.topics.handlers(topic).to_vec() {
+            match &handler.role {
+                _ if refusal(&handler, &event, Level::Ok, now).is_some() => {}
+                Role::Route => alert.phase.routed = Some(alert.tags.clone()),
+                Role::Escalate(escalate) => {
+                    let escalated = self.topics.level(&escalate.topic, id);
+                    let key =
+                        self.log.key(topic, &handler.spec.id, id).filter(|_| escalated != alert.level());
+                    if let Some(key) = key.filter(|key| self.log.get(key).has == Has::Current) {
+                        self.log.edit(&key, |entry| {
+                            (entry.has, entry.since) = (Has::Level(escalated), Some(now))
+                        });
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}
