@@ -124,8 +124,8 @@ impl Alerting {
             Purpose::Inhibit => return (Reason::NoAlert, Vec::new()),
             Purpose::Restore => {
                 self.inherit(event);
-                self.identify_import(event);
                 self.align_topics(event);
+                self.identify_import(event);
                 self.confirm_in_isolation(event);
                 return (Reason::NoAlert, Vec::new());
             }
