@@ -209,7 +209,9 @@ class Packages(unittest.TestCase):
         shutil.copy(INSTALL, self.machine.root / "packages")
         # There is no network to get them from.
         self.machine.run("for name in aws curl; do ln -sf /bin/true /usr/bin/$name; done")
+        self.addCleanup(self.machine.run, "rm -rf /opt/kapacitor")
         self.machine.run("/packages/install-kapacitor --package /packages/kapacitor_0.1.1_*.deb")
+        self.machine.run("/opt/kapacitor/bin/run-kapacitor --help")
         self.machine.run("systemctl start kapacitor")
         self.define_task()
         self.machine.run("echo '<__MINE__>' >/mine; /packages/install-kapacitor --package /packages/*.tar.gz --config-file /mine")
