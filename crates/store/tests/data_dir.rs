@@ -123,7 +123,7 @@ fn a_folder_in_which_a_needed_name_is_taken_is_refused_and_left_alone() {
     let file = |path: &Path| fs::write(path, "").unwrap();
     let folder = |path: &Path| {
         fs::create_dir(path).unwrap();
-        fs::write(path.join("app.log"), "").unwrap();
+        fs::write(path.join("notes.txt"), "").unwrap();
     };
     for (name, make) in
         [("log", folder as fn(&Path)), ("state", folder), ("set-aside", folder), ("snapshots", file)]
