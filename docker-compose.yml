@@ -5,7 +5,7 @@
 #   docker compose start kapacitor-1      it catches up
 #   docker compose down -v                all gone
 #
-# The first start compiles Farad, which takes some minutes. docs/manual/docker.md says more.
+# The first start compiles Farad, which takes some minutes. docs/manual/deploy/docker.md says more.
 #
 #   FARAD_SECRET                    what members know each other by: 32 random characters or more. Without it
 #                                   the first member that starts makes one for all, in a volume.

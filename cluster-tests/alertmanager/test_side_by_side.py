@@ -27,7 +27,7 @@ BINARIES = current_binaries()
 SUBNET = "127.48.0"
 ALERTMANAGER = f"{SUBNET}.2:19093"
 EXTERNAL_URL = "http://pager.example"
-MANUAL = ROOT / "docs/manual/receivers.md"
+MANUAL = ROOT / "docs/manual/notify/routing-tree-receivers.md"
 
 # Patterns of `INTEGRATION FIELD`, each with the row of the manual's table that gives its reason.
 KNOWN = {

@@ -1,4 +1,4 @@
-"""The tutorial of docs/manual/kubernetes.md as it is typed, on a real control plane."""
+"""The tutorial of docs/manual/deploy/kubernetes.md as it is typed, on a real control plane."""
 
 import itertools
 import re
@@ -14,7 +14,7 @@ from harness.programs import DEPLOY, REPOSITORY
 from harness.receiver import Receiver
 
 MANIFESTS = DEPLOY / "kubernetes"
-MANUAL = (REPOSITORY / "docs/manual/kubernetes.md").read_text()
+MANUAL = (REPOSITORY / "docs/manual/deploy/kubernetes.md").read_text()
 END = "--- end of output ---"
 DEFINE = "kapacitor define autoscale -tick autoscale.tick -type stream -dbrp autoscale.autogen"
 # What the tutorial does in minutes, in seconds.

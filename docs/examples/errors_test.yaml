@@ -1,4 +1,4 @@
-script: ../manual/tickscript.md#errors.tick
+script: ../manual/rules/tickscript.md#errors.tick
 
 tests:
   - name: errors and requests within ten seconds are joined

@@ -1,4 +1,4 @@
-script: ../manual/failures.md#disk.tick
+script: ../manual/operate/troubleshooting.md#disk.tick
 
 tests:
   - name: a full disk notifies once

@@ -1,4 +1,4 @@
-script: ../manual/from-prometheus.md#targets.tick
+script: ../manual/start/coming-from-prometheus.md#targets.tick
 
 tests:
   - name: each target counts once, however often it is scraped

@@ -1,4 +1,4 @@
-# Kapacitor's reference script for the CPU (docs/manual/guides.md).
+# Kapacitor's reference script for the CPU (docs/manual/start/kapacitor-guides.md).
 script: ../../node/tests/guides/reference_scripts.md#cpu_alert_stream
 
 tests:

@@ -1,4 +1,4 @@
-# Kapacitor's reference script for disks (docs/manual/guides.md).
+# Kapacitor's reference script for disks (docs/manual/start/kapacitor-guides.md).
 script: ../../node/tests/guides/reference_scripts.md#disk_alert_stream
 
 tests:

@@ -1,5 +1,5 @@
 # The rule from the first tutorial.
-script: ../manual/first-alert.md#disk.tick
+script: ../manual/start/first-alert.md#disk.tick
 
 tests:
   - name: a filling disk notifies Slack at each level

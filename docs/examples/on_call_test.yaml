@@ -1,4 +1,4 @@
-script: ../manual/on-call.md#disk.tick
+script: ../manual/on-call/manage-alerts.md#disk.tick
 
 tests:
   - name: low free space fires and resolves

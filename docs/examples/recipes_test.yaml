@@ -1,4 +1,4 @@
-script: ../manual/recipes.md#hello.tick
+script: ../manual/notify/email-slack-teams-pagerduty.md#hello.tick
 
 tests:
   - name: the first point notifies Teams

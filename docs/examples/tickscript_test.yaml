@@ -1,4 +1,4 @@
-script: ../manual/tickscript.md#cpu.tick
+script: ../manual/rules/tickscript.md#cpu.tick
 
 tests:
   - name: a short spike does not alert

@@ -222,7 +222,7 @@ fn restore(flags: &Parsed) -> Result<(), String> {
 fn downgrade(_: &Parsed) -> Result<(), String> {
     let text = "downgrade: there is nothing to convert, because this server never changes the database of a Kapacitor.
 To go back, stop this server and start Kapacitor with its old data directory. To carry over what you have defined since, use
-kapacitor export and apply: see \"Go back\" in docs/manual/moving.md.
+kapacitor export and apply: see \"Go back\" in docs/manual/start/migrate-from-kapacitor.md.
 For a Kapacitor before 1.7, convert the database with the kapacitord of the later Kapacitor.";
     Err(text.to_owned())
 }

@@ -91,7 +91,7 @@ class ShippedFiles(unittest.TestCase):
     def blocks(self, start: str) -> list[Example]:
         found = [
             Example(f"{page.place}:{line}", text)
-            for page in self.files("README.md") + self.files("docs/manual/*.md")
+            for page in self.files("README.md") + self.files("docs/manual/**/*.md")
             for line, text in code_blocks(page.text)
             if re.match(start, text)
         ]

@@ -19,7 +19,7 @@ pub(super) const LSP: Command = Command {
     usage: "Usage: kapacitor lsp
 
 	Serve the Language Server Protocol over standard input and output. Editors start this command automatically:
-	docs/manual/editors.md explains how to set them up.
+	docs/manual/rules/editors.md explains how to set them up.
 ",
     flags: FLAGS,
     run,

@@ -1,4 +1,4 @@
-//! The corrections that follow a sender's failure ("What can be duplicated" in `docs/manual/guarantees.md`).
+//! The corrections that follow a sender's failure ("What can be duplicated" in `docs/manual/operate/guarantees.md`).
 
 use super::compare::repeats;
 use crate::receiver::Delivery;

@@ -49,7 +49,7 @@ fn the_manual_lists_all_settings_of_scrapers() {
         assert_eq!(is_listed, field.doc.concat().to_lowercase().contains("scrape"), "{}", field.key);
     }
     let listed: String = tables.iter().map(|(name, table)| rows(name, &**table)).collect();
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/manual/scraping.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/manual/inputs/scraping.md");
     let page = std::fs::read_to_string(path).expect("the page");
     let start = page.find("\n| `[[scraper]]` |").unwrap_or(page.len());
     if std::env::var_os("FARAD_WRITE_MANUAL").is_some() {
@@ -57,7 +57,7 @@ fn the_manual_lists_all_settings_of_scrapers() {
     } else {
         assert!(
             page[start..] == listed,
-            "docs/manual/scraping.md is old: run this test with FARAD_WRITE_MANUAL=1"
+            "docs/manual/inputs/scraping.md is old: run this test with FARAD_WRITE_MANUAL=1"
         );
     }
 }

@@ -7,13 +7,13 @@ use std::fmt::Write;
 
 const HEAD: &str = "# Handler reference
 
-A handler sends notifications for an alert. It is attached to an alert node in a script, or to a [topic](routing.md). Options
+A handler sends notifications for an alert. It is attached to an alert node in a script, or to a [topic](topic-handlers.md). Options
 that are left empty default to the configuration. [Delivery](delivery.md) explains retries and what happens when a receiver is down.
 
 ## Set up a handler
 
-Enable the service in `kapacitor.conf` or with environment variables, and restart the server. [Configuration overrides](overrides.md)
-do the same without a restart, for [most services](overrides.md#supported-sections).
+Enable the service in `kapacitor.conf` or with environment variables, and restart the server. [Configuration overrides](../operate/runtime-overrides.md)
+do the same without a restart, for [most services](../operate/runtime-overrides.md#supported-sections).
 
     [[slack]]
       enabled = true
@@ -53,14 +53,14 @@ While a service is disabled, tasks that use it still run, but their notification
 `global = true` sends the service the events of every alert that has no handler of that kind;
 with `state-changes-only = true` as well, all alerts of all tasks behave as with `.stateChangesOnly()`.
 
-A topic handler with the option `repeat-interval` sends [reminders](routing.md#reminders). With `catch-up: true`, it gets
-[the alerts that are already firing](routing.md#catch-up-on-firing-alerts).
+A topic handler with the option `repeat-interval` sends [reminders](topic-handlers.md#reminders). With `catch-up: true`, it gets
+[the alerts that are already firing](topic-handlers.md#catch-up-on-firing-alerts).
 
-Options that are [templates](../reference/templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
+Options that are [templates](../../reference/templates.md) can use `.ID .Message .Details .Level .Time .Duration .Name .TaskName .Group .Tags .Fields`.
 
 ## Links and charts
 
-Notifications can link to the alert's page in the [console](console.md), and carry its chart. Both are off by default, because they
+Notifications can link to the alert's page in the [console](../on-call/web-console.md), and carry its chart. Both are off by default, because they
 change what receivers get. Use the same settings on all members.
 
     [farad]

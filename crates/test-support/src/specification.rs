@@ -1,4 +1,4 @@
-//! The five properties of `docs/manual/guarantees.md`, over what users did and what receivers got. It shares no code with the
+//! The five properties of `docs/manual/operate/guarantees.md`, over what users did and what receivers got. It shares no code with the
 //! product. Times are ticks, and level 0 is OK.
 
 use std::collections::{BTreeMap, BTreeSet};

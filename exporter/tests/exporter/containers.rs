@@ -1,4 +1,4 @@
-//! The commands of docs/manual/docker-stats.md with real containers. Needs a Docker engine, or root and Debian's packages
+//! The commands of docs/manual/inputs/docker-stats-exporter.md with real containers. Needs a Docker engine, or root and Debian's packages
 //! to start one. Without it the test says why it is skipped.
 
 use crate::farad::Farad;

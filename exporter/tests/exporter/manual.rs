@@ -1,10 +1,10 @@
-//! The examples of docs/manual/docker-stats.md, so that tests run them as they stand there.
+//! The examples of docs/manual/inputs/docker-stats-exporter.md, so that tests run them as they stand there.
 
 use std::path::Path;
 
 /// The indented block that contains a text, without its indentation.
 pub fn example(containing: &str) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/manual/docker-stats.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/manual/inputs/docker-stats-exporter.md");
     let text = std::fs::read_to_string(path).expect("the manual");
     let mut blocks = vec![String::new()];
     for line in text.lines() {

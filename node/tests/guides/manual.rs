@@ -24,48 +24,61 @@ use std::time::{Duration, Instant};
 
 /// One test for each page with commands, and the list of them.
 macro_rules! pages {
-    ($($name:ident)*) => {
+    ($($name:ident: $page:literal)*) => {
         $(#[test]
         fn $name() {
-            follow(stringify!($name));
+            follow($page);
         })*
 
         #[test]
         fn every_page_with_commands_is_followed() {
-            let listed: BTreeSet<String> = [$(stringify!($name).replace('_', "-")),*].into();
+            let listed: BTreeSet<String> = [$(String::from($page)),*].into();
             assert_eq!(with_commands(), listed);
         }
     };
 }
 
 pages! {
-    backup
-    failures
-    first_alert
-    fleet
-    flux
-    guarantees
-    library
-    on_call
-    recipes
-    routing_tree
-    rule_tests
-    sizing
-    task_templates
-    tickscript
-    vet
+    backup: "operate/backup-and-restore"
+    failures: "operate/troubleshooting"
+    first_alert: "start/first-alert"
+    fleet: "start/monitor-a-fleet"
+    flux: "rules/flux-tasks"
+    guarantees: "operate/guarantees"
+    library: "rules/library"
+    on_call: "on-call/manage-alerts"
+    recipes: "notify/email-slack-teams-pagerduty"
+    routing_tree: "notify/routing-tree"
+    rule_tests: "rules/rule-tests"
+    sizing: "operate/sizing"
+    task_templates: "rules/task-templates"
+    tickscript: "rules/tickscript"
+    vet: "rules/vet"
 }
 
 pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");
 
-/// The names of the pages, without their ending, and their texts.
+/// The Markdown files in a directory and its subdirectories.
+pub fn pages_in(directory: &Path) -> Vec<PathBuf> {
+    let mut pages = Vec::new();
+    for entry in std::fs::read_dir(directory).expect("a manual") {
+        let path = entry.expect("a readable directory").path();
+        if path.is_dir() {
+            pages.extend(pages_in(&path));
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            pages.push(path);
+        }
+    }
+    pages
+}
+
+/// The paths of the pages within the manual, without their extension, and their texts.
 fn manual() -> BTreeMap<String, String> {
-    let entries = std::fs::read_dir(FOLDER).expect("the manual");
-    let paths = entries.map(|entry| entry.expect("a readable folder").path());
     let page = |path: PathBuf| {
-        Some((path.file_stem()?.to_str()?.to_owned(), std::fs::read_to_string(&path).expect("a text")))
+        let name = path.strip_prefix(FOLDER).expect("a page of the manual").with_extension("");
+        (name.display().to_string(), std::fs::read_to_string(&path).expect("a text"))
     };
-    paths.filter(|path| path.is_file()).filter_map(page).collect()
+    pages_in(Path::new(FOLDER)).into_iter().map(page).collect()
 }
 
 fn with_commands() -> BTreeSet<String> {
@@ -75,15 +88,17 @@ fn with_commands() -> BTreeSet<String> {
 #[test]
 fn the_index_links_to_every_page() {
     let pages = manual();
+    // These pages keep the paths that released programs print, and only link to the new ones.
+    let has_moved = |name: &str| pages[name].starts_with("# Moved\n");
     let is_listed = |name: &str| name == "README" || pages["README"].contains(&format!("({name}.md)"));
-    let missing: Vec<&String> = pages.keys().filter(|name| !is_listed(name)).collect();
+    let missing: Vec<&String> = pages.keys().filter(|name| !is_listed(name) && !has_moved(name)).collect();
     assert!(missing.is_empty(), "not in the index: {missing:?}");
 }
 
 /// `links.rs` checks links, but would miss a page that is only named in a code span.
 #[test]
 fn cross_references_are_links() {
-    let bare = Regex::new(r"`((?:\.\./)?[a-z-]+\.md)`[^\]]").expect("a valid pattern");
+    let bare = Regex::new(r"`([a-z./-]+\.md)`[^\]]").expect("a valid pattern");
     let mut wrong = Vec::new();
     for (name, page) in manual() {
         wrong.extend(bare.captures_iter(&page).map(|found| format!("{name}.md: {}", &found[1])));
@@ -92,7 +107,7 @@ fn cross_references_are_links() {
 }
 
 fn follow(name: &str) {
-    follow_blocks(&blocks_of(&Path::new(FOLDER).join(format!("{}.md", name.replace('_', "-")))));
+    follow_blocks(&blocks_of(&Path::new(FOLDER).join(format!("{name}.md"))));
 }
 
 pub fn follow_blocks(blocks: &[Block]) {

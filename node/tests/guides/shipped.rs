@@ -1,6 +1,6 @@
 //! The commands in the manual of each release still print what it says. `tools/upgrade/shipped.py` records the manuals.
 
-use super::manual::{FOLDER, follow_blocks};
+use super::manual::{FOLDER, follow_blocks, pages_in};
 use super::script::{Block, blocks_of};
 use crate::surface::source;
 use std::collections::BTreeSet;
@@ -58,10 +58,9 @@ fn unpack(release: &str) -> tempfile::TempDir {
 }
 
 fn pages_with_commands(manual: &Path) -> BTreeSet<PathBuf> {
-    let paths = std::fs::read_dir(manual).expect("a manual").map(|entry| entry.expect("an entry").path());
     let has_commands =
         |page: &Path| std::fs::read_to_string(page).expect("a page").contains("\n```console\n");
-    paths.filter(|path| path.is_file() && has_commands(path)).collect()
+    pages_in(manual).into_iter().filter(|path| has_commands(path)).collect()
 }
 
 fn released_blocks(release: &str, page: &Path) -> Vec<Block> {

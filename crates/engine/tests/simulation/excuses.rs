@@ -2,8 +2,8 @@
 
 use super::coverage::{Excuse, Fault, Path};
 
-const GUARANTEES: &str = "guarantees.md";
-const AVAILABILITY: &str = "high-availability.md";
+const GUARANTEES: &str = "operate/guarantees.md";
+const AVAILABILITY: &str = "operate/high-availability.md";
 
 impl Excuse {
     /// A page of the manual, and words from it.

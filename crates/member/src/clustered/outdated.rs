@@ -22,7 +22,7 @@ impl Member {
                     "{} runs a release with cluster version {supported}, but a rolling upgrade to this release starts from \
                      version {OLDEST}. Start this member with the old release again. Then either upgrade one member at a time \
                      to the release with version {OLDEST} first, or, if all members have persistent disks, stop them all and \
-                     start them with this release. See docs/manual/upgrade.md",
+                     start them with this release. See docs/manual/operate/upgrade.md",
                     peer.about.name
                 );
                 if let Err(error) = self.forget_unused_shard_count() {

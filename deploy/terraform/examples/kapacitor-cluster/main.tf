@@ -1,4 +1,4 @@
-# Three Kapacitor servers that act as one. docs/manual/aws.md walks through it.
+# Three Kapacitor servers that act as one. docs/manual/deploy/aws.md walks through it.
 #
 #   terraform init
 #   terraform apply -var ami_id=ami-... -var 'client_cidr_blocks=["10.0.0.0/16"]'

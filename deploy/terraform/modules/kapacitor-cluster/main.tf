@@ -1,4 +1,4 @@
-# An Auto Scaling Group of Kapacitor servers. docs/manual/aws.md says how to use it.
+# An Auto Scaling Group of Kapacitor servers. docs/manual/deploy/aws.md says how to use it.
 
 terraform {
   required_version = ">= 1.3"

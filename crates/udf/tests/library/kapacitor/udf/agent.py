@@ -1,4 +1,4 @@
-"""Stands in for Kapacitor's library, as far as the example in docs/manual/udf.md needs it."""
+"""Stands in for Kapacitor's library, as far as the example in docs/manual/rules/user-defined-functions.md needs it."""
 
 import sys
 
