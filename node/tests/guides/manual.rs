@@ -40,12 +40,12 @@ macro_rules! pages {
 
 pages! {
     backup: "operate/backup-and-restore"
-    failures: "operate/troubleshooting"
     first_alert: "start/first-alert"
     fleet: "start/monitor-a-fleet"
     flux: "rules/flux-tasks"
     guarantees: "operate/guarantees"
     library: "rules/library"
+    node_exporter: "inputs/node-exporter"
     on_call: "on-call/manage-alerts"
     recipes: "notify/email-slack-teams-pagerduty"
     routing_tree: "notify/routing-tree"
@@ -53,7 +53,9 @@ pages! {
     sizing: "operate/sizing"
     task_templates: "rules/task-templates"
     tickscript: "rules/tickscript"
+    threshold_tables: "rules/threshold-tables"
     vet: "rules/vet"
+    why_no_alert: "on-call/why-an-alert-did-not-fire"
 }
 
 pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");

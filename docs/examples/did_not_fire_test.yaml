@@ -1,0 +1,9 @@
+script: ../manual/on-call/why-an-alert-did-not-fire.md#disk.tick
+
+tests:
+  - name: a full disk notifies once, after the pending period
+    input: disk,host=db1 used_percent=80,95x40,80
+    expect:
+      deliveries:
+        - {time: 5m10s, to: slack, level: CRITICAL, id: db1}
+        - {time: 7m, to: slack, level: OK, id: db1}
