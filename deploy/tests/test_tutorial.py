@@ -1,4 +1,4 @@
-"""The tutorial of docs/manual/deploy/kubernetes.md as it is typed, on a real control plane."""
+"""The tutorial of docs/manual/rules/autoscaling.md as it is typed, on a real control plane."""
 
 import itertools
 import re
@@ -14,7 +14,8 @@ from harness.programs import DEPLOY, REPOSITORY
 from harness.receiver import Receiver
 
 MANIFESTS = DEPLOY / "kubernetes"
-MANUAL = (REPOSITORY / "docs/manual/deploy/kubernetes.md").read_text()
+PAGES = ("docs/manual/rules/autoscaling.md", "docs/manual/deploy/kubernetes.md")
+MANUAL = "".join((REPOSITORY / page).read_text() for page in PAGES)
 END = "--- end of output ---"
 DEFINE = "kapacitor define autoscale -tick autoscale.tick -type stream -dbrp autoscale.autogen"
 # What the tutorial does in minutes, in seconds.

@@ -2,7 +2,6 @@
 
 mod environment;
 mod file;
-mod manual;
 mod overrides;
 mod print;
 mod probe;
