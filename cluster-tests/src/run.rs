@@ -73,6 +73,7 @@ pub struct Run {
     unkeyed: unkeyed::Writers,
     stage: Stage,
     marks: Vec<(Instant, String, Option<Duration>)>,
+    crashes: Vec<Instant>,
 }
 
 impl Run {
@@ -92,7 +93,15 @@ impl Run {
         catalogs::equal(&cluster)?;
         let unkeyed = unkeyed::Writers::start(&cluster)?;
         let feeder = Feeder::start(cluster.targets());
-        let mut run = Run { cluster, receiver, feeder, unkeyed, stage: stage.clone(), marks: Vec::new() };
+        let mut run = Run {
+            cluster,
+            receiver,
+            feeder,
+            unkeyed,
+            stage: stage.clone(),
+            marks: Vec::new(),
+            crashes: Vec::new(),
+        };
         run.goes_on(100)?;
         run.step("the tasks run, writes with and without keys are acknowledged");
         Ok(run)
@@ -125,6 +134,17 @@ impl Run {
         self.step(what);
         self.marks.push((Instant::now(), what.to_owned(), goal));
         action(&mut self.cluster)
+    }
+
+    /// Like [`Run::act`], for a fault by which a member vanishes without handing over its receivers.
+    pub fn crash<T>(
+        &mut self,
+        what: &str,
+        goal: Option<Duration>,
+        action: impl FnOnce(&mut Cluster) -> Outcome<T>,
+    ) -> Outcome<T> {
+        self.crashes.push(Instant::now());
+        self.act(what, goal, action)
     }
 
     /// Defines one more task, for [`Run::write_bulk`].
@@ -188,7 +208,7 @@ impl Run {
         self.cluster.whole()?;
         self.step("the members are a whole cluster");
         let ended = Instant::now();
-        let Run { cluster, receiver, feeder, unkeyed, stage, marks } = self;
+        let Run { cluster, receiver, feeder, unkeyed, stage, marks, crashes } = self;
         let journal = feeder.finish()?;
         let ledger = unkeyed.finish()?;
         let bodies = journal.acknowledged.len() as u64;
@@ -207,8 +227,7 @@ impl Run {
         let asked = cluster.running_members().find_map(|member| Totals::ask(member).ok());
         let totals = counted.as_ref().ok().cloned().or(asked).unwrap_or_default();
         let strict = cluster.running_members().count() > 1;
-        let first_fault = marks.first().map(|(at, ..)| *at);
-        let deliveries = oracle::without_corrections(receiver.deliveries(), first_fault);
+        let deliveries = oracle::without_corrections(receiver.deliveries(), &crashes);
         let verdict = oracle::compare(&reference, &deliveries, &totals, &journal, strict);
         let marks = measure(&marks, ended, &journal);
         let figures = figures(bodies, &journal, &verdict, marks);

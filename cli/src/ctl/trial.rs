@@ -56,7 +56,7 @@ pub(super) const UNSUBSCRIBE: Command = Command {
     arguments: "",
     summary: "Drop the cluster's InfluxDB subscriptions.",
     more: "
-	Run it before you stop a cluster for good, as after an abandoned trial. Subscriptions of
+	Run it before you decommission a cluster, as after an abandoned trial. Subscriptions of
 	other servers stay. A member that restarts subscribes again.
 ",
     flags: &[],

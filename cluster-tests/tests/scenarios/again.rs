@@ -34,7 +34,7 @@ pub fn after_a_lost_quorum(stage: &Stage) -> Outcome {
     for turn in 0..TURNS {
         let stays = run.cluster.shard_leader()?;
         let to = run.cluster.member(stays)?.api();
-        run.act("kill -9 of all but a leader of shards", None, |cluster| {
+        run.crash("kill -9 of all but a leader of shards", None, |cluster| {
             let others: Vec<usize> = cluster.running().into_iter().filter(|who| *who != stays).collect();
             others.into_iter().try_for_each(|who| cluster.kill9(who))
         })?;

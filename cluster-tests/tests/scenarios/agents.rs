@@ -26,7 +26,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     catalogs::equal_tasks(&run.cluster)?;
     let mut written = write(&run, 0)?;
     for who in run.cluster.running() {
-        run.act("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;
+        run.crash("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;
         written = write(&run, written)?;
         run.act("it returns", None, |cluster| {
             cluster.start_member(who)?;

@@ -12,7 +12,7 @@ pub fn killed_and_stopped(stage: &Stage) -> Outcome {
         return Err(Failure::broken("another member delivers"));
     }
     for _ in 0..2 {
-        run.act("kill -9 and start", None, |cluster| {
+        run.crash("kill -9 and start", None, |cluster| {
             cluster.kill9(0)?;
             cluster.start_member(0)
         })?;
@@ -45,7 +45,7 @@ pub fn with_a_full_disk(stage: &Stage) -> Outcome {
     }
     run.act("there is room again", None, |_| disk.free())?;
     run.goes_on(100)?;
-    run.act("kill -9 and start", None, |cluster| {
+    run.crash("kill -9 and start", None, |cluster| {
         cluster.kill9(0)?;
         cluster.start_member(0)
     })?;

@@ -35,7 +35,7 @@ pub fn one_of_two_with_a_witness_dies(stage: &Stage) -> Outcome {
     cluster.member(2)?.set_role("witness");
     let mut run = Run::with(stage, cluster)?;
     for who in [0, 1] {
-        run.act("kill -9 of a member with a witness", SUDDEN, |cluster| cluster.kill9(who))?;
+        run.crash("kill -9 of a member with a witness", SUDDEN, |cluster| cluster.kill9(who))?;
         run.goes_on(100)?;
         run.act("it returns", None, |cluster| cluster.start_member(who))?;
         run.goes_on(100)?;
@@ -59,7 +59,7 @@ pub fn recovered(stage: &Stage) -> Outcome {
             refused.status, refused.body
         )));
     }
-    run.act("kill -9 of two members for good", Some(IN_TIME), |cluster| {
+    run.crash("kill -9 of two members for good", Some(IN_TIME), |cluster| {
         [1, 2].iter().try_for_each(|index| cluster.kill9(*index))
     })?;
     run.goes_on(100)?;
@@ -98,13 +98,13 @@ pub fn either_of_a_pair_dies(stage: &Stage) -> Outcome {
 fn left_alone(run: &mut Run, who: usize, dies: bool) -> Outcome {
     let others: Vec<usize> = run.cluster.running().into_iter().filter(|index| *index != who).collect();
     let name = run.cluster.member(who)?.name();
-    run.act(&format!("kill -9 of all but {name}"), Some(IN_TIME), |cluster| {
+    run.crash(&format!("kill -9 of all but {name}"), Some(IN_TIME), |cluster| {
         others.iter().try_for_each(|index| cluster.kill9(*index))
     })?;
     run.goes_on(200)?;
     run.step("the member that is left takes points");
     if dies {
-        run.act("kill -9 of the last one, which returns at once", None, |cluster| {
+        run.crash("kill -9 of the last one, which returns at once", None, |cluster| {
             cluster.kill9(who)?;
             cluster.launch(who)
         })?;
@@ -134,7 +134,7 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     let side = Side { to: members[1], points: 0 };
     let mut side = side.level(&run, 1)?;
     let (one, two) = (run.cluster.member(0)?.ip(), run.cluster.member(1)?.ip());
-    run.act("the members do not reach each other", Some(IN_TIME), |_| network.cut(one, two))?;
+    run.crash("the members do not reach each other", Some(IN_TIME), |_| network.cut(one, two))?;
     let begun = Instant::now();
     side = side.level(&run, 99)?;
     told(&run, &["CRITICAL"])?;

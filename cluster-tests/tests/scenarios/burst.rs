@@ -21,7 +21,7 @@ pub fn of_alerts_and_a_kill(stage: &Stage) -> Outcome {
         sums.goes_on(WRITES)?;
         sums::checkpointed(&run.cluster)?;
         let who = run.cluster.shard_leader()?;
-        run.act("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
+        run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
         sums.goes_on(WRITES)?;
         run.act("the member returns", None, |cluster| cluster.start_member(who))?;
         run.cluster.whole()?;

@@ -24,7 +24,9 @@ pub fn full(stage: &Stage) -> Outcome {
     let name = run.cluster.member(who)?.name();
     let disk = &disks[who];
     let filled =
-        run.act(&format!("the disk of the control group's leader, {name}, is full"), None, |_| disk.fill())?;
+        run.crash(&format!("the disk of the control group's leader, {name}, is full"), None, |_| {
+            disk.fill()
+        })?;
     run.step(&format!("{filled} MB filled it"));
     let other = run.cluster.follower()?;
     let taken = run.write_bulk(other, MUCH)?;
@@ -32,7 +34,7 @@ pub fn full(stage: &Stage) -> Outcome {
     // The member may end itself rather than acknowledge what it cannot store. That is no failure.
     let died = run.goes_on(200).is_err() && run.cluster.member(who)?.check().is_err();
     if died {
-        run.act(&format!("{name} has ended; the others go on"), None, |cluster| cluster.kill9(who))?;
+        run.crash(&format!("{name} has ended; the others go on"), None, |cluster| cluster.kill9(who))?;
         run.goes_on(100)?;
     }
     run.act("there is room again", None, |cluster| {
@@ -41,7 +43,7 @@ pub fn full(stage: &Stage) -> Outcome {
     })?;
     run.goes_on(100)?;
     if run.cluster.whole().is_err() {
-        run.act(&format!("{name} does not recover by itself: it is started again"), None, |cluster| {
+        run.crash(&format!("{name} does not recover by itself: it is started again"), None, |cluster| {
             cluster.kill9(who)?;
             cluster.start_member(who)
         })?;

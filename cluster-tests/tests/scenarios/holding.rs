@@ -41,7 +41,7 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
     write(&run, "errors", &[DOWN, UP].concat(), 1)?;
     events(&run, SERVICES.id, "CRITICAL", &UP)?;
     let who = run.cluster.shard_leader()?;
-    run.act("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
     run.goes_on(40)?;
     let held: Vec<Value> = came(&run, SERVICES.id).into_iter().filter(|event| is_of(event, &DOWN)).collect();
     if !held.is_empty() {

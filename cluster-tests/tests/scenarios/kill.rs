@@ -42,7 +42,7 @@ pub fn follower(stage: &Stage) -> Outcome {
 
 fn kill_and_return(mut run: Run, who: usize, role: &str) -> Outcome {
     let name = run.cluster.member(who)?.name();
-    run.act(&format!("kill -9 of {role}, {name}"), SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash(&format!("kill -9 of {role}, {name}"), SUDDEN, |cluster| cluster.kill9(who))?;
     run.goes_on(150)?;
     run.act(&format!("{name} returns"), None, |cluster| cluster.start_member(who))?;
     run.goes_on(100)?;
@@ -55,7 +55,7 @@ pub fn twice_in_a_row(stage: &Stage) -> Outcome {
     for turn in ["a leader", "its successor"] {
         let who = run.cluster.control_leader()?;
         let name = run.cluster.member(who)?.name();
-        run.act(&format!("kill -9 of {turn}, {name}"), SUDDEN, |cluster| cluster.kill9(who))?;
+        run.crash(&format!("kill -9 of {turn}, {name}"), SUDDEN, |cluster| cluster.kill9(who))?;
         run.goes_on(50)?;
         run.act(&format!("{name} returns"), None, |cluster| {
             cluster.start_member(who)?;
@@ -69,7 +69,7 @@ pub fn twice_in_a_row(stage: &Stage) -> Outcome {
 /// All members at one moment.
 pub fn all_at_once(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
-    run.act("kill -9 of all three, and they return", None, |cluster| {
+    run.crash("kill -9 of all three, and they return", None, |cluster| {
         cluster.running().into_iter().try_for_each(|who| cluster.kill9(who))?;
         restart(cluster)
     })?;

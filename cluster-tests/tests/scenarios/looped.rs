@@ -27,7 +27,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     catalogs::equal_tasks(&run.cluster)?;
     write(&run, 0)?;
     let who = run.cluster.shard_leader()?;
-    run.act("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
     write(&run, WRITES)?;
     run.act("the member returns", None, |cluster| cluster.start_member(who))?;
     write(&run, 2 * WRITES)?;

@@ -43,7 +43,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     handle(&run, "load", &json!({"id": "escalate", "kind": "escalate", "options": escalate}))?;
     write(&run, 2)?;
     let who = run.cluster.control_leader()?;
-    run.act("kill -9 of the control group's leader", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of the control group's leader", SUDDEN, |cluster| cluster.kill9(who))?;
     told(&run, "load", &["h0", "h0", ACKNOWLEDGED, "h3", "h3"])?;
     told(&run, "boss", &["h0", "h3"])?;
     run.act("the member returns, and the silence ends", None, |cluster| cluster.start_member(who))?;
@@ -51,7 +51,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     ask(&run, "DELETE", "silences/s", &Value::Null)?;
     told(&run, "load", &["h0", "h0", SILENCED, ACKNOWLEDGED, "h3", "h3"])?;
     let who = run.topic_owner("load")?;
-    run.act("kill -9 of the member that told of it", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of the member that told of it", SUDDEN, |cluster| cluster.kill9(who))?;
     told(&run, "boss", &["h0", SILENCED, "h3"])?;
     grouped(&run)?;
     told(&run, "load", &["h0", "h0", SILENCED, ACKNOWLEDGED, "h3", "h3"])

@@ -18,7 +18,7 @@ pub fn wipe(stage: &Stage) -> Outcome {
         Ok(cluster.roles()?.member(&name).map(|member| member.id.clone()))
     };
     let before = id(&run.cluster)?;
-    run.act(&format!("kill -9 of {name}, and its disk is lost"), None, |cluster| {
+    run.crash(&format!("kill -9 of {name}, and its disk is lost"), None, |cluster| {
         cluster.kill9(who)?;
         cluster.member(who)?.wipe()
     })?;
@@ -109,7 +109,7 @@ pub fn removed_while_it_copies(stage: &Stage) -> Outcome {
     run.write_bulk(0, 40)?;
     let who = run.cluster.add();
     let name = run.cluster.member(who)?.name();
-    run.act(&format!("{name} joins, and dies while it copies"), None, |cluster| {
+    run.crash(&format!("{name} joins, and dies while it copies"), None, |cluster| {
         cluster.launch(who)?;
         wait::until("it to copy a shard", CHANGE, || {
             let kept = cluster.seen_by(0)?.member(&name).is_some_and(|member| member.replicas > 0);

@@ -36,7 +36,7 @@ pub fn short(stage: &Stage) -> Outcome {
         return Err(Failure::broken("some of the large tasks should have made room for the others"));
     }
     scripts_are_bounded(&mut run)?;
-    run.act("kill -9 and start", None, |cluster| {
+    run.crash("kill -9 and start", None, |cluster| {
         cluster.kill9(0)?;
         cluster.start_member(0)
     })?;

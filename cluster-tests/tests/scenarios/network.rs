@@ -46,7 +46,7 @@ pub fn leader(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     let who = run.cluster.control_leader()?;
     let (name, ip) = (run.cluster.member(who)?.name(), run.cluster.member(who)?.ip());
-    run.act(&format!("the control group's leader, {name}, is cut off"), None, |cluster| {
+    run.crash(&format!("the control group's leader, {name}, is cut off"), None, |cluster| {
         others(cluster.running(), who).try_for_each(|other| network.cut(ip, cluster.member(other)?.ip()))
     })?;
     run.goes_on(100)?;
@@ -82,7 +82,7 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     let leader = run.cluster.control_leader()?;
     let [one, two] = choose(leader, &Vec::from_iter(others(run.cluster.running(), leader)));
     let (one, two) = (run.cluster.member(one)?.ip(), run.cluster.member(two)?.ip());
-    run.act(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
+    run.crash(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
     for target in run.cluster.targets() {
         run.aim(vec![target]);
         run.goes_on(60)?;
@@ -110,7 +110,7 @@ pub fn one_way(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     let who = run.cluster.control_leader()?;
     let (name, ip) = (run.cluster.member(who)?.name(), run.cluster.member(who)?.ip());
-    run.act(&format!("the control group's leader, {name}, cannot call anybody"), None, |cluster| {
+    run.crash(&format!("the control group's leader, {name}, cannot call anybody"), None, |cluster| {
         others(cluster.running(), who).try_for_each(|other| network.deafen(ip, cluster.member(other)?.rpc()))
     })?;
     run.goes_on(200)?;

@@ -13,7 +13,7 @@ pub fn leader(stage: &Stage) -> Outcome {
     let who = run.cluster.control_leader()?;
     let name = run.cluster.member(who)?.name();
     let begun = Instant::now();
-    run.act(&format!("SIGSTOP to the control group's leader, {name}"), None, |cluster| {
+    run.crash(&format!("SIGSTOP to the control group's leader, {name}"), None, |cluster| {
         cluster.member(who)?.stop()
     })?;
     run.goes_on(100)?;

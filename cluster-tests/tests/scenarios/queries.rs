@@ -28,7 +28,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     catalogs::equal_tasks(&run.cluster)?;
     more_runs(&run)?;
     for who in run.cluster.running() {
-        run.act("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;
+        run.crash("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;
         more_runs(&run)?;
         run.act("it returns", None, |cluster| {
             cluster.start_member(who)?;

@@ -29,7 +29,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     write(&run, "queue", &HOSTS, 1)?;
     until_listed(&run, "pending", "alerts")?;
     let who = run.cluster.shard_leader()?;
-    run.act("kill -9 of a shard leader during the pending period", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of a shard leader during the pending period", SUDDEN, |cluster| cluster.kill9(who))?;
     run.goes_on(40)?;
     run.act("it returns", None, |cluster| cluster.start_member(who))?;
     run.cluster.whole()?;
@@ -39,7 +39,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     write(&run, "queue", &HOSTS, 61)?;
     until_listed(&run, "topics/queues/events", "events")?;
     let who = run.cluster.control_leader()?;
-    run.act("kill -9 of the control leader during group_wait", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of the control leader during group_wait", SUDDEN, |cluster| cluster.kill9(who))?;
     until_notified(&run, &[("firing", HOSTS.len())])?;
     run.act("it returns", None, |cluster| cluster.start_member(who))?;
     run.cluster.whole()?;

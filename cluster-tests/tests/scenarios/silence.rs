@@ -23,7 +23,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     catalogs::equal_tasks(&run.cluster)?;
     beat_until(&mut run, &["a", "b"], "both hosts to be counted", |run| counted(run, "b"))?;
     let who = run.cluster.shard_leader()?;
-    run.act("kill -9 of a leader of shards, and one host falls silent", SUDDEN, |cluster| {
+    run.crash("kill -9 of a leader of shards, and one host falls silent", SUDDEN, |cluster| {
         cluster.kill9(who)
     })?;
     beat_until(&mut run, &["a"], "the silent host to be found dead", |run| heard(run, "b", "CRITICAL"))?;

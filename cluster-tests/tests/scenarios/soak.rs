@@ -91,7 +91,7 @@ pub fn soak(stage: &Stage) -> Outcome {
         receivers.change(&run, &mut levels)?;
         receivers.change(&run, &mut levels)?;
         let member = run.cluster.member(who)?.name();
-        run.act(&format!("{name}: {member}"), None, |_| Ok(()))?;
+        run.crash(&format!("{name}: {member}"), None, |_| Ok(()))?;
         if kills_majority {
             let others = || (0..3).filter(|other| *other != who);
             others().try_for_each(|other| run.cluster.kill9(other))?;

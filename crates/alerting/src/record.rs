@@ -81,7 +81,7 @@ pub struct Alert {
     pub previous: Option<Box<Phase>>,
     /// Unless 0, it distinguishes this occurrence from an earlier one with the same times.
     pub occurrence: u64,
-    /// The index of the command that set the state, or that first confirmed it in an isolated member.
+    /// The index of the command that set the state, or in which its node confirmed it without an event.
     pub revision: u64,
     pub origin: Origin,
     pub ack: Option<Box<Ack>>,
@@ -204,8 +204,7 @@ impl Alert {
     /// Takes over what outlasts an event.
     pub(crate) fn succeed(&mut self, before: &Alert) {
         if before.is_firing() && before.origin != Origin::Imported {
-            let first = before.first_tags.as_deref().unwrap_or(&before.tags);
-            self.first_tags = (*first != self.tags).then(|| Box::new(first.clone()));
+            self.continue_incident(before);
         }
         if before.level() == self.level() {
             self.phase = before.phase.clone();
@@ -270,9 +269,15 @@ impl Alert {
         }
     }
 
-    /// The tags that a handler gets instead of the current ones. Alertmanager identifies an alert by all of its labels.
+    /// The tags that a handler gets instead of the current ones.
     pub(crate) fn pinned_tags(&self, handler: &HandlerSpec) -> Option<&TagSet> {
-        self.first_tags.as_deref().filter(|_| &*handler.kind == "alertmanager")
+        self.first_tags.as_deref().filter(|_| pins_tags(handler))
+    }
+
+    /// Keeps the first tags of an incident that it continues.
+    pub(crate) fn continue_incident(&mut self, before: &Alert) {
+        let first = before.first_tags.as_deref().unwrap_or(&before.tags);
+        self.first_tags = (*first != self.tags).then(|| Box::new(first.clone()));
     }
 
     /// The labels in routed notifications. Tags take precedence over `alertname` and `severity`.
@@ -348,6 +353,11 @@ impl Alert {
     pub fn sample_bytes(&self) -> u64 {
         self.sample.as_ref().map_or(0, |sample| sample.bytes)
     }
+}
+
+/// Alertmanager identifies an alert by all of its labels.
+pub(crate) fn pins_tags(handler: &HandlerSpec) -> bool {
+    &*handler.kind == "alertmanager"
 }
 
 /// The pairs that have a value. `own` takes precedence.

@@ -73,6 +73,47 @@ async fn only_edits_that_remove_the_source_resolve_an_alert() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = open(dir.path()).await;
+    let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
+    member.engine.define_handler("expiring", publish).await.expect("a valid handler");
+    let with_ttl = |topic| script(topic).replace("|alert", ".groupTTL(5s)|alert");
+    member.define("plain", &with_ttl("plain")).await;
+    member.define("expiring", &(with_ttl("expiring") + ".resolveOnExpiry()")).await;
+    member.write("m,host=gone v=95\nm,host=stays v=95\n").await;
+    member.delivered().await;
+    for status in [catalog::Status::Disabled, catalog::Status::Enabled] {
+        for task in ["expiring", "plain"] {
+            let change = TaskChange { status: Some(status), ..TaskChange::default() };
+            member.engine.update_task(task, change).await.expect("it exists");
+        }
+    }
+    let keep_writing = async {
+        loop {
+            member.write("m,host=stays v=95\n").await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let recoveries = async {
+        for topic in ["expiring", "copy"] {
+            expect_recovery(
+                &member,
+                topic,
+                "m:host=gone is OK, resolved: its group expired without new points",
+            )
+            .await;
+        }
+    };
+    tokio::select! { () = keep_writing => {}, () = recoveries => {} }
+    for topic in ["expiring", "copy"] {
+        assert_eq!(messages(&member, topic, Level::Critical), ["m:host=stays is CRITICAL"]);
+    }
+    assert_eq!(messages(&member, "plain", Level::Critical).len(), 2);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_summary_ends_with_its_aggregate() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;

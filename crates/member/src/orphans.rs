@@ -133,20 +133,21 @@ impl Timers {
         }
         self.next = self.follow_up.filter(|at| *at > now);
         let before = std::mem::take(&mut self.since);
-        let Found { mut orphans, has_detached_copies } =
-            block_in_place(|| Evidence::new(&catalog, &tasks).orphans(&mut self.converted));
+        let Found { mut orphans, has_detached_copies } = block_in_place(|| {
+            Evidence::new(&catalog, &tasks, host.options.group_ttl).orphans(&mut self.converted)
+        });
         if has_detached_copies {
             self.next = self.next.or(now.checked_add(grace));
         }
-        orphans.retain(|orphan| {
+        orphans.retain(|(orphan, delay)| {
             let key = (orphan.key.clone(), orphan.revision);
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
             let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();
-            let due = since.checked_add(grace.saturating_add(period));
+            let due = since.checked_add(grace.saturating_add(period).saturating_add(*delay));
             self.next = self.next.into_iter().chain(due).min();
             due.is_some_and(|due| due <= now)
         });
-        orphans
+        orphans.into_iter().map(|(orphan, _)| orphan).collect()
     }
 }

@@ -42,6 +42,9 @@ const PLAIN: &[&str] = &[
 /// Further kinds whose output has the tag values of some input.
 const KEEPING_TAGS: &[&str] = &["join", "stats", "union"];
 
+/// The reason in a recovery of `.resolveOnExpiry()`.
+pub const GROUP_EXPIRED: &str = "its group expired without new points";
+
 /// An alert as a topic has it.
 #[derive(Clone, Copy)]
 pub struct Recorded<'a> {
@@ -106,6 +109,10 @@ impl<'a> Reach<'a> {
 
     pub fn topics(&self) -> impl Iterator<Item = &str> {
         self.topics.anonymous.iter().chain(&self.topics.named).map(String::as_str)
+    }
+
+    pub fn resolves_on_expiry(&self) -> bool {
+        self.task.graph.nodes[self.node].downcast::<Alert>().is_some_and(|alert| alert.resolve_on_expiry)
     }
 
     /// Why the node certainly cannot report the alert.

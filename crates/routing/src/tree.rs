@@ -206,6 +206,12 @@ impl Route {
         }
     }
 
+    /// The keys of the routes at or below this one that name a receiver.
+    pub fn keys_of(&self, receiver: &str) -> Vec<&str> {
+        let own = (*self.receiver == *receiver).then_some(self.key.as_str());
+        own.into_iter().chain(self.children.iter().flat_map(|child| child.keys_of(receiver))).collect()
+    }
+
     /// The labels of an alert's group in this route, and Alertmanager's key of that group.
     pub fn group(&self, labels: &TagSet) -> (TagSet, String) {
         let is_shared = |name: &str| self.group_by.as_ref().is_none_or(|by| by.iter().any(|one| one == name));

@@ -3,7 +3,7 @@
 use super::queue::{Step, refusal};
 use super::{Decision, Published, Reason, Terms, TopicDecision, Verdict};
 use crate::hold::INHIBITOR_GRACE;
-use crate::log::digest;
+use crate::log::{Has, digest};
 use crate::outbox::New;
 use crate::received::RECEIVED;
 use crate::record::{self, Origin};
@@ -126,7 +126,7 @@ impl Alerting {
                 self.inherit(event);
                 self.align_topics(event);
                 self.identify_import(event);
-                self.confirm_in_isolation(event);
+                self.confirm(event);
                 return (Reason::NoAlert, Vec::new());
             }
         };
@@ -187,6 +187,9 @@ impl Alerting {
         let (event, now) = (publication.event, self.clock);
         self.topics.set_open(&topic, true);
         let (mut alert, mut others) = self.succeeding(&topic, event, publication.alert.clone());
+        if let Some(ended) = self.missed_recovery(&topic, id) {
+            alert.continue_incident(ended);
+        }
         // The last events of a task follow its stop.
         let hold = |alert| self.hold(&topic, alert, now).filter(|hold| !matches!(hold, Hold::Stopped(_)));
         let latest = self.topics.latest(&topic, id);
@@ -232,6 +235,15 @@ impl Alerting {
         self.set_alerts(&topic, id, others);
         let Step { before, hold, .. } = step;
         TopicDecision { topic, level_before: before, hold, handlers: verdicts }
+    }
+
+    /// The recovery of an alert, if a receiver that identifies alerts by their tags has missed it.
+    fn missed_recovery(&self, topic: &str, id: &Name) -> Option<&Alert> {
+        let pinning = self.topics.handlers(topic).iter().filter(|handler| record::pins_tags(&handler.spec));
+        let mut entries =
+            pinning.filter_map(|handler| Some(self.log.get(&self.log.key(topic, &handler.spec.id, id)?)));
+        let behind = entries.find(|entry| entry.has != Has::Current)?;
+        self.topics.latest(topic, id).or(behind.ended.as_deref()).filter(|ended| !ended.is_firing())
     }
 
     /// Has a new record continue the one that it replaces. Also returns the firing alerts of other sources with its ID.
@@ -307,6 +319,23 @@ impl Alerting {
                 .topics
                 .alert(topic, &event.state.id, &event.task)
                 .is_some_and(|known| later.contains(&known.state.time))
+    }
+
+    /// Raises the revision of an alert whose node has had a point for it that made no event.
+    fn confirm(&mut self, event: &Event) {
+        let (fork, revision) = (self.rejoins.fork, self.revision);
+        // Revision 0 marks a converted record. Only an isolated member needs it confirmed.
+        let is_unconfirmed = |alert: &&Alert| fork.map_or(alert.revision > 0, |fork| alert.revision <= fork);
+        for topic in &event.topics {
+            let find = |task| self.topics.alert(topic, &event.state.id, task);
+            // A converted or imported record may lack its task.
+            let Some(alert) = find(&event.task).or_else(|| find("")).filter(is_unconfirmed) else { continue };
+            let (id, task) = (self.topics.shared_id(topic, &alert.state.id), alert.source.task.clone());
+            self.edit_alerts(topic, &id, |alerts| {
+                let own = alerts.iter_mut().filter(|alert| alert.source.task == task);
+                own.for_each(|alert| alert.revision = revision)
+            });
+        }
     }
 
     /// Gives an alert one level in the two topics of its node, which has continued from a level that they remembered. The

@@ -71,26 +71,6 @@ impl Alerting {
         }
     }
 
-    /// Notes that an alert's source reports to this isolated member, although the state has not changed.
-    pub(super) fn confirm_in_isolation(&mut self, event: &Event) {
-        let Some(fork) = self.rejoins.fork else { return };
-        for topic in &event.topics {
-            let find = |task| self.topics.alert(topic, &event.state.id, task);
-            // A converted or imported record may lack its task.
-            if let Some(alert) = find(&event.task).or_else(|| find("")).filter(|alert| alert.revision <= fork)
-            {
-                let (id, task, revision) =
-                    (self.topics.shared_id(topic, &alert.state.id), alert.source.task.clone(), self.revision);
-                self.edit_alerts(topic, &id, |alerts| {
-                    alerts
-                        .iter_mut()
-                        .filter(|alert| alert.source.task == task)
-                        .for_each(|alert| alert.revision = revision)
-                });
-            }
-        }
-    }
-
     /// Ends the isolation of a member that becomes a new cluster.
     pub fn end_isolation(&mut self) {
         (self.rejoins.fork, self.rejoins.has_changed) = (None, true);

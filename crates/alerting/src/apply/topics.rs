@@ -23,14 +23,17 @@ impl Alerting {
     /// Sets a state that another server had. `now` is needed to find the silence of a migration.
     pub fn import(&mut self, topic: &Name, state: &EventState, now: Option<Time>) {
         self.clock = now.unwrap_or(self.clock);
-        let event = received::event(state.clone(), Level::Ok, TagSet::empty(), Vec::new());
-        let mut alert =
-            Alert::new(&Event { topics: vec![topic.clone()], ..event }, self.revision, self.clock);
-        alert.origin = Origin::Imported;
+        let mut alert = self.imported(topic, state);
         self.topics.set_open(topic, true);
         let hold = now.and_then(|now| self.hold(topic, &alert, now));
         alert.withheld = hold.filter(|hold| matches!(hold, Hold::Silenced(_))).map(Box::new);
         self.put_alert(topic, alert);
+    }
+
+    pub(super) fn imported(&self, topic: &Name, state: &EventState) -> Alert {
+        let event = received::event(state.clone(), Level::Ok, TagSet::empty(), Vec::new());
+        let alert = Alert::new(&Event { topics: vec![topic.clone()], ..event }, self.revision, self.clock);
+        Alert { origin: Origin::Imported, ..alert }
     }
 
     pub(super) fn bound_recovered(&mut self, name: &Name) {

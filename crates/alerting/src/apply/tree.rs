@@ -1,7 +1,7 @@
 //! Replaces the routing tree. Integrations are named by receiver and position, but a log belongs to the endpoint.
 
 use crate::Alerting;
-use crate::log::Receiver;
+use crate::log::{Receiver, ReceiverId};
 use crate::subscription::{Tree, compile_routes, receiver_topic};
 use alert::Role;
 use model::Name;
@@ -12,6 +12,8 @@ struct Endpoint<'a> {
     topic: Name,
     integration: &'a Integration,
     settings: &'a Value,
+    /// The keys of the routes that lead to it.
+    routes: Vec<&'a str>,
 }
 
 fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
@@ -24,23 +26,25 @@ fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
         topic: receiver_topic(name),
         integration,
         settings: routes.settings(integration),
+        routes: routes.root.keys_of(name),
     };
     all.map(endpoint).collect()
 }
 
 /// Pairs the endpoints of one kind that are unchanged, then those whose receiver was renamed, then those that were edited,
-/// and then those that were both.
+/// then those that were both, and last those that only have a route in common.
 fn successors<'a>(
     mut old: Vec<Endpoint<'a>>,
     mut new: Vec<Endpoint<'a>>,
 ) -> Vec<(Endpoint<'a>, Endpoint<'a>)> {
     type Test = fn(&Endpoint<'_>, &Endpoint<'_>) -> bool;
-    let tests: [Test; 5] = [
+    let tests: [Test; 6] = [
         |old, new| old.topic == new.topic && old.settings == new.settings,
         |old, new| old.settings == new.settings,
         |old, new| old.topic == new.topic && has_same_address(old.settings, new.settings),
         |old, new| old.topic == new.topic,
         |old, new| has_same_address(old.settings, new.settings),
+        |old, new| old.routes.iter().any(|route| new.routes.contains(route)),
     ];
     let mut pairs = Vec::new();
     for is_successor in tests {
@@ -91,11 +95,14 @@ impl Alerting {
         }
         self.urgency = routes.as_ref().and_then(|routes| routes.urgency).unwrap_or(self.urgency);
         let new = routes.map(|routes| Tree::new(routes, true));
-        let mut moved = Vec::new();
+        let (mut moved, mut uncertain) = (Vec::new(), Vec::new());
         for (old, new) in successors(endpoints(self.tree.as_ref()), endpoints(new.as_ref())) {
             if let Some(id) = self.log.id(&old.topic, &old.integration.id)
                 && let Some(receiver) = self.log.take_receiver(id)
             {
+                if old.topic != new.topic && !has_same_address(old.settings, new.settings) {
+                    uncertain.push(id);
+                }
                 moved.push((
                     id,
                     Receiver { topic: new.topic, handler: new.integration.id.clone(), ..receiver },
@@ -108,6 +115,19 @@ impl Alerting {
         self.install_tree(None);
         moved.into_iter().for_each(|(id, receiver)| self.log.put_receiver(id, receiver));
         self.install_tree(new);
+        uncertain.into_iter().for_each(|id| self.doubt_groups(id));
+    }
+
+    /// An endpoint with a new name and a new address may be the same service with a rotated key, or another team. It is notified
+    /// of the firing alerts like a new one, and gets the recoveries of its predecessor.
+    fn doubt_groups(&mut self, receiver: ReceiverId) {
+        for key in self.log.of_receiver(receiver).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.log.edit(&key, |entry| {
+                entry.listing.iter_mut().for_each(|listing| listing.doubt());
+                (entry.sent, entry.since, entry.failure) = (None, None, None);
+                entry.doubts += 1;
+            });
+        }
     }
 
     /// Imported alerts have had no event that a `route` handler could have seen.

@@ -1,10 +1,12 @@
 //! The end of a trial. The log says that receivers have what the trial withheld, while they have what another server has sent.
 
-use crate::Alerting;
-use crate::log::{GroupKey, Has, MemberKey, ReceiverId};
+use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
+use crate::plan::group::listed;
 use crate::record::Origin;
 use crate::resets::Reset;
+use crate::state::member_key;
 use crate::subscription::Mode;
+use crate::{Alert, Alerting};
 use alert::{AlertKey, DeliveryId, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -57,6 +59,7 @@ impl Alerting {
             .map(|(topic, state)| ((topic.clone(), state.id.as_str().into()), state.level))
             .collect();
         self.drop_withdrawn_imports(&levels);
+        levels.iter().for_each(|(key, level)| self.list_ended(key, *level));
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
             if matches!(subscription.mode, Mode::Routed(_)) {
@@ -71,11 +74,11 @@ impl Alerting {
     fn continue_foreign(&mut self, topic: &Name, theirs: &EventState) {
         let ours = self.topics.latest(topic, &theirs.id);
         if ours.is_none_or(|ours| !ours.is_firing() && ours.state.time < theirs.time) {
-            self.replace_state(topic, theirs);
+            self.replace_alert(topic, self.imported(topic, theirs));
         }
     }
 
-    /// Ends the imported alerts that the other server no longer shows. Their tasks raise them again if there is cause.
+    /// Ends the imported alerts that the other server no longer shows, with their copies. Their tasks raise them again if there is cause.
     fn drop_withdrawn_imports(&mut self, levels: &Levels) {
         let firing = self
             .topics
@@ -84,27 +87,55 @@ impl Alerting {
         let withdrawn = firing.filter(|&(topic, id, alert)| {
             alert.origin == Origin::Imported && !levels.contains_key(&(topic.clone(), id.clone()))
         });
-        let recoveries: Vec<(Name, EventState)> = withdrawn
-            .map(|(topic, _, alert)| {
-                (topic.clone(), EventState { level: Level::Ok, ..EventState::clone(&alert.state) })
-            })
-            .collect();
-        recoveries.iter().for_each(|(topic, state)| self.replace_state(topic, state));
+        let mut recoveries: Vec<(Name, Alert)> = Vec::new();
+        for (topic, id, alert) in withdrawn {
+            for topic in self.downstream(topic).into_iter().chain([topic.clone()]) {
+                let is_withdrawn = |copy: &&Alert| {
+                    copy.is_firing()
+                        && copy.starts() == alert.starts()
+                        && !levels.contains_key(&(topic.clone(), id.clone()))
+                };
+                let copy = self.topics.alert(&topic, id, &alert.source.task).filter(is_withdrawn);
+                recoveries.extend(
+                    copy.map(|copy| (topic.clone(), Alert { revision: self.revision, ..copy.retracted() })),
+                );
+            }
+        }
+        recoveries.into_iter().for_each(|(topic, recovery)| self.replace_alert(&topic, recovery));
     }
 
     /// Gives an existing topic and its alert node a state, without notifying anybody.
-    fn replace_state(&mut self, topic: &Name, state: &EventState) {
+    fn replace_alert(&mut self, topic: &Name, alert: Alert) {
         let Some(is_open) = self.topics.get(topic).map(|topic| topic.is_open()) else { return };
+        let state = alert.state.clone();
         let last_event = self.topics.latest(topic, &state.id).map_or(Time::MIN, |ours| ours.state.time);
-        self.import(topic, state, None);
+        self.put_alert(topic, alert);
         if is_open {
             self.resets.put(
                 topic,
                 &state.id.as_str().into(),
-                Reset::to(Some(state), last_event, self.revision),
+                Reset::to(Some(&state), last_event, self.revision),
             );
         } else {
             self.close_topic(topic);
+        }
+    }
+
+    /// Gives the routed receivers an alert whose level has ended only here, so that they get its recovery.
+    fn list_ended(&mut self, (topic, id): &AlertKey, level: Level) {
+        let ended = self.topics.with_id(topic, id).iter().filter_map(Alert::previously_routed);
+        for alert in ended.filter(|alert| alert.level() == level).collect::<Vec<_>>() {
+            let labels = alert.routed_labels(self.severities());
+            let listed = (fingerprint(id, &labels), listed(&member_key(topic, id, &alert), &alert, labels));
+            let groups = self.tree.as_ref().map(|tree| tree.groups_of(&alert)).unwrap_or_default();
+            for ((receiver, name), group) in groups {
+                for key in self.log.keys(&receiver, &name) {
+                    self.log.edit(&key, |entry| {
+                        let empty = || Box::new(Listing::new(group.labels.clone(), group.timing.clone()));
+                        entry.listing.get_or_insert_with(empty).include(vec![listed.clone()]);
+                    });
+                }
+            }
         }
     }
 

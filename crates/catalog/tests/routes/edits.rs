@@ -68,3 +68,42 @@ fn a_changed_matcher_opens_another_group_and_both_are_resolved() {
     story.until(120).level("a", Ok).until(1000);
     assert_eq!(story.got, ["30 webhook0 +a", "50 webhook0 +a", "150 webhook0 -a", "170 webhook0 -a"]);
 }
+
+#[test]
+fn a_receiver_with_a_new_name_and_a_new_key_is_notified_again_and_closes_the_old_incidents() {
+    let install = |story: &mut Story, name: &str, key: &str| {
+        let mut tree = tree(json!({ "receiver": name, "group_by": ["host"] }));
+        tree["receivers"][0] = json!({ "name": name, "pagerduty_configs": [{ "routing_key": key }] });
+        story.apply(Command::SetRoutes { json: Some(tree.to_string()), now: story.now });
+    };
+    let mut story = Story::with("route", json!({}));
+    install(&mut story, "ops", "old");
+    story.level("ended", Critical).level("firing", Critical).level("held", Critical).until(40);
+    story.level("ended", Ok).silence("host=held", 1000).got.clear();
+    install(&mut story, "platform", "rotated");
+    story.until(100).level("held", Ok).until(200).got.sort();
+    assert_eq!(story.got, ["110 pagerduty0 -held", "50 pagerduty0 +firing", "50 pagerduty0 -ended"]);
+}
+
+#[test]
+fn an_alertmanager_that_missed_a_recovery_gets_the_next_failure_with_the_same_tags() {
+    for (is_refused, expected) in [(true, "first"), (false, "second")] {
+        let mut story = Story::with("alertmanager", json!({}));
+        let pod = |pod: &'static str| move |event: &mut Event| event.tags = event.tags.with("pod", pod);
+        story.report("a", Critical, pod("first")).until(10).report("a", Ok, pod("first"));
+        if is_refused {
+            let id = story.member.catalog.deliveries().next().unwrap().id;
+            story.apply(Command::GiveUp { id, reason: alert::DropReason::Refused, error: "401".into() });
+        } else {
+            story.until(20);
+        }
+        story.report("a", Critical, pod("second")).report("a", Ok, pod("second"));
+        let pods: Vec<_> = story
+            .member
+            .catalog
+            .deliveries()
+            .map(|one| one.event.tags.get("pod").unwrap().to_owned())
+            .collect();
+        assert_eq!(pods, [expected; 2]);
+    }
+}

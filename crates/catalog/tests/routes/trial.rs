@@ -83,6 +83,33 @@ fn an_import_that_the_other_server_has_resolved_since_is_not_sent() {
 }
 
 #[test]
+fn a_withdrawn_import_ends_with_its_escalation_and_its_routed_group() {
+    let mut story = in_trial("route");
+    for (topic, handler) in [
+        ("cpu", spec("e", "escalate", json!({ "after": "10s", "topic": "boss" }))),
+        ("boss", spec("page", "post", json!({}))),
+    ] {
+        story.apply(Command::DefineHandler { topic: topic.into(), handler });
+    }
+    let state = event(0, 0, &[], "a", Critical).state.clone();
+    story.set_route(json!({})).apply(Command::RestoreEvent { topic: "cpu".into(), state, now: 0 });
+    story.report("a", Ok, |event| event.purpose = model::Purpose::Restore).until(50);
+    assert_eq!(story.got, ["20 page +a", "30 webhook0 +a"]);
+    assert_eq!(story.cut_over(&[]).until(1000).got, [""; 0]);
+    let topics = &story.member.catalog.alerting().topics;
+    assert!(topics.iter().all(|(_, topic)| topic.firing().next().is_none()));
+}
+
+#[test]
+fn a_routed_receiver_gets_the_recovery_that_the_other_server_has_not_sent() {
+    for (shown, expected) in [(&[("a", Critical)][..], &["110 webhook0 -a"][..]), (&[], &[])] {
+        let mut story = in_trial("route");
+        story.set_route(json!({})).level("a", Critical).until(40).level("a", Ok).until(100);
+        assert_eq!(story.cut_over(shown).until(1000).got, expected);
+    }
+}
+
+#[test]
 fn what_an_isolated_member_has_withheld_after_the_end_is_sent() {
     let (mut cluster, mut isolated) = (in_trial("post"), in_trial("post"));
     let (fork, limits) = (cluster.member.index, Default::default());

@@ -8,14 +8,16 @@ use alerting::{Alert, Orphan};
 use catalog::Catalog;
 use model::Name;
 use pipeline::Task;
-use pipeline::reach::{Mismatch, Reach, Recorded};
+use pipeline::reach::{GROUP_EXPIRED, Mismatch, Reach, Recorded};
 use shard::definition::Run;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 #[derive(Default)]
 pub struct Found {
-    pub orphans: Vec<Orphan>,
+    /// Each with the time that it needs beyond the grace period.
+    pub orphans: Vec<(Orphan, Duration)>,
     /// Some copies become orphans without another edit, when their originals recover.
     pub has_detached_copies: bool,
 }
@@ -25,6 +27,8 @@ pub struct Evidence<'a> {
     /// The alert nodes of the running tasks that have firing alerts.
     nodes: BTreeMap<&'a Name, Vec<Reach<'a>>>,
     handlers: Vec<(&'a Name, &'a Handler)>,
+    /// Of the running tasks whose groups expire.
+    ttls: BTreeMap<&'a Name, Duration>,
 }
 
 /// The handlers that feed other topics, each with its own topic.
@@ -41,14 +45,32 @@ fn is_detached(topic: &str, upstream: &BTreeSet<&str>, alert: &Alert) -> bool {
     !topic.starts_with(DELETED) && !upstream.iter().any(is_its_origin)
 }
 
+fn recorded(alert: &Alert) -> Recorded<'_> {
+    Recorded {
+        id: &alert.state.id,
+        measurement: &alert.source.measurement,
+        group: &alert.group,
+        tags: &alert.tags,
+    }
+}
+
 impl<'a> Evidence<'a> {
-    pub fn new(catalog: &'a Catalog, tasks: &'a BTreeMap<Name, (Arc<Run>, Arc<Task>)>) -> Evidence<'a> {
+    pub fn new(
+        catalog: &'a Catalog,
+        tasks: &'a BTreeMap<Name, (Arc<Run>, Arc<Task>)>,
+        default_ttl: Duration,
+    ) -> Evidence<'a> {
         let current = tasks.iter().filter(|(id, (built, _))| {
             catalog.alerting().topics.has_firing(id)
                 && catalog.run(id).is_some_and(|run| run.revision == built.revision)
         });
         let nodes = current.filter_map(|(id, (_, task))| Some((id, Reach::of_nodes(task)?))).collect();
-        Evidence { catalog, nodes, handlers: feeding_handlers(catalog).collect() }
+        let ttl = |task: &Task| {
+            task.group_ttl.map_or(default_ttl, |ttl| Duration::from_nanos(ttl.max(0).unsigned_abs()))
+        };
+        let ttls =
+            tasks.iter().map(|(id, (_, task))| (id, ttl(task))).filter(|(_, ttl)| !ttl.is_zero()).collect();
+        Evidence { catalog, nodes, handlers: feeding_handlers(catalog).collect(), ttls }
     }
 
     /// `converted` collects the summaries from before the upgrade that were seen with a source.
@@ -82,24 +104,53 @@ impl<'a> Evidence<'a> {
                         .has_original_recovered(alert)
                         .then_some("it has ended in a topic that no longer forwards it");
                 }
-                found.orphans.extend(reason.map(|reason| Orphan {
-                    key,
-                    revision: alert.revision,
-                    reason: reason.into(),
-                }));
+                let expiry = || Some((GROUP_EXPIRED, self.ttl_without_group(alert)?));
+                if let Some((reason, delay)) = reason.map(|reason| (reason, Duration::ZERO)).or_else(expiry) {
+                    found
+                        .orphans
+                        .push((Orphan { key, revision: alert.revision, reason: reason.into() }, delay));
+                }
             }
         }
         found
     }
 
-    /// An original that was orphaned or forgotten may still be firing.
-    fn has_original_recovered(&self, copy: &Alert) -> bool {
-        let (alerting, source) = (self.catalog.alerting(), &copy.source);
+    /// The records of an alert in the topics of its node.
+    fn originals(&self, alert: &Alert) -> Vec<&'a Alert> {
+        let (alerting, source) = (self.catalog.alerting(), &alert.source);
         let mut topics = alerting.topics_of(&source.task);
         topics.push(source.topic.clone());
-        let mut originals =
-            topics.iter().filter_map(|topic| alerting.topics.alert(topic, &copy.state.id, &source.task));
-        !originals.clone().any(Alert::is_firing) && originals.any(|alert| alert.origin != Origin::Orphaned)
+        topics
+            .iter()
+            .filter_map(|topic| alerting.topics.alert(topic, &alert.state.id, &source.task))
+            .collect()
+    }
+
+    /// An original that was orphaned or forgotten may still be firing.
+    fn has_original_recovered(&self, copy: &Alert) -> bool {
+        let originals = self.originals(copy);
+        !originals.iter().any(|alert| alert.is_firing())
+            && originals.iter().any(|alert| alert.origin != Origin::Orphaned)
+    }
+
+    /// The TTL of an alert that should end with its group, and has had no point since its task started from scratch. No group
+    /// holds it, so its node cannot end it.
+    fn ttl_without_group(&self, alert: &Alert) -> Option<Duration> {
+        let source = &alert.source;
+        let (ttl, since) = (self.ttls.get(&source.task)?, self.catalog.run(&source.task)?.since);
+        let is_its_node = |node: &&Reach<'_>| {
+            let is_its_topic = |topic: &str| {
+                topic == &*source.topic || task_of_topic(topic).and(task_of_topic(&source.topic)).is_some()
+            };
+            node.topics().any(is_its_topic) && node.mismatch(recorded(alert)).is_none()
+        };
+        let mut nodes = self.nodes.get(&source.task)?.iter().filter(is_its_node).peekable();
+        if !source.via.is_empty() || nodes.peek().is_none() || !nodes.all(Reach::resolves_on_expiry) {
+            return None;
+        }
+        let originals = self.originals(alert);
+        let is_left = |one: &&Alert| (1..since).contains(&one.revision) || one.origin == Origin::Orphaned;
+        (!originals.is_empty() && originals.iter().all(is_left)).then_some(*ttl)
     }
 
     /// A topic, and those whose alerts are published or escalated to it.
@@ -143,15 +194,9 @@ impl<'a> Evidence<'a> {
         let is_any_node = !is_complete || task_of_topic(&source.topic).is_some();
         let feeds =
             |name: &str| upstream.contains(name) || !is_anonymous && (is_any_node || *name == *source.topic);
-        let recorded = Recorded {
-            id: &alert.state.id,
-            measurement: &source.measurement,
-            group: &alert.group,
-            tags: &alert.tags,
-        };
         let mut closest = None;
         for node in nodes.iter().filter(|node| node.topics().any(feeds)) {
-            closest = closest.max(Some(node.mismatch(recorded).filter(|_| is_complete)?));
+            closest = closest.max(Some(node.mismatch(recorded(alert)).filter(|_| is_complete)?));
         }
         Some(match closest {
             None => "its alert node was deleted or has another topic",

@@ -506,7 +506,7 @@ impl Operator {
             memory.suppressed = Suppressed::keep(cx, before, point);
         }
         if level != Level::Ok && turn.is_none() {
-            self.confirm_in_isolation(cx, memory, group, point);
+            self.confirm(cx, memory, group, point);
         }
         if self.resolve_on_expiry && (turn.is_some() || memory.subject().is_none()) {
             memory.set_subject((point.name.clone(), point.tags.clone()));

@@ -7,6 +7,7 @@ use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
 use crate::nodes::stats;
+use crate::reach::GROUP_EXPIRED;
 use crate::state::States;
 use model::{Event, EventState, Level, Name, Purpose, Row, TagSet};
 use std::collections::BTreeSet;
@@ -15,7 +16,7 @@ impl Operator {
     pub(super) fn resolve_expired(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
         let expire = |&group: &u32| {
             let subject = states.peek(group)?.subject()?.clone();
-            self.end(cx, states, group, subject, "its group expired without new points")
+            self.end(cx, states, group, subject, GROUP_EXPIRED)
         };
         let mut recoveries: Vec<Event> = groups.iter().filter_map(expire).collect();
         if recoveries.is_empty() {
