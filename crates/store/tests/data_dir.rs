@@ -119,6 +119,22 @@ fn other_files_may_lie_beside_the_data() {
 }
 
 #[test]
+fn a_text_log_stays_in_place_when_the_data_is_replaced() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = DataDir::open(dir.path()).unwrap();
+    for folder in [data.log_dir(), data.alone_dir().join("log")] {
+        fs::create_dir_all(folder).unwrap();
+    }
+    for name in ["kapacitor.log", "0000000001.seg"] {
+        fs::write(data.log_dir().join(name), "").unwrap();
+    }
+    data.replace_at_next_open().unwrap();
+    drop(data);
+    let log = DataDir::open(dir.path()).unwrap().log_dir();
+    assert!(log.join("kapacitor.log").exists() && !log.join("0000000001.seg").exists());
+}
+
+#[test]
 fn a_folder_in_which_a_needed_name_is_taken_is_refused_and_left_alone() {
     let file = |path: &Path| fs::write(path, "").unwrap();
     let folder = |path: &Path| {

@@ -322,7 +322,7 @@ impl Alerting {
     }
 
     /// Raises the revision of an alert whose node has had a point for it that made no event.
-    fn confirm(&mut self, event: &Event) {
+    pub(super) fn confirm(&mut self, event: &Event) {
         let (fork, revision) = (self.rejoins.fork, self.revision);
         // Revision 0 marks a converted record. Only an isolated member needs it confirmed.
         let is_unconfirmed = |alert: &&Alert| fork.map_or(alert.revision > 0, |fork| alert.revision <= fork);

@@ -49,7 +49,9 @@ impl Alerting {
                 if renewed != *known {
                     self.put_alert(&topic, renewed);
                 }
-                self.confirm_in_isolation(event);
+                if self.rejoins.fork.is_some() {
+                    self.confirm(event);
+                }
             }
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }

@@ -7,6 +7,7 @@ use crate::handler_request::{Asked, check_names, read, specs};
 use crate::json_patch::Patch;
 use crate::reply::Reply;
 use alert::{CATCH_UP, HandlerSpec, Role};
+use alerting::record::Origin;
 use engine::{Engine, TaskError};
 use http::StatusCode;
 use model::Name;
@@ -32,12 +33,16 @@ pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
     let handler = catalog.alerting().handler(&topic, id);
     // The others cannot catch up.
     let handler = handler.filter(|handler| matches!(handler.role, Role::Deliver | Role::Route))?;
-    let alerts = match catalog.alerting().matching(&topic, handler).count() {
+    let catches_up =
+        matches!(handler.role, Role::Route) || matches!(alert::catches_up(&handler.spec), Ok(true));
+    // Another server has sent the imported ones, so the handler misses nothing.
+    let matching = catalog.alerting().matching(&topic, handler);
+    let alerts = match matching.filter(|(_, alert)| catches_up || alert.origin != Origin::Imported).count() {
         0 => return None,
         1 => "1 alert that is already firing".to_owned(),
         count => format!("{count} alerts that are already firing"),
     };
-    if matches!(handler.role, Role::Route) || matches!(alert::catches_up(&handler.spec), Ok(true)) {
+    if catches_up {
         return Some(format!("it gets {alerts}"));
     }
     Some(format!("it matches {alerts}, but gets only later events unless the option {CATCH_UP} is true"))

@@ -6,7 +6,7 @@ use crate::auth::token::tests::signed;
 use crate::tests::console::send_form;
 use crate::tests::fixture::{Fixture, Response, read_all};
 use crate::tests::users::guarded;
-use crate::{AuthSettings, Oidc, OidcSettings, Settings, TrustedProxy, query};
+use crate::{AuthSettings, Oidc, OidcSettings, Prefix, Settings, TrustedProxy, query};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
@@ -16,12 +16,12 @@ use std::sync::Arc;
 use test_support::http as fake;
 use tokio::io::AsyncWriteExt;
 
-async fn start(proxy: Option<TrustedProxy>, oidc: Option<Oidc>) -> Fixture {
+async fn start(proxy: Option<TrustedProxy>, oidc: Option<Oidc>, external_url: &str) -> Fixture {
     let groups = groups(&[("sre", "on_call"), ("root", "admin")]).expect("valid groups");
     let change = |settings: Settings| {
         let settings = guarded(settings);
         let auth = AuthSettings { proxy, oidc: oidc.map(Arc::new), groups, ..settings.auth };
-        Settings { auth, ..settings }
+        Settings { auth, prefix: Prefix::of(external_url), ..settings }
     };
     Fixture::start_as(change, None).await
 }
@@ -29,7 +29,7 @@ async fn start(proxy: Option<TrustedProxy>, oidc: Option<Oidc>) -> Fixture {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_trusted_proxy_can_name_a_user() {
     let proxy = TrustedProxy::new(&["127.0.0.1".to_owned()], "X-User", "X-Groups").expect("valid settings");
-    let server = start(proxy, None).await;
+    let server = start(proxy, None, "").await;
     for (name, groups, path, status) in [
         ("ann", "sales, sre", "/console/tasks", 200),
         ("ann", "sre", "/kapacitor/v1/tasks", 200),
@@ -89,6 +89,10 @@ const BACK: &str = "/console/alert?topic=a%3Ab&id=c";
 
 impl Setup {
     async fn start() -> Setup {
+        Setup::start_at("").await
+    }
+
+    async fn start_at(external_url: &str) -> Setup {
         let id_token: Arc<Mutex<String>> = Arc::default();
         let next = id_token.clone();
         let provider = fake::Server::start(move |request| {
@@ -118,7 +122,7 @@ impl Setup {
             groups_claim: "groups".into(),
             ..OidcSettings::default()
         });
-        Setup { server: start(None, oidc.expect("valid settings")).await, provider, id_token }
+        Setup { server: start(None, oidc.expect("valid settings"), external_url).await, provider, id_token }
     }
 
     /// Begins a sign-on. Returns its cookie, its callback, and valid claims.
@@ -220,4 +224,24 @@ async fn only_the_browser_that_began_a_sign_on_can_finish_it() {
     }
     assert_refused(&send(&format!("{callback}&error=access_denied"), &own).await, "reported access_denied");
     assert_eq!(send(&callback, &format!("{other}; {own}")).await.header("Location"), Some(BACK));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_on_stays_below_the_prefix() {
+    let setup = Setup::start_at("https://ops.example/farad").await;
+    let login = setup.server.get("/farad/console/login").await;
+    assert!(login.text().contains("=\"/farad/console/login/sso"), "{}", login.text());
+    let begun = setup.server.get("/farad/console/login/sso").await;
+    let (_, query) = begun.header("Location").and_then(|url| url.split_once('?')).expect("a redirect");
+    let redirect = query::get(query, "redirect_uri").expect("a callback");
+    assert!(redirect.ends_with("/farad/console/login/callback"), "{redirect}");
+    assert!(begun.head.contains("; Path=/farad/console/login/callback"), "{}", begun.head);
+
+    let (attempt, callback, claims) = setup.begin(BACK).await;
+    *setup.id_token.lock() = token(&claims, &key(1));
+    let response = setup.server.send("GET", &format!("/farad{callback}"), &[("Cookie", &attempt)], b"").await;
+    assert_eq!(response.header("Location"), Some(&*format!("/farad{BACK}")), "{}", response.text());
+    let session = cookie(&response, "farad-session").expect("a session");
+    let page = setup.server.send("GET", "/farad/console/tasks", &[("Cookie", &session)], b"").await;
+    assert_eq!(page.status, 200);
 }
