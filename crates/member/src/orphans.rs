@@ -106,8 +106,8 @@ impl Definitions {
 struct Timers {
     /// As of the last search.
     definitions: Definitions,
-    /// When each revision of an alert was first found without a source.
-    since: BTreeMap<(MemberKey, u64), Instant>,
+    /// When each revision of an alert was first found without a source, for each delay that its reasons need.
+    since: BTreeMap<(MemberKey, u64, Duration), Instant>,
     /// The window and pending period of each task, which are still needed after it is deleted.
     periods: BTreeMap<Name, Duration>,
     /// The converted summaries that have had a source since the upgrade. The others are only listed.
@@ -140,7 +140,7 @@ impl Timers {
             self.next = self.next.or(now.checked_add(grace));
         }
         orphans.retain(|(orphan, delay)| {
-            let key = (orphan.key.clone(), orphan.revision);
+            let key = (orphan.key.clone(), orphan.revision, *delay);
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
             let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();

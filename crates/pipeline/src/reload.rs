@@ -49,7 +49,7 @@ fn unchanged_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
     kept
 }
 
-/// The alerts whose pending periods continue although they start from scratch, because only arguments above them were edited.
+/// The alerts whose pending periods and expiry continue although they start from scratch, because only arguments above them were edited.
 fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize> {
     let shape = |task: &Task| -> Vec<_> {
         task.graph.nodes.iter().map(|node| (node.kind.name, node.parents.clone())).collect()
@@ -60,8 +60,10 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
     let grouping = |task: &Task, node: usize| task.operators[node].as_ref().map(|one| one.by_in.clone());
     let is_continued = |&node: &usize| {
         let (before, now) = (&old.graph.nodes[node], &new.graph.nodes[node]);
-        let has_period = now.downcast::<Alert>().is_some_and(|alert| alert.pending_period() > 0);
-        has_period && before.calls == now.calls && grouping(old, node) == grouping(new, node)
+        let has_clocks = now
+            .downcast::<Alert>()
+            .is_some_and(|alert| alert.pending_period() > 0 || alert.resolve_on_expiry);
+        has_clocks && before.calls == now.calls && grouping(old, node) == grouping(new, node)
     };
     let is_reset = |node: &usize| kept[*node].is_none() && !kept.contains(&Some(*node));
     (0..kept.len()).filter(is_continued).filter(is_reset).collect()

@@ -211,9 +211,10 @@ fn replace(path: &Path) -> Result<()> {
         Err(source) if source.kind() != ErrorKind::NotFound => Err(Error::io("move", &from, 0, source)),
         _ => Ok(()),
     };
-    let entries = fs::read_dir(path.join("log")).into_iter().flatten().flatten();
-    for text_log in entries.filter(is_text_log).filter(|_| alone.join("log").exists()) {
-        rename(text_log.path(), alone.join("log").join(text_log.file_name()))?;
+    if let (true, Ok(entries)) = (alone.join("log").exists(), fs::read_dir(path.join("log"))) {
+        for text_log in entries.flatten().filter(is_text_log) {
+            rename(text_log.path(), alone.join("log").join(text_log.file_name()))?;
+        }
     }
     for name in ["log", "state"] {
         if alone.join(name).exists() {

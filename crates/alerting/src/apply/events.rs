@@ -187,7 +187,7 @@ impl Alerting {
         let (event, now) = (publication.event, self.clock);
         self.topics.set_open(&topic, true);
         let (mut alert, mut others) = self.succeeding(&topic, event, publication.alert.clone());
-        if let Some(ended) = self.missed_recovery(&topic, id) {
+        if let Some(ended) = self.undelivered_recovery(&topic, id) {
             alert.continue_incident(ended);
         }
         // The last events of a task follow its stop.
@@ -237,13 +237,15 @@ impl Alerting {
         TopicDecision { topic, level_before: before, hold, handlers: verdicts }
     }
 
-    /// The recovery of an alert, if a receiver that identifies alerts by their tags has missed it.
-    fn missed_recovery(&self, topic: &str, id: &Name) -> Option<&Alert> {
+    /// The recovery of an alert, if a receiver that identifies alerts by their tags does not have it yet.
+    fn undelivered_recovery(&self, topic: &str, id: &Name) -> Option<&Alert> {
         let pinning = self.topics.handlers(topic).iter().filter(|handler| record::pins_tags(&handler.spec));
-        let mut entries =
-            pinning.filter_map(|handler| Some(self.log.get(&self.log.key(topic, &handler.spec.id, id)?)));
-        let behind = entries.find(|entry| entry.has != Has::Current)?;
-        self.topics.latest(topic, id).or(behind.ended.as_deref()).filter(|ended| !ended.is_firing())
+        let mut keys = pinning.filter_map(|handler| self.log.key(topic, &handler.spec.id, id));
+        let behind =
+            keys.find(|key| self.log.get(key).has != Has::Current || self.queued(key).next().is_some())?;
+        let ended = self.topics.latest(topic, id).or(self.log.get(&behind).ended.as_deref());
+        // An import may have no tags.
+        ended.filter(|ended| !ended.is_firing() && !ended.tags.is_empty())
     }
 
     /// Has a new record continue the one that it replaces. Also returns the firing alerts of other sources with its ID.

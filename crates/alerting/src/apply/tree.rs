@@ -1,19 +1,19 @@
 //! Replaces the routing tree. Integrations are named by receiver and position, but a log belongs to the endpoint.
 
 use crate::Alerting;
-use crate::log::{Receiver, ReceiverId};
+use crate::log::{Listing, Receiver};
 use crate::subscription::{Tree, compile_routes, receiver_topic};
 use alert::Role;
 use model::Name;
-use routing::Integration;
+use routing::{Integration, Route};
 use serde_json::Value;
 
 struct Endpoint<'a> {
     topic: Name,
     integration: &'a Integration,
     settings: &'a Value,
-    /// The keys of the routes that lead to it.
-    routes: Vec<&'a str>,
+    receiver: &'a str,
+    root: &'a Route,
 }
 
 fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
@@ -22,17 +22,18 @@ fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
         .receivers
         .iter()
         .flat_map(|(name, integrations)| integrations.iter().map(move |one| (name, one)));
-    let endpoint = |(name, integration): (&Name, _)| Endpoint {
+    all.map(|(name, integration)| Endpoint {
         topic: receiver_topic(name),
         integration,
         settings: routes.settings(integration),
-        routes: routes.root.keys_of(name),
-    };
-    all.map(endpoint).collect()
+        receiver: name,
+        root: &routes.root,
+    })
+    .collect()
 }
 
 /// Pairs the endpoints of one kind that are unchanged, then those whose receiver was renamed, then those that were edited,
-/// then those that were both, and last those that only have a route in common.
+/// then those that were both, and last those of which only the routes have stayed.
 fn successors<'a>(
     mut old: Vec<Endpoint<'a>>,
     mut new: Vec<Endpoint<'a>>,
@@ -44,7 +45,7 @@ fn successors<'a>(
         |old, new| old.topic == new.topic && has_same_address(old.settings, new.settings),
         |old, new| old.topic == new.topic,
         |old, new| has_same_address(old.settings, new.settings),
-        |old, new| old.routes.iter().any(|route| new.routes.contains(route)),
+        has_taken_over_routes,
     ];
     let mut pairs = Vec::new();
     for is_successor in tests {
@@ -58,6 +59,11 @@ fn successors<'a>(
         }
     }
     pairs
+}
+
+fn has_taken_over_routes(old: &Endpoint<'_>, new: &Endpoint<'_>) -> bool {
+    let (before, after) = (old.root.keys_of(old.receiver), new.root.keys_of(new.receiver));
+    !before.is_empty() && before.iter().all(|route| after.contains(route))
 }
 
 fn has_same_address(one: &Value, other: &Value) -> bool {
@@ -95,18 +101,18 @@ impl Alerting {
         }
         self.urgency = routes.as_ref().and_then(|routes| routes.urgency).unwrap_or(self.urgency);
         let new = routes.map(|routes| Tree::new(routes, true));
-        let (mut moved, mut uncertain) = (Vec::new(), Vec::new());
+        let (mut moved, mut replaced) = (Vec::new(), Vec::new());
         for (old, new) in successors(endpoints(self.tree.as_ref()), endpoints(new.as_ref())) {
-            if let Some(id) = self.log.id(&old.topic, &old.integration.id)
-                && let Some(receiver) = self.log.take_receiver(id)
-            {
-                if old.topic != new.topic && !has_same_address(old.settings, new.settings) {
-                    uncertain.push(id);
-                }
-                moved.push((
-                    id,
-                    Receiver { topic: new.topic, handler: new.integration.id.clone(), ..receiver },
-                ));
+            let Some(id) = self.log.id(&old.topic, &old.integration.id) else { continue };
+            let handler = new.integration.id.clone();
+            if old.topic != new.topic && !has_same_address(old.settings, new.settings) {
+                let listings = self
+                    .log
+                    .of_receiver(id)
+                    .filter_map(|(key, entry)| Some((key.group.clone(), entry.listing.clone()?)));
+                replaced.push((new.topic, handler, listings.collect()));
+            } else if let Some(receiver) = self.log.take_receiver(id) {
+                moved.push((id, Receiver { topic: new.topic, handler, ..receiver }));
             }
         }
         if self.tree.is_none() {
@@ -115,18 +121,19 @@ impl Alerting {
         self.install_tree(None);
         moved.into_iter().for_each(|(id, receiver)| self.log.put_receiver(id, receiver));
         self.install_tree(new);
-        uncertain.into_iter().for_each(|id| self.doubt_groups(id));
+        replaced
+            .into_iter()
+            .for_each(|(topic, handler, listings)| self.inherit_groups(&topic, &handler, listings));
     }
 
     /// An endpoint with a new name and a new address may be the same service with a rotated key, or another team. It is notified
-    /// of the firing alerts like a new one, and gets the recoveries of its predecessor.
-    fn doubt_groups(&mut self, receiver: ReceiverId) {
-        for key in self.log.of_receiver(receiver).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
-            self.log.edit(&key, |entry| {
-                entry.listing.iter_mut().for_each(|listing| listing.doubt());
-                (entry.sent, entry.since, entry.failure) = (None, None, None);
-                entry.doubts += 1;
-            });
+    /// of the firing alerts like any new one, and also gets the recoveries that its predecessor would have needed.
+    fn inherit_groups(&mut self, topic: &str, handler: &str, listings: Vec<(Name, Box<Listing>)>) {
+        for (group, mut listing) in listings {
+            let Some(key) = self.log.key(topic, handler, &group) else { continue };
+            listing.doubt();
+            self.log.edit(&key, |entry| entry.listing = Some(listing));
+            self.tidy(&key);
         }
     }
 

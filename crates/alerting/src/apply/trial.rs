@@ -11,6 +11,7 @@ use alert::{AlertKey, DeliveryId, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Whether a cluster runs without side effects. A cluster has at most one trial, before it first notifies anybody.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,8 +124,13 @@ impl Alerting {
 
     /// Gives the routed receivers an alert whose level has ended only here, so that they get its recovery.
     fn list_ended(&mut self, (topic, id): &AlertKey, level: Level) {
-        let ended = self.topics.with_id(topic, id).iter().filter_map(Alert::previously_routed);
-        for alert in ended.filter(|alert| alert.level() == level).collect::<Vec<_>>() {
+        let ended = self.topics.with_id(topic, id).iter().filter_map(|next| {
+            let mut alert =
+                next.previously_routed().filter(|alert| alert.level() == level || !next.is_firing())?;
+            Arc::make_mut(&mut alert.state).level = level;
+            Some(alert)
+        });
+        for alert in ended.collect::<Vec<_>>() {
             let labels = alert.routed_labels(self.severities());
             let listed = (fingerprint(id, &labels), listed(&member_key(topic, id, &alert), &alert, labels));
             let groups = self.tree.as_ref().map(|tree| tree.groups_of(&alert)).unwrap_or_default();

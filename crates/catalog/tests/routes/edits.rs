@@ -87,14 +87,14 @@ fn a_receiver_with_a_new_name_and_a_new_key_is_notified_again_and_closes_the_old
 
 #[test]
 fn an_alertmanager_that_missed_a_recovery_gets_the_next_failure_with_the_same_tags() {
-    for (is_refused, expected) in [(true, "first"), (false, "second")] {
+    for (recovery, expected) in [("refused", "first"), ("queued", "first"), ("delivered", "second")] {
         let mut story = Story::with("alertmanager", json!({}));
         let pod = |pod: &'static str| move |event: &mut Event| event.tags = event.tags.with("pod", pod);
-        story.report("a", Critical, pod("first")).until(10).report("a", Ok, pod("first"));
-        if is_refused {
+        story.report("a", Critical, pod("first")).until(10).report("a", Ok, pod("changed"));
+        if recovery == "refused" {
             let id = story.member.catalog.deliveries().next().unwrap().id;
             story.apply(Command::GiveUp { id, reason: alert::DropReason::Refused, error: "401".into() });
-        } else {
+        } else if recovery == "delivered" {
             story.until(20);
         }
         story.report("a", Critical, pod("second")).report("a", Ok, pod("second"));
@@ -104,6 +104,27 @@ fn an_alertmanager_that_missed_a_recovery_gets_the_next_failure_with_the_same_ta
             .deliveries()
             .map(|one| one.event.tags.get("pod").unwrap().to_owned())
             .collect();
-        assert_eq!(pods, [expected; 2]);
+        assert_eq!(pods, vec![expected; if recovery == "queued" { 3 } else { 2 }]);
     }
+}
+
+#[test]
+fn a_team_that_takes_one_route_of_a_receiver_gets_nothing_of_the_others() {
+    let install = |story: &mut Story, [eu, us]: [&str; 2]| {
+        let routes =
+            json!([{ "matchers": ["dc=us"], "receiver": us }, { "matchers": ["dc=eu"], "receiver": eu }]);
+        let mut tree = tree(json!({ "receiver": "nobody", "routes": routes }));
+        let receiver = |name| json!({ "name": name, "pagerduty_configs": [{ "routing_key": name }] });
+        let teams = std::collections::BTreeSet::from([eu, us]).into_iter().map(receiver);
+        tree["receivers"] = teams.chain([json!({ "name": "nobody" })]).collect();
+        story.apply(Command::SetRoutes { json: Some(tree.to_string()), now: story.now });
+    };
+    let mut story = Story::with("route", json!({}));
+    install(&mut story, ["ops", "ops"]);
+    story.level("a", Critical).level("b", Critical).until(40).got.clear();
+    install(&mut story, ["paris", "boston"]);
+    assert_eq!(
+        story.until(100).level("a", Ok).until(200).got,
+        ["50 pagerduty0 +a +b", "110 pagerduty0 -a +b"]
+    );
 }

@@ -102,7 +102,11 @@ fn a_withdrawn_import_ends_with_its_escalation_and_its_routed_group() {
 
 #[test]
 fn a_routed_receiver_gets_the_recovery_that_the_other_server_has_not_sent() {
-    for (shown, expected) in [(&[("a", Critical)][..], &["110 webhook0 -a"][..]), (&[], &[])] {
+    for (shown, expected) in [
+        (&[("a", Critical)][..], &["110 webhook0 -a"][..]),
+        (&[("a", Level::Warning)], &["110 webhook0 -a"]),
+        (&[], &[]),
+    ] {
         let mut story = in_trial("route");
         story.set_route(json!({})).level("a", Critical).until(40).level("a", Ok).until(100);
         assert_eq!(story.cut_over(shown).until(1000).got, expected);

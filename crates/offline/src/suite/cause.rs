@@ -233,7 +233,12 @@ impl Search<'_> {
         // Points that have a higher level say nothing about this condition.
         let higher = Level::ALL.into_iter().filter(|higher| *higher > level && !is_new(*higher, node));
         let higher: Vec<&str> = higher.map(Level::name).collect();
+        let pending =
+            self.alerts().find(|(at, _)| *at == node).map_or(0, |(_, alert)| alert.pending_period());
         let when = match higher.as_slice() {
+            [] if pending > 0 => {
+                format!("never true for {} without a break", tick::duration::format_influx(pending))
+            }
             [] => "never true".to_owned(),
             higher => {
                 format!("true at most for points that are {}, which hides {level}", higher.join(" or "))
