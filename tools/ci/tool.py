@@ -10,6 +10,8 @@ import asyncio
 import fcntl
 import importlib
 import os
+import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -19,15 +21,20 @@ FROM_PYPI = {"ruff": "0.17.8", "mypy": "2.5.0", "py-rattler": "0.28.0", "moto": 
 PYPI_EXTRAS = {"moto": "[server]"}
 # Native programs that Debian lacks. These builds need neither Node.js nor minutes of compiling.
 FROM_CONDA_FORGE = {
+    "actionlint": "1.7.12",
     "biome": "2.4.10",
     "cargo-deny": "0.19.0",
     "etcd": "3.4.16",
+    "gcc": "12.4.0",
     "kubernetes-client": "1.34.3",
     "kubernetes-helm": "4.2.0",
     "kubernetes-server": "1.34.3",
     "terraform": "1.15.5",
     "terraform-provider-aws": "6.46.0",
 }
+CONDA_PLATFORM = "linux-64" if platform.machine() == "x86_64" else f"linux-{platform.machine()}"
+# Tools that are not one package of the same name. The compiler of releases links to the oldest glibc that they support.
+CONDA_PACKAGES = {"gcc": [f"gxx_impl_{CONDA_PLATFORM}=={FROM_CONDA_FORGE['gcc']}", f"sysroot_{CONDA_PLATFORM}==2.28"]}
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "farad/tools"
 
@@ -48,14 +55,18 @@ def is_installed(name: str) -> bool:
 def install(name: str) -> Path:
     """Installs the tool if necessary, and returns its directory."""
     prefix, version = prefix_of(name), (FROM_PYPI | FROM_CONDA_FORGE)[name]
-    fetch = install_from_pypi if name in FROM_PYPI else install_from_conda_forge
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not is_installed(name):
             print(f"Installing {name} {version} into {prefix}", file=sys.stderr)
             shutil.rmtree(prefix, ignore_errors=True)
-            fetch(f"{name}{PYPI_EXTRAS.get(name, '')}=={version}", prefix)
+            if name in FROM_PYPI:
+                install_from_pypi(f"{name}{PYPI_EXTRAS.get(name, '')}=={version}", prefix)
+            else:
+                install_from_conda_forge(CONDA_PACKAGES.get(name, [f"{name}=={version}"]), prefix)
+            if name == "gcc":
+                make_output_portable(prefix)
             (prefix / ".complete").touch()
     return prefix
 
@@ -65,20 +76,30 @@ def install_from_pypi(requirement: str, prefix: Path) -> None:
     subprocess.run(command, env=os.environ | {"PIP_ROOT_USER_ACTION": "ignore"}, stdout=sys.stderr, check=True)
 
 
-def install_from_conda_forge(requirement: str, prefix: Path) -> None:
+def install_from_conda_forge(requirements: list[str], prefix: Path) -> None:
     """Uses micromamba, with the user's mirrors, if it is there; otherwise conda's client library from PyPI."""
     if shutil.which("micromamba"):
         command = ["micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
-        subprocess.run([*command, "--prefix", str(prefix), requirement], stdout=sys.stderr, check=True)
+        subprocess.run([*command, "--prefix", str(prefix), *requirements], stdout=sys.stderr, check=True)
         return
     sys.path.append(str(install("py-rattler")))
     rattler = importlib.import_module("rattler")
 
     async def solve_and_install() -> None:
-        records = await rattler.solve(["conda-forge"], [requirement], virtual_packages=rattler.VirtualPackage.detect())
+        records = await rattler.solve(["conda-forge"], requirements, virtual_packages=rattler.VirtualPackage.detect())
         await rattler.install(records, prefix, show_progress=False)
 
     asyncio.run(solve_and_install())
+
+
+def make_output_portable(prefix: Path) -> None:
+    """Makes conda's GCC link libstdc++ statically, and keeps it from recording its own directory as a search path."""
+    for shared_library in prefix.rglob("libstdc++.so"):
+        shared_library.unlink()
+    for specs in prefix.glob("lib/gcc/*/*/specs"):
+        text = re.sub(r"%\{!static:-rpath [^}]*\}", "", specs.read_text())
+        specs.unlink()  # It may be a hard link into conda's package cache.
+        specs.write_text(text)
 
 
 def run(name: str, arguments: list[str], directory: Path | None = None) -> int:
