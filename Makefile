@@ -8,10 +8,12 @@
 # make simulate      simulated clusters with seeded faults: FARAD_SEEDS=5000 make simulate
 # make api-fuzz      ten minutes of requests generated from the API's description
 # make fuzz          five minutes of cargo-fuzz for each parser; TARGETS="tickscript influxql" and FARAD_FUZZ_SECONDS=10 select less
-# make check         format, lints (Rust, Python, JavaScript) and tests
+# make check         format, lints (Rust, Python, JavaScript, workflows) and tests
 # make deny          licences, sources and advisories of the dependencies
 # make fresh         the README's first commands on a fresh Debian; FRESH=run, FRESH=test or FRESH=ci for one
-# make deb           a package for Debian and Ubuntu; make dist: an archive for other systems
+# make deb           a package for this machine's Debian or Ubuntu; make dist: an archive of the same files
+# make release       portable archive, Debian package and RPM, the chart, licence notices and checksums
+# make release-cli   an archive of the command-line programs alone, for macOS
 # make load          benchmark large writes; also load-cluster, load-fleet, load-growth, load-protocols, load-routes, load-storm, load-idle. ARGS=--help for options
 # make load-compare  compare with another release or Kapacitor: BASELINE=old/kapacitord ARGS="fleet --members 3"
 # make bench         microbenchmarks; BENCH=crate for one crate
@@ -26,14 +28,15 @@ TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"targ
 # Cargo hides the output of build scripts, so RocksDB's build reports its progress to this file.
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
-.PHONY: prerequisites prerequisites-lint prerequisites-test prerequisites-test-all run test test-all stress upgrade-test \
-	deb dist soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
+.PHONY: prerequisites prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all run test test-all \
+	stress upgrade-test deb dist release release-cli \
+	soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
 	load-routes load-storm load-idle load-compare fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
 
-prerequisites-lint prerequisites-test prerequisites-test-all:
+prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all:
 	@./tools/ci/prerequisites.sh $(@:prerequisites-%=%)
 
 run: prerequisites
@@ -56,10 +59,22 @@ upgrade-test: prerequisites-test
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/upgrade_test.py $(ARGS)
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/old_cluster_test.py
 
+# What `kapacitord version` shows.
+BUILD_INFO = FARAD_COMMIT="$$(git rev-parse --short HEAD)" FARAD_BRANCH="$$(git branch --show-current)"
+
 deb dist: prerequisites
-	FARAD_COMMIT="$$(git rev-parse --short HEAD)" FARAD_BRANCH="$$(git branch --show-current)" \
-		$(CARGO) build --release --locked -p farad-node -p farad-cli
+	$(BUILD_INFO) $(CARGO) build --release --locked -p farad-node -p farad-cli
 	@./deploy/packages/build.sh $@ "$(TARGET)/release" "$(TARGET)/packages"
+
+release: prerequisites-release
+	$(BUILD_INFO) ./deploy/packages/portable.sh \
+		$(CARGO) build --release --locked -p farad-node -p farad-cli --target-dir "$(TARGET)/portable" $(ARGS)
+	@CARGO="$(CARGO)" ./deploy/packages/release.sh "$(TARGET)/portable/release" "$(TARGET)/artifacts"
+
+# The command-line programs do not use RocksDB, so they need no prerequisites.
+release-cli:
+	$(BUILD_INFO) $(CARGO) build --release --locked -p farad-cli $(ARGS)
+	@CARGO="$(CARGO)" ./deploy/packages/release.sh --cli "$(TARGET)/release" "$(TARGET)/artifacts"
 
 soak: prerequisites-test
 	$(CARGO) test --workspace --test scenarios -- --ignored --exact soak

@@ -2,12 +2,14 @@
 # Makes a package of binaries that are built already, and prints its path.
 #
 #   deploy/packages/build.sh deb BINARIES FOLDER    for Debian and Ubuntu: FOLDER/kapacitor_VERSION_ARCH.deb
+#   deploy/packages/build.sh rpm BINARIES FOLDER    for RHEL and Amazon Linux: FOLDER/kapacitor-VERSION-1.MACHINE.rpm
 #   deploy/packages/build.sh dist BINARIES FOLDER   for other systems: FOLDER/kapacitor-VERSION_linux_ARCH.tar.gz
 #
 # A release sets VERSION. Otherwise the version tells the commit, and each is higher than those before.
+# NOTICES names a file of third-party licence notices to include.
 set -eu
 
-[ $# = 3 ] || { echo "usage: $0 deb|dist BINARIES FOLDER" >&2; exit 2; }
+[ $# = 3 ] || { echo "usage: $0 deb|rpm|dist BINARIES FOLDER" >&2; exit 2; }
 kind="$1" binaries="$(cd "$2" && pwd)"
 mkdir -p "$3"
 folder="$(cd "$3" && pwd)"
@@ -37,7 +39,9 @@ files() {
     for program in kapacitord kapacitor kapacitorctl tickfmt; do
         put 755 usr/bin "$binaries/$program"
     done
-    strip "$root"/usr/bin/*
+    strip "$root"/usr/bin/kapacitor "$root"/usr/bin/kapacitorctl "$root"/usr/bin/tickfmt
+    # The server's backtraces and CPU profiles need its symbol names.
+    strip --strip-debug "$root"/usr/bin/kapacitord
     put 755 usr/bin deploy/run-kapacitor/run-kapacitor
     put 644 usr/lib/systemd/system deploy/systemd/*
     put 640 etc/kapacitor deploy/packages/kapacitor.conf deploy/run-kapacitor/kapacitor.conf.template
@@ -49,10 +53,16 @@ files() {
     ln -s kapacitor.fish "$to/kapacitorctl.fish"
     put 644 usr/share/doc/kapacitor LICENSE
     mv "$to/LICENSE" "$to/copyright"
+    [ -z "${NOTICES:-}" ] || install -m 644 "$NOTICES" "$to/THIRD-PARTY-NOTICES.txt"
 }
 
-# The libraries of this machine: an older system may lack what the binaries were linked to.
+# Unless the binaries are portable, they need the libraries of this machine, to which they were linked.
 libraries() {
+    if deploy/packages/check-portable.sh "$binaries/kapacitord" "$binaries/kapacitor" "$binaries/kapacitorctl" \
+        "$binaries/tickfmt" 2>/dev/null; then
+        echo ", libc6 (>= 2.28), libgcc-s1 | libgcc1"
+        return
+    fi
     dpkg-query --show --showformat '${Package} ${Version}\n' libc6 libstdc++6 libgcc-s1 |
         awk '{ sub(/-[^-]*$/, "", $2); printf ", %s (>= %s)", $1, $2 }'
 }
@@ -82,6 +92,21 @@ CONTROL
     dpkg-deb --root-owner-group ${COMPRESSION:+-Z$COMPRESSION} --build "$root" "$package" >/dev/null
 }
 
+rpm() {
+    root="$work/root"
+    files
+    mv "$root/usr/share/zsh/vendor-completions" "$root/usr/share/zsh/site-functions"
+    # RPM allows no hyphen in a version. A tilde sorts a prerelease before its release.
+    version="$(echo "$version" | tr - '~')"
+    payload=w6.gzdio
+    [ "${COMPRESSION:-}" != none ] || payload=w0.gzdio
+    rpmbuild -bb --quiet --define "_topdir $work/rpm" --define "_tmppath $work" --define "_binary_payload $payload" \
+        --define "farad_version $version" --define "farad_root $root" --define "farad_scripts $PWD/deploy/packages/scripts" \
+        deploy/packages/kapacitor.spec >&2
+    package="$folder/kapacitor-$version-1.$(uname -m).rpm"
+    mv "$work"/rpm/RPMS/*/*.rpm "$package"
+}
+
 dist() {
     name="kapacitor-$version"
     root="$work/$name"
@@ -92,7 +117,7 @@ dist() {
 }
 
 case "$kind" in
-    deb | dist) "$kind" ;;
-    *) echo "$0 makes deb or dist, not $kind" >&2; exit 2 ;;
+    deb | rpm | dist) "$kind" ;;
+    *) echo "$0 makes deb, rpm or dist, not $kind" >&2; exit 2 ;;
 esac
 echo "$package"

@@ -1,14 +1,20 @@
 """Installs the packages on a small Debian with systemd (machine.sh): the first time, over an older version, over
-Kapacitor's own package, and away again. Takes the binaries of the tests."""
+Kapacitor's own package, and away again. Takes the binaries of the tests. The files of a release are made from small
+stand-ins for the binaries."""
 
 import json
 import os
+import platform
 import shutil
 import subprocess
+import sys
+import tarfile
 import tempfile
 import time
 import unittest
 from pathlib import Path
+
+import notices
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -33,6 +39,32 @@ Description: in place of Kapacitor's own package
 KAPACITORS_REMOVAL = """#!/bin/sh
 [ "$1" = upgrade ] || rm -f /lib/systemd/system/kapacitor.service /etc/default/kapacitor
 """
+KAPACITORS_SPEC = """Name: kapacitor
+Version: 1.8.6
+Release: 1
+Summary: in place of Kapacitor's own package
+License: MIT
+BuildArch: noarch
+%description
+%install
+mkdir -p %{buildroot}/etc/kapacitor %{buildroot}/var/lib/kapacitor %{buildroot}/var/log/kapacitor
+echo 'data_dir = "/var/lib/kapacitor"' >%{buildroot}/etc/kapacitor/kapacitor.conf
+%postun
+[ "$1" != 0 ] || rm -f /lib/systemd/system/kapacitor.service /etc/default/kapacitor
+%files
+%config(noreplace) /etc/kapacitor/kapacitor.conf
+%dir /var/lib/kapacitor
+%dir /var/log/kapacitor
+"""
+
+# Without the start files of this machine's glibc, it needs only symbols that every version has.
+STAND_IN = r"""#include <unistd.h>
+void _start(void) {
+    static const char line[] = "Kapacitor OSS 7.8.9 (git: main 0)\n";
+    _exit(write(1, line, sizeof line - 1) < 0);
+}
+"""
+PROGRAMS = ["kapacitor", "kapacitorctl", "kapacitord", "tickfmt"]
 
 
 def target():
@@ -94,7 +126,8 @@ class Machine:
 class Packages(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        made = subprocess.run([ROOT / "tools/ci/small-debian.sh", "ca-certificates", "systemd"], capture_output=True, text=True)
+        made = subprocess.run([ROOT / "tools/ci/small-debian.sh", "ca-certificates", "rpm", "systemd"],
+                              capture_output=True, text=True)
         if made.returncode == 69 or os.geteuid() != 0:
             raise unittest.SkipTest(f"the packages are not tried: {made.stderr.strip() or 'this needs root'}")
         if subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "true"]).returncode != 0:
@@ -104,6 +137,8 @@ class Packages(unittest.TestCase):
         folder = cls.machine.root / "packages"
         for version in "0.1.0", "0.1.1":
             build("deb", version, folder)
+            if shutil.which("rpmbuild"):
+                build("rpm", version, folder)
         build("dist", "0.1.2", folder)
 
     def setUp(self):
@@ -218,6 +253,54 @@ class Packages(unittest.TestCase):
         self.assert_task_runs()
         self.machine.run("grep -q MINE /etc/kapacitor/kapacitor.conf.template; run-kapacitor --help")
 
+    def install_rpm(self, version: str) -> None:
+        # On Debian, RPM's database knows none of the packages that are installed.
+        self.machine.run(f"rpm --upgrade --nodeps /packages/kapacitor-{version}-1.*.rpm")
+
+    def remove_rpm_afterwards(self) -> None:
+        self.addCleanup(self.machine.run, """! rpm --query kapacitor || rpm --erase kapacitor
+            rm -rf /etc/kapacitor /etc/default/kapacitor /var/lib/kapacitor /var/log/kapacitor""")
+
+    @unittest.skipUnless(shutil.which("rpmbuild"), "there is no rpmbuild")
+    def test_rpm_install_upgrade_remove(self) -> None:
+        run = self.machine.run
+        self.remove_rpm_afterwards()
+        run("! getent passwd kapacitor || userdel kapacitor")
+        self.install_rpm("0.1.0")
+        run("rpm --verify --nodeps kapacitor")
+        self.assertEqual(run("systemctl is-active kapacitor || true"), "inactive\n")
+        self.assertEqual(run("stat -c '%a %U %G' /etc/kapacitor/kapacitor.conf"), "640 root kapacitor\n")
+        run("systemctl enable --now kapacitor")
+        self.define_task()
+
+        run("echo '# mine' >>/etc/kapacitor/kapacitor.conf")
+        before = run("systemctl show -P MainPID kapacitor")
+        self.install_rpm("0.1.1")
+        self.assert_task_runs()
+        self.assertNotEqual(run("systemctl show -P MainPID kapacitor"), before)
+        run("systemctl is-enabled kapacitor; grep -q '# mine' /etc/kapacitor/kapacitor.conf")
+
+        run("rpm --erase kapacitor")
+        self.assertEqual(run("readlink /proc/*/exe | grep kapacitord || true"), "")
+        self.assertFalse(self.machine.has("usr/bin/kapacitord"))
+        self.assertTrue(self.machine.has("var/lib/kapacitor/server.id"))
+        run("grep -q '# mine' /etc/kapacitor/kapacitor.conf.rpmsave")
+
+    @unittest.skipUnless(shutil.which("rpmbuild"), "there is no rpmbuild")
+    def test_rpm_takes_the_place_of_kapacitor(self) -> None:
+        run = self.machine.run
+        self.remove_rpm_afterwards()
+        (self.machine.root / "theirs.spec").write_text(KAPACITORS_SPEC)
+        run("rpmbuild -bb --define '_topdir /packages/theirs' /theirs.spec; rpm --install --nodeps /packages/theirs/RPMS/*/*")
+        unit = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n"
+        (self.machine.root / "lib/systemd/system/kapacitor.service").write_text(unit)
+        run("systemctl daemon-reload; systemctl enable --now kapacitor")
+
+        self.install_rpm("0.1.0")
+        self.define_task()
+        run("systemctl is-enabled kapacitor; runuser -u kapacitor touch /var/log/kapacitor/alerts.log")
+        self.assertEqual(run("readlink /proc/$(systemctl show -P MainPID kapacitor)/exe"), "/usr/bin/kapacitord\n")
+
     def test_completion(self):
         self.install("0.1.0")
         completed = self.machine.run("""bash -c '. /usr/share/bash-completion/completions/kapacitor
@@ -229,6 +312,101 @@ class Packages(unittest.TestCase):
         scripts = [*HERE.glob("*.sh"), *HERE.glob("scripts/*"), HERE / "completion/kapacitor.bash", INSTALL]
         found = subprocess.run(["shellcheck", *scripts], capture_output=True, text=True)
         self.assertEqual(found.stdout, "")
+
+
+def output(*command: str | Path, directory: Path | None = None) -> str:
+    return subprocess.check_output(command, cwd=directory, text=True)
+
+
+class Release(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.binaries, self.artifacts = self.directory / "binaries", self.directory / "artifacts"
+        self.binaries.mkdir()
+        for program in PROGRAMS:
+            self.compile(program)
+
+    def compile(self, program: str, *flags: str, source: str = STAND_IN) -> None:
+        command = ["cc", "-nostartfiles", "-xc", "-", "-o", str(self.binaries / program), *flags]
+        subprocess.run(command, input=source, text=True, check=True)
+
+    def release(self, *flags: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([HERE / "release.sh", *flags, self.binaries, self.artifacts], capture_output=True, text=True)
+
+    def assert_rejected(self, reason: str) -> None:
+        done = self.release()
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(f"kapacitord is not portable: it needs {reason}", done.stderr)
+        self.assertEqual(list(self.artifacts.iterdir()), [])
+
+    def test_a_newer_glibc_is_rejected(self) -> None:
+        self.compile("kapacitord", source="int gettid(void); void _start(void) { gettid(); }")
+        self.assert_rejected("GLIBC_2.30 for gettid")
+
+    def test_glibc_2_28_is_accepted(self) -> None:
+        self.compile("kapacitord", source="void thrd_yield(void); void _start(void) { thrd_yield(); }")
+        self.assertIn("GLIBC_2.28", output("objdump", "-T", self.binaries / "kapacitord"))
+        output(HERE / "check-portable.sh", self.binaries / "kapacitord")
+
+    def test_a_shared_cpp_library_is_rejected(self) -> None:
+        self.compile("kapacitord", "-Wl,--no-as-needed", "-lstdc++")
+        self.assert_rejected("libstdc++.so.6")
+
+    def test_a_search_path_is_rejected(self) -> None:
+        self.compile("kapacitord", "-Wl,-rpath,/opt/compiler/lib")
+        self.assert_rejected("the directory /opt/compiler/lib")
+
+    @unittest.skipUnless(shutil.which("rpmbuild"), "there is no rpmbuild")
+    def test_files(self) -> None:
+        find_helm = [sys.executable, "-B", ROOT / "tools/ci/tool.py", "--find", "kubernetes-helm"]
+        if subprocess.run(find_helm, capture_output=True).returncode != 0:
+            self.skipTest("there is no Helm")
+        self.artifacts.mkdir()
+        (self.artifacts / "kapacitor_0.0.1_amd64.deb").touch()
+        done = self.release()
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        arch = output("dpkg", "--print-architecture").strip()
+        archive, deb = f"kapacitor-7.8.9_linux_{arch}.tar.gz", f"kapacitor_7.8.9_{arch}.deb"
+        rpm, chart = f"kapacitor-7.8.9-1.{platform.machine()}.rpm", "kapacitor-7.8.9.tgz"
+        checked = output("sha256sum", "--check", "SHA256SUMS", directory=self.artifacts).splitlines()
+        self.assertCountEqual(checked, [f"{name}: OK" for name in (archive, deb, rpm, chart, "THIRD-PARTY-NOTICES.txt")])
+
+        for listing in ["tar", "-tf", archive], ["dpkg-deb", "--contents", deb], ["rpm", "-qlp", rpm]:
+            files = output(*listing, directory=self.artifacts)
+            for path in *(f"bin/{name}" for name in PROGRAMS), "share/doc/kapacitor/THIRD-PARTY-NOTICES.txt":
+                self.assertIn(f"/usr/{path}\n", files, listing)
+        self.assertEqual(output("dpkg-deb", "--field", self.artifacts / deb, "Version", "Depends"),
+                         "Version: 1:7.8.9\nDepends: ca-certificates, passwd, libc6 (>= 2.28), libgcc-s1 | libgcc1\n")
+        self.assertIn("libc.so.6(GLIBC_", output("rpm", "-qp", "--requires", self.artifacts / rpm))
+        metadata = output("tar", "-xOf", self.artifacts / chart, "kapacitor/Chart.yaml").splitlines()
+        self.assertLessEqual({"version: 7.8.9", "appVersion: 7.8.9"}, set(metadata))
+
+        output("tar", "-xf", self.artifacts / archive, directory=self.directory)
+        self.assertIn(" _start\n", output("nm", self.directory / "kapacitor-7.8.9/usr/bin/kapacitord"))
+
+    def test_cli_archive(self) -> None:
+        done = self.release("--cli")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        with tarfile.open(done.stdout.strip()) as archive:
+            names = {name.removeprefix("kapacitor-cli-7.8.9/") for name in archive.getnames()}
+        self.assertLessEqual({"kapacitor", "kapacitorctl", "tickfmt", "LICENSE", "THIRD-PARTY-NOTICES.txt"}, names)
+        self.assertNotIn("kapacitord", names)
+
+
+class Notices(unittest.TestCase):
+    def test_linked_crates_and_what_they_bundle(self) -> None:
+        text = output(sys.executable, "-B", HERE / "notices.py", "farad-node", "farad-cli")
+        for expected in ("\ntokio ", "\nopenraft ", "Mozilla Public License", "The LevelDB Authors", "Jason Evans",
+                         "Yann Collet", "Bitstream"):
+            self.assertTrue(expected in text, expected)
+        for unexpected in "\nfarad-", "\nproptest ", "\nbindgen ", "GNU GENERAL PUBLIC LICENSE":
+            self.assertFalse(unexpected in text, unexpected)
+
+    def test_a_licence_without_a_text_is_an_error(self) -> None:
+        for licence in "ISC", "MIT AND ISC", "MIT OR Zlib AND ISC":
+            with self.assertRaisesRegex(SystemExit, "example 1.0.0 has no licence file"):
+                notices.standard_text(notices.Crate("example", "1.0.0", licence, [], "", HERE))
 
 
 if __name__ == "__main__":

@@ -2,11 +2,13 @@
 # Installs what the build needs beside a Rust toolchain: a C++ compiler for RocksDB, and libclang, which
 # reads its header. The tests also need nft, with which they cut members off from each other, InfluxDB,
 # Python for agents of user-defined functions, receivers of alerts (mail, Kafka, MQTT, SNMP), amtool,
-# collectd and Prometheus, which send points, Node.js for an OpenID provider, and debootstrap for machines
-# to install packages on. Where these cannot be installed, the tests that need them are skipped.
+# collectd and Prometheus, which send points, Node.js for an OpenID provider, debootstrap for machines
+# to install packages on, and rpm and Helm to build a release. Where these cannot be installed, the tests that
+# need them are skipped.
 #
 # usage: prerequisites.sh                  for a build
 #        prerequisites.sh lint             also for the linters (tool.py pins their versions)
+#        prerequisites.sh release          also for `make release`: rpmbuild, Helm and a portable compiler
 #        prerequisites.sh test             also for `make test`
 #        prerequisites.sh test-all         also for `make test-all`: Docker, Kubernetes, Helm, Terraform and moto
 #        prerequisites.sh missing [ROOT]   only prints the packages that a build misses; libraries are
@@ -75,17 +77,24 @@ mode="${1:-build}"
 wanted=""
 case "$mode" in
     build) ;;
-    lint | test | test-all)
+    lint | release | test | test-all)
         # The test runner and the linters' installer are written in Python.
         command -v python3 >/dev/null 2>&1 || missing="$missing python3"
         python3 -m pip --version >/dev/null 2>&1 || wanted=" python3-pip"
         command -v git >/dev/null 2>&1 || wanted="$wanted git"
         ;;
     *)
-        echo "usage: $0 [lint | test | test-all | missing [ROOT]]" >&2
+        echo "usage: $0 [lint | release | test | test-all | missing [ROOT]]" >&2
         exit 2
         ;;
 esac
+if [ "$mode" = release ]; then
+    # A release has no optional parts.
+    command -v rpmbuild >/dev/null 2>&1 || wanted="$wanted rpm"
+    command -v objdump >/dev/null 2>&1 || wanted="$wanted binutils"
+    command -v dpkg-deb >/dev/null 2>&1 || wanted="$wanted dpkg"
+    missing="$missing$wanted" wanted=""
+fi
 if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     PATH="$PATH:/usr/sbin:/sbin" command -v nft >/dev/null 2>&1 || wanted="$wanted nftables"
     command -v "${FARAD_INFLUXD:-influxd}" >/dev/null 2>&1 || wanted="$wanted influxdb"
@@ -94,7 +103,7 @@ if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || wanted="$wanted python3-aiosmtpd"
     /usr/bin/python3 -c 'import confluent_kafka' 2>/dev/null || wanted="$wanted python3-confluent-kafka"
     command -v mosquitto_sub >/dev/null 2>&1 || wanted="$wanted mosquitto-clients"
-    for program in curl debootstrap mosquitto openssl shellcheck snmptrapd; do
+    for program in curl debootstrap mosquitto openssl rpm shellcheck snmptrapd; do
         PATH="$PATH:/usr/sbin:/sbin" command -v "$program" >/dev/null 2>&1 || wanted="$wanted $program"
     done
     [ -x /usr/sbin/collectd ] || wanted="$wanted collectd-core"
@@ -139,10 +148,12 @@ install_oidc_provider() {
 finish() {
     tool="$(dirname "$0")/tool.py"
     case "$mode" in
-        lint) python3 -B "$tool" --install ruff mypy biome >/dev/null ;;
+        lint) python3 -B "$tool" --install ruff mypy biome actionlint >/dev/null ;;
+        release) python3 -B "$tool" --install gcc kubernetes-helm >/dev/null ;;
         test)
             install_python_packages
             install_oidc_provider
+            python3 -B "$tool" --install kubernetes-helm >/dev/null || echo "Tests that need Helm are skipped." >&2
             ;;
         test-all)
             install_python_packages

@@ -1,0 +1,55 @@
+#!/bin/sh
+# Makes the files of a release from binaries that are built already, and prints their paths. The version is that of
+# the binaries, which is the workspace's.
+#
+#   release.sh BINARIES DIRECTORY          archive, Debian package, RPM, chart, licence notices and SHA256SUMS
+#   release.sh --cli BINARIES DIRECTORY    only an archive of the command-line programs, on macOS or Linux
+set -eu
+
+kind=server
+[ "${1:-}" != --cli ] || { kind=cli; shift; }
+[ $# = 2 ] || { echo "usage: $0 [--cli] BINARIES DIRECTORY" >&2; exit 2; }
+binaries="$(cd "$1" && pwd)"
+mkdir -p "$2"
+directory="$(cd "$2" && pwd)"
+here="$(cd "$(dirname "$0")" && pwd)"
+root="$here/../.."
+
+VERSION="$("$binaries/kapacitor" version | awk '{ print $3 }')"
+[ -n "$VERSION" ] || { echo "$binaries/kapacitor prints no version" >&2; exit 1; }
+
+# A failure leaves nothing in the directory, and the checksums cover no files of earlier versions.
+work="$(mktemp -d "$directory/build.XXXXXX")"
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+umask 022
+
+server() {
+    "$here/check-portable.sh" "$binaries/kapacitord" "$binaries/kapacitor" "$binaries/kapacitorctl" "$binaries/tickfmt"
+    python3 -B "$here/notices.py" farad-node farad-cli >THIRD-PARTY-NOTICES.txt
+    for package in dist deb rpm; do
+        # Ubuntu's default is zstd, which Debian cannot unpack before version 12.
+        VERSION="$VERSION" NOTICES="$work/THIRD-PARTY-NOTICES.txt" COMPRESSION=xz \
+            "$here/build.sh" "$package" "$binaries" . >/dev/null
+    done
+    helm="$(python3 -B "$root/tools/ci/tool.py" --install kubernetes-helm)/helm"
+    "$helm" package "$root/deploy/kubernetes/chart" --version "$VERSION" --app-version "$VERSION" >/dev/null
+    sums="$(sha256sum -- *)"
+    echo "$sums" >SHA256SUMS
+}
+
+cli() {
+    name="kapacitor-cli-$VERSION"
+    mkdir "$name"
+    cp -R "$binaries/kapacitor" "$binaries/kapacitorctl" "$binaries/tickfmt" "$here/completion" "$root/LICENSE" "$name"
+    python3 -B "$here/notices.py" farad-cli >"$name/THIRD-PARTY-NOTICES.txt"
+    platform="$(uname -sm | tr '[:upper:] ' '[:lower:]_' | sed 's/x86_64/amd64/; s/aarch64/arm64/')"
+    tar -czf "${name}_$platform.tar.gz" "$name"
+    rm -r "$name"
+}
+
+"$kind"
+for file in *; do
+    mv "$file" "$directory/"
+    echo "$directory/$file"
+done
