@@ -48,8 +48,8 @@ CMD ["kapacitord"]
 
 FROM ${RUST} AS builder
 
-# RocksDB's bindings are made with libclang.
-RUN apt-get update && apt-get install -y --no-install-recommends libclang-dev
+# RocksDB's bindings are made with libclang, and the licence notices with Python.
+RUN apt-get update && apt-get install -y --no-install-recommends libclang-dev python3
 WORKDIR /farad
 COPY . .
 
@@ -58,15 +58,18 @@ ARG FARAD_COMMIT=unknown
 ARG FARAD_BRANCH=unknown
 
 # The caches spare a second build most of its time: crates, RocksDB, cargo's results. What they hold is not
-# part of the image, hence the copy; the libraries beside the binaries are not executable.
+# part of the image, hence the copy; the libraries beside the binaries are not executable. The server keeps
+# its symbol names for backtraces and CPU profiles.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/root/.cache/farad \
     --mount=type=cache,target=/farad/target \
     FARAD_PROGRESS=/proc/$$/fd/2 cargo build --release --locked -p farad-node -p farad-cli -p farad-demo \
     && mkdir /binaries \
     && find target/release -maxdepth 1 -type f -executable -exec cp {} /binaries/ \; \
-    && strip /binaries/*
+    && find /binaries -type f ! -name kapacitord -exec strip {} + \
+    && python3 -B deploy/packages/notices.py farad-node farad-cli farad-demo >/THIRD-PARTY-NOTICES.txt
 
 FROM runtime
 
 COPY --from=builder /binaries/ /usr/bin/
+COPY --from=builder /farad/LICENSE /THIRD-PARTY-NOTICES.txt /usr/share/doc/kapacitor/
