@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Lints the Python and JavaScript files that lint-exempt.txt does not list.
+"""Lints the Python, JavaScript and workflow files that lint-exempt.txt does not list.
 
-ruff checks all Python, mypy the Python that is not a test, and Biome the JavaScript.
+ruff checks all Python, mypy the Python that is not a test, Biome the JavaScript, and actionlint GitHub's workflows.
 """
 
 import subprocess
@@ -48,6 +48,7 @@ def main() -> int:
         sys.exit(f"tools/ci/lint-exempt.txt lists files that do not exist: {' '.join(map(str, missing))}")
     python = [path for path in files if path not in exempt and is_python(path)]
     javascript = [path for path in files if path not in exempt and path.suffix in (".js", ".mjs", ".cjs")]
+    workflows = [path for path in files if path.parent == Path(".github/workflows")]
     # One run of mypy for each directory of scripts, because two of them may have modules of the same name.
     typed = defaultdict(list)
     for path in python:
@@ -59,6 +60,7 @@ def main() -> int:
         ("ruff", ["check", "--no-cache", "--config", str(CI / "ruff.toml")], python),
         *(("mypy", mypy, paths) for paths in typed.values()),
         ("biome", ["lint", "--error-on-warnings", f"--config-path={CI / 'biome-rules.json'}"], javascript),
+        ("actionlint", [], workflows),
     ]
     failed = []
     for name, arguments, paths in runs:
