@@ -109,15 +109,15 @@ fn cache() -> Result<PathBuf> {
     Ok(cache.ok_or("there is no home folder to keep it in: set XDG_CACHE_HOME")?.join("farad"))
 }
 
-/// Names the library after all that it depends on: the version of the crate, the target, the compiler,
-/// its flags and the selection of sources.
+/// Names the library after all that it depends on: the version of the crate, the target, the compiler and
+/// its flags.
 fn key(crate_folder: &Path, compiler: &cc::Tool) -> Result<String> {
     let version = Command::new(compiler.path()).arg("--version").output();
     let version = version.map_err(|error| format!("cannot run {}: {error}", compiler.path().display()))?;
     // `cargo vendor` leaves the version out of the folder's name.
     let rocksdb = fs::read(crate_folder.join("build_version.cc"))?;
     let mut hasher = DefaultHasher::new();
-    (compiler.path(), version.stdout, compiler.args(), rocksdb, units::UNUSED).hash(&mut hasher);
+    (compiler.path(), version.stdout, compiler.args(), rocksdb).hash(&mut hasher);
     let name = crate_folder.file_name().unwrap_or_default().to_string_lossy();
     Ok(format!("{name}-{}-{:016x}", variable("TARGET")?, hasher.finish()))
 }

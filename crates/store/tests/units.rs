@@ -24,10 +24,3 @@ fn each_source_is_in_one_unit_with_its_neighbours() {
     assert_eq!(divided, all);
     assert!(build_units::divide(&[]).is_empty());
 }
-
-#[test]
-fn unused_sources_are_in_no_unit() {
-    let used = "utilities/transactions/snapshot_checker.cc";
-    let sources = ["utilities/backup/backup_engine.cc", used, "utilities/transactions/transaction_base.cc"];
-    assert_eq!(build_units::divide(&sources), [[used]]);
-}
