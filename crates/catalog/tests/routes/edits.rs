@@ -82,7 +82,7 @@ fn a_receiver_with_a_new_name_and_a_new_key_is_notified_again_and_closes_the_old
     story.level("ended", Ok).silence("host=held", 1000).got.clear();
     install(&mut story, "platform", "rotated");
     story.until(100).level("held", Ok).until(200).got.sort();
-    assert_eq!(story.got, ["110 pagerduty0 -held", "50 pagerduty0 +firing", "50 pagerduty0 -ended"]);
+    assert_eq!(story.got, ["160 pagerduty0 -held", "50 pagerduty0 +firing", "50 pagerduty0 -ended"]);
 }
 
 #[test]

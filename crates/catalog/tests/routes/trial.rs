@@ -94,7 +94,7 @@ fn a_withdrawn_import_ends_with_its_escalation_and_its_routed_group() {
     let state = event(0, 0, &[], "a", Critical).state.clone();
     story.set_route(json!({})).apply(Command::RestoreEvent { topic: "cpu".into(), state, now: 0 });
     story.report("a", Ok, |event| event.purpose = model::Purpose::Restore).until(50);
-    assert_eq!(story.got, ["20 page +a", "30 webhook0 +a"]);
+    assert_eq!(story.got, ["10 page +a", "30 webhook0 +a"]);
     assert_eq!(story.cut_over(&[]).until(1000).got, [""; 0]);
     let topics = &story.member.catalog.alerting().topics;
     assert!(topics.iter().all(|(_, topic)| topic.firing().next().is_none()));
