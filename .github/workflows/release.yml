@@ -46,7 +46,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: make release
+      - run: IMAGE="ghcr.io/${GITHUB_REPOSITORY,,}" make release
       - name: Install the RPM and start the server on glibc 2.28
         run: |
           docker run --rm --volume "$PWD/target/artifacts:/artifacts:ro" almalinux:8 bash -ec '

@@ -8,6 +8,8 @@ umask 022
 old=""
 [ ! -e /etc/kapacitor/kapacitor.conf ] || old=old
 
+# The umask of whoever unpacked the archive must not lock out the service's user.
+chmod -R a+rX usr
 cp -R --remove-destination usr /
 mkdir -p /etc/kapacitor
 for file in etc/kapacitor/*; do

@@ -29,7 +29,10 @@ INTRODUCTION = """Third-party notices
 Farad's programs contain the components below, unmodified. The source code of each is available from its repository, and
 from Cargo's registry under the same name and version. Components that share a licence text are listed together above it.
 
-The server of a release also contains GCC's C++ library, under the GCC Runtime Library Exception."""
+The server of a release also contains GCC's C++ library, under the GCC Runtime Library Exception.
+
+RocksDB is Copyright (c) 2011-present, Facebook, Inc., and is used under the Apache License 2.0. It contains xxHash,
+Copyright (c) Yann Collet, under the BSD 2-Clause License, whose text is that of LZ4's library below."""
 
 
 @dataclass(frozen=True)
@@ -67,7 +70,9 @@ def linked_crates(packages: list[str]) -> list[Crate]:
 def licence_files(crate: Crate) -> list[str]:
     """Paths relative to the crate's directory."""
     paths = (path.relative_to(crate.directory).as_posix() for path in crate.directory.rglob("*") if path.is_file())
-    return sorted(path for path in paths if LICENCE_FILE.search(path) and not NOT_APPLICABLE.search(path))
+    found = sorted(path for path in paths if LICENCE_FILE.search(path) and not NOT_APPLICABLE.search(path))
+    # A symbolic link that was packaged on Windows contains only its target's path.
+    return [path for path in found if not (crate.directory / path).read_bytes().startswith(b"../")]
 
 
 def standard_text(crate: Crate) -> str:

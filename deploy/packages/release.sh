@@ -4,6 +4,8 @@
 #
 #   release.sh BINARIES DIRECTORY          archive, Debian package, RPM, chart, licence notices and SHA256SUMS
 #   release.sh --cli BINARIES DIRECTORY    only an archive of the command-line programs, on macOS or Linux
+#
+# IMAGE names the repository of the chart's image, whose tag is the version.
 set -eu
 
 kind=server
@@ -33,7 +35,10 @@ server() {
             "$here/build.sh" "$package" "$binaries" . >/dev/null
     done
     helm="$(python3 -B "$root/tools/ci/tool.py" --install kubernetes-helm)/helm"
-    "$helm" package "$root/deploy/kubernetes/chart" --version "$VERSION" --app-version "$VERSION" >/dev/null
+    cp -R "$root/deploy/kubernetes/chart" chart
+    sed -i "s|^  repository: farad\$|  repository: ${IMAGE:-farad}|; s|^  tag: latest\$|  tag: \"$VERSION\"|" chart/values.yaml
+    "$helm" package chart --version "$VERSION" --app-version "$VERSION" >/dev/null
+    rm -r chart
     sums="$(sha256sum -- *)"
     echo "$sums" >SHA256SUMS
 }

@@ -381,6 +381,7 @@ class Release(unittest.TestCase):
         self.assertIn("libc.so.6(GLIBC_", output("rpm", "-qp", "--requires", self.artifacts / rpm))
         metadata = output("tar", "-xOf", self.artifacts / chart, "kapacitor/Chart.yaml").splitlines()
         self.assertLessEqual({"version: 7.8.9", "appVersion: 7.8.9"}, set(metadata))
+        self.assertIn('\n  tag: "7.8.9"\n', output("tar", "-xOf", self.artifacts / chart, "kapacitor/values.yaml"))
 
         output("tar", "-xf", self.artifacts / archive, directory=self.directory)
         self.assertIn(" _start\n", output("nm", self.directory / "kapacitor-7.8.9/usr/bin/kapacitord"))
@@ -400,7 +401,7 @@ class Notices(unittest.TestCase):
         for expected in ("\ntokio ", "\nopenraft ", "Mozilla Public License", "The LevelDB Authors", "Jason Evans",
                          "Yann Collet", "Bitstream"):
             self.assertTrue(expected in text, expected)
-        for unexpected in "\nfarad-", "\nproptest ", "\nbindgen ", "GNU GENERAL PUBLIC LICENSE":
+        for unexpected in "\nfarad-", "\nproptest ", "\nbindgen ", "GNU GENERAL PUBLIC LICENSE", "\n../LICENSE":
             self.assertFalse(unexpected in text, unexpected)
 
     def test_a_licence_without_a_text_is_an_error(self) -> None:
