@@ -30,7 +30,8 @@ fn no_request_harms_the_server() {
     let seconds = std::env::var("FARAD_FUZZ_SECONDS").unwrap_or_else(|_| default.to_owned());
     let site = Site::new();
     let load = site.path("load");
-    std::fs::create_dir(&load).expect("a folder");
+    // A directory that cannot be loaded makes `/-/reload` respond with 500, as in Alertmanager.
+    std::fs::create_dir_all(load.join("tasks")).expect("a directory");
     // There are users, but nobody asks for passwords.
     site.configure(&format!(
         "[auth]\nenabled = true\nbcrypt-cost = 4\n[load]\nenabled = true\ndir = {load:?}\n[[influxdb]]\nenabled = false\n"

@@ -42,9 +42,6 @@ const PLAIN: &[&str] = &[
 /// Further kinds whose output has the tag values of some input.
 const KEEPING_TAGS: &[&str] = &["join", "stats", "union"];
 
-/// The reason in a recovery of `.resolveOnExpiry()`.
-pub const GROUP_EXPIRED: &str = "its group expired without new points";
-
 /// An alert as a topic has it.
 #[derive(Clone, Copy)]
 pub struct Recorded<'a> {

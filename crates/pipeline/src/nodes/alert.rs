@@ -42,6 +42,9 @@ use std::sync::{Arc, OnceLock};
 use tick::ast::Expr;
 use watched::Watched;
 
+/// The reason in a recovery of `.resolveOnExpiry()`.
+pub const GROUP_EXPIRED: &str = "its group expired without new points";
+
 pub static KIND: Kind = Kind {
     name: "alert",
     stem: "alert",
