@@ -182,7 +182,7 @@ class Chart(unittest.TestCase):
         release = self.release("released", level="baseline")
         release.deploy(chart=released_directory("deploy/kubernetes/chart", self.cluster.root / "released"))
         release.wait_until_healthy(3)
-        self.assert_rollout_keeps_state(release, Workload(self.stack, release), "--reuse-values")
+        self.assert_rollout_keeps_state(release, Workload(self.stack, release), "--reuse-values", "--set=image.tag=next")
         release.kubectl("get", "clusterrole", "kapacitor")
 
     def test_pod_waits_until_it_can_be_spared(self) -> None:

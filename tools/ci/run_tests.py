@@ -25,7 +25,7 @@ def parse_arguments() -> argparse.Namespace:
     # Most tests wait for timers or other processes, so there are more of them than cores.
     add("--jobs", type=positive, default=min(cores + 1, 8), help="programs at a time (default: %(default)s)")
     add("--threads", type=positive, default=4, help="tests at a time in each Rust program (default: %(default)s)")
-    add("--time-limit", type=positive, default=2400, metavar="SECONDS", help="for each program (default: 2400)")
+    add("--time-limit", type=positive, metavar="SECONDS", help="for each program (default: 2400; 7200 with --all)")
     add("--stress", type=positive, metavar="ROUNDS", help="repeat the tests that depend on timing beside a CPU load")
     add("--load", type=positive, default=cores, help="busy processes for --stress (default: %(default)s)")
     build = parser.add_mutually_exclusive_group()
@@ -71,7 +71,7 @@ def main() -> int:
         return 0
 
     durations = schedule.Durations(logs / ("durations-all.json" if options.all else "durations.json"))
-    limits = execute.Limits(options.jobs, options.threads, options.time_limit)
+    limits = execute.Limits(options.jobs, options.threads, options.time_limit or (7200 if options.all else 2400))
     if options.stress:
         with stress.cpu_load(options.load):
             return 0 if stress.repeat(durations.longest_first(jobs), options.stress, limits, logs / "stress") else 1

@@ -12,6 +12,7 @@ ESTIMATES = {
     "deploy/": 5.0,
     "tools/upgrade/": 20.0,
     "node/": 2.0,
+    "engine/simulation": 15.0,
     "engine/": 1.0,
     "cluster/": 0.5,
     "handler/": 0.2,
