@@ -4,9 +4,17 @@ use crate::quote::{name, text};
 use crate::{Cluster, Error, address_of};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// Names of Kapacitor's subscriptions, and of ours, begin with this.
 pub const PREFIX: &str = "kapacitor-";
+
+/// Has one listing for each destination that InfluxDB is sending to.
+const SHOW_STATS: &str = "SHOW STATS FOR 'subscriber'";
+
+/// Longest wait for InfluxDB to stop a dropped subscription.
+const DROP_TIMEOUT: Duration = Duration::from_secs(5);
+const DROP_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What InfluxDB has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,7 +80,9 @@ impl Existing {
 /// How to get from what is there to what is wanted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
-    pub statements: Vec<String>,
+    /// The subscriptions to drop. One with other destinations is then created again.
+    pub drops: Vec<Subscription>,
+    pub creations: Vec<Subscription>,
     /// Subscriptions that there are afterwards, of those that are wanted.
     pub total: usize,
     /// The names of other subscriptions that stay in place of the wanted one, because they have its destinations and nobody
@@ -125,7 +135,7 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
         let sends_here = urls.is_some_and(|urls| found.destinations.iter().any(|url| urls.contains(url)));
         found.name.starts_with(PREFIX) && sends_here
     };
-    let mut statements = Vec::new();
+    let mut drops = Vec::new();
     for found in &existing.subscriptions {
         let place = (&found.database, &found.retention_policy);
         let current = found.name == wanted.name;
@@ -133,15 +143,17 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
         {
             missing.remove(&place);
         } else if current || wanted.obsolete.contains(&found.name) || is_double(found) {
-            statements.push(format!("DROP SUBSCRIPTION {}", on(&found.name, place)));
+            drops.push(found.clone());
         }
     }
-    for (place, destinations) in missing {
-        let urls: Vec<String> = destinations.iter().map(|url| text(url)).collect();
-        let (on, urls) = (on(wanted.name, place), urls.join(", "));
-        statements.push(format!("CREATE SUBSCRIPTION {on} DESTINATIONS ANY {urls}"));
-    }
-    Changes { statements, total, kept }
+    let creations = missing.into_iter().map(|((database, policy), destinations)| Subscription {
+        database: database.clone(),
+        retention_policy: policy.clone(),
+        name: wanted.name.to_owned(),
+        mode: "ANY".to_owned(),
+        destinations,
+    });
+    Changes { drops, creations: creations.collect(), total, kept }
 }
 
 fn sorted(mut urls: Vec<String>) -> Vec<String> {
@@ -149,17 +161,51 @@ fn sorted(mut urls: Vec<String>) -> Vec<String> {
     urls
 }
 
-fn on(subscription: &str, (database, policy): (&String, &String)) -> String {
+impl Subscription {
+    /// What identifies it in statements.
+    fn key(&self) -> String {
+        subscription_key(&self.name, &self.database, &self.retention_policy)
+    }
+}
+
+fn subscription_key(subscription: &str, database: &str, policy: &str) -> String {
     format!("{} ON {}.{}", name(subscription), name(database), name(policy))
 }
 
 impl Cluster {
     /// Creates and drops subscriptions.
     pub async fn change_subscriptions(&self, changes: &Changes) -> Result<(), Error> {
-        for statement in &changes.statements {
-            unless_changed(self.execute(statement).await)?;
+        let dropped: BTreeSet<String> = changes.drops.iter().map(Subscription::key).collect();
+        for key in &dropped {
+            unless_changed(self.execute(&format!("DROP SUBSCRIPTION {key}")).await)?;
+        }
+        if changes.creations.iter().any(|created| dropped.contains(&created.key())) {
+            // Without statistics the subscriptions are still created, because no points arrive until then.
+            let _ = tokio::time::timeout(DROP_TIMEOUT, self.wait_until_stopped(&dropped)).await;
+        }
+        for created in &changes.creations {
+            let urls: Vec<String> = created.destinations.iter().map(|url| text(url)).collect();
+            let (key, mode, urls) = (created.key(), &created.mode, urls.join(", "));
+            let statement = format!("CREATE SUBSCRIPTION {key} DESTINATIONS {mode} {urls}");
+            unless_changed(self.execute(&statement).await)?;
         }
         Ok(())
+    }
+
+    /// InfluxDB applies changes in the background, and compares only names. If a subscription is created again before it has
+    /// noticed the drop, it lists the new destinations but keeps sending to the old ones.
+    async fn wait_until_stopped(&self, dropped: &BTreeSet<String>) -> Result<(), Error> {
+        loop {
+            let running = self.execute(SHOW_STATS).await?;
+            let mut keys = running.iter().filter_map(|listing| {
+                let tag = |name| listing.tags.get(name);
+                Some(subscription_key(tag("name")?, tag("database")?, tag("retention_policy")?))
+            });
+            if !keys.any(|key| dropped.contains(&key)) {
+                return Ok(());
+            }
+            tokio::time::sleep(DROP_POLL_INTERVAL).await;
+        }
     }
 
     /// False from 2.x on, where somebody else must send the points, such as Telegraf.
@@ -170,7 +216,7 @@ impl Cluster {
     /// What the current subscriptions have sent to `host:port` since InfluxDB started.
     pub async fn sent_to(&self, address: &str) -> Result<Sent, Error> {
         let mut sent = Sent::default();
-        for listing in self.execute("SHOW STATS FOR 'subscriber'").await? {
+        for listing in self.execute(SHOW_STATS).await? {
             if listing.tags.get("destination").is_some_and(|url| address_of(url) == address) {
                 for [points, failures] in listing.rows(["pointsWritten", "writeFailures"]) {
                     sent.points = sent.points.saturating_add(points.as_u64().unwrap_or_default());
@@ -267,19 +313,21 @@ mod tests {
             is_own: &|url| url == "http://a",
         };
         let kept = BTreeSet::from(["kapacitor-2".to_owned()]);
-        assert_eq!(changes(&existing, &wanted), Changes { statements: Vec::new(), total: 1, kept });
+        assert_eq!(changes(&existing, &wanted), Changes { total: 1, kept, ..Changes::default() });
     }
 
     #[test]
-    fn statements_lead_to_what_is_wanted() {
-        let create = |place: &str| {
-            let (database, policy) = place.split_once('.').expect("a point");
-            format!(
-                "CREATE SUBSCRIPTION \"k-1\" ON \"{database}\".\"{policy}\" DESTINATIONS ANY 'http://a', 'http://b'"
-            )
+    fn changes_lead_to_what_is_wanted() {
+        let create = |place: &str| format!("+{place} k-1 ANY http://a,http://b");
+        let drop = |name: &str| format!("-t.auto {name}");
+        let steps = |changes: &Changes| -> Vec<String> {
+            let named = |it: &Subscription| format!("{}.{} {}", it.database, it.retention_policy, it.name);
+            let created =
+                |it: &Subscription| format!("+{} {} {}", named(it), it.mode, it.destinations.join(","));
+            let drops = changes.drops.iter().map(|it| format!("-{}", named(it)));
+            drops.chain(changes.creations.iter().map(created)).collect()
         };
-        let drop = |name: &str| format!("DROP SUBSCRIPTION \"{name}\" ON \"t\".\"auto\"");
-        for (existing, included, excluded, statements, total) in [
+        for (existing, included, excluded, expected, total) in [
             (&[][..], "", "", vec![create("t.auto"), create("t.year"), create("u.auto")], 3),
             (&[], "t.auto x.auto", "", vec![create("t.auto")], 1),
             (&[], "", "t.auto t.year u.year", vec![create("u.auto")], 1),
@@ -330,15 +378,16 @@ mod tests {
                 destinations: &|_, _| vec!["http://a".to_owned(), "http://b".to_owned()],
                 is_own: &|_| true,
             };
+            let found = changes(&existing, &wanted);
             assert_eq!(
-                changes(&existing, &wanted),
-                Changes { statements, total, kept: BTreeSet::new() },
+                (steps(&found), found.total, found.kept),
+                (expected, total, BTreeSet::new()),
                 "{existing:?}"
             );
             let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
             let gone = |found: &&Subscription| ["k-1", "left"].contains(&found.name.as_str());
             let dropped = existing.subscriptions.iter().filter(gone).count();
-            assert_eq!(changes(&existing, &none).statements.len(), dropped);
+            assert_eq!(steps(&changes(&existing, &none)).len(), dropped);
         }
     }
 }

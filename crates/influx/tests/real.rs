@@ -104,3 +104,27 @@ async fn subscriptions_bring_points() {
     let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
     assert_eq!(subscribe(&cluster, &none).await, 0);
 }
+
+/// InfluxDB misses about one in a hundred immediate replacements on a busy machine.
+#[tokio::test]
+async fn influxdb_sends_to_the_destinations_of_a_replaced_subscription() {
+    let Some(influxd) = Influxd::start() else { return };
+    let cluster = cluster(&[&influxd.url]);
+    cluster.create_database("d", "").await.expect("a database");
+    for round in 0..200 {
+        let url = format!("{}/{round}/", influxd.url);
+        let wanted = Wanted {
+            name: "kapacitor-1",
+            obsolete: &[],
+            included: &BTreeMap::from([("d".to_owned(), vec!["autogen".to_owned()])]),
+            excluded: &BTreeMap::new(),
+            destinations: &|_, _| vec![url.clone()],
+            is_own: &|_| true,
+        };
+        assert_eq!(subscribe(&cluster, &wanted).await, 1);
+        until_async("the new destination", async || {
+            format!("{:?}", influxd.rows("SHOW STATS FOR 'subscriber'")).contains(&url)
+        })
+        .await;
+    }
+}
