@@ -93,6 +93,8 @@ pub struct Member {
     observations: Mutex<health::Observations>,
     replicas: RwLock<BTreeMap<u32, Arc<GroupReplica>>>,
     senders: Vec<Arc<Sender>>,
+    /// For the points that tasks write back, which always go to the cluster. Those of an isolated engine are not backfilled.
+    loopback_senders: Vec<Arc<Sender>>,
     /// Whether the local catalog is up to date.
     current: watch::Sender<bool>,
     /// Whether it has been up to date at any time since startup.
@@ -175,9 +177,10 @@ impl Member {
         let groups = Groups::new();
         groups.add(&control);
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
-        let senders = (0..host.options.shards).map(|shard| Arc::new(Sender::new(shard, sender)));
+        let senders = || (0..host.options.shards).map(|shard| Arc::new(Sender::new(shard, sender))).collect();
         let member = Arc::new(Member {
-            senders: senders.collect(),
+            senders: senders(),
+            loopback_senders: senders(),
             host,
             options,
             adopts_shard_count,

@@ -240,6 +240,47 @@ fn points_of_one_host_on_both_sides_of_a_partition_cause_no_false_change() {
     });
 }
 
+/// Waits until the endpoint `n` of a task has counted exactly `points`.
+async fn wait_for_count(scene: &Scene, task: &'static str, points: usize) {
+    until_async(&format!("{points} points to be counted"), async || {
+        let shown = scene.on(1, async move |engine| engine.endpoint(task, "n").await).await;
+        let rows = shown.map(|(shown, _)| shown).unwrap_or_default();
+        let row = rows.iter().flatten().next().map(|row| crate::support::row_text(row)).unwrap_or_default();
+        let count = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].clone();
+        if count == points { Ok(()) } else { Err(row) }
+    })
+    .await;
+}
+
+/// All members rejoin, so every shard's leader runs backfilled points while its own writes still go to its isolated engine.
+#[test]
+fn the_loopback_points_of_a_backfill_count_once() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let writer = "stream|from().measurement('m').groupBy('host')\
+            |kapacitorLoopback().database('derived').retentionPolicy('rp').measurement('copy')";
+        let reader = "dbrp \"derived\".\"rp\"\n\
+            stream|from().measurement('copy')|eval(lambda: count()).as('n')|httpOut('n')";
+        scene.story.define_task("writer", writer).await.unwrap();
+        scene.story.define_task("reader", reader).await.unwrap();
+        scene.story.prepare().await.unwrap();
+        for member in 1..=3 {
+            (1..=3)
+                .filter(|other| *other != member)
+                .for_each(|other| scene.story.cluster.net.cut(member, other, true));
+        }
+        for member in 1..=3 {
+            scene.client(member).until_isolated().await;
+            scene.write(member, &HOSTS, OK).await;
+        }
+        scene.story.cluster.net.heal();
+        scene.rejoin().await;
+        wait_for_count(&scene, "t", 3 * HOSTS.len()).await;
+        wait_for_count(&scene, "reader", 3 * HOSTS.len()).await;
+        scene.story.close().await;
+    });
+}
+
 #[test]
 fn a_slow_member_rejoins_while_points_keep_coming() {
     super::scene(async || {
@@ -271,15 +312,7 @@ fn a_slow_member_rejoins_while_points_keep_coming() {
         for host in HOSTS {
             assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK, CRITICAL, OK], "{host}");
         }
-        until_async(&format!("{points} points to be counted"), async || {
-            let shown = scene.client(1).ask(|engine| async move { engine.endpoint("t", "n").await }).await;
-            let rows = shown.flatten().map(|(shown, _)| shown).unwrap_or_default();
-            let row =
-                rows.iter().flatten().next().map(|row| crate::support::row_text(row)).unwrap_or_default();
-            let count = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].clone();
-            if count == points { Ok(()) } else { Err(row) }
-        })
-        .await;
+        wait_for_count(&scene, "t", points).await;
         scene.story.close().await;
     });
 }

@@ -4,7 +4,6 @@ use super::Member;
 use super::unsent::Sender;
 use crate::error::WriteError;
 use crate::host::Host;
-use crate::membership::WriteTarget;
 use cluster::raft::{Content, read_committed};
 use limits::{Failure, transient};
 use model::Entry;
@@ -14,7 +13,7 @@ use shard::entry::{HEADER, Header, group, kind};
 use shard::taken::is_loopback;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
 /// Maximum number and total bytes of entries in flight.
 const IN_FLIGHT_MAX: (usize, usize) = (256, 8 << 20);
@@ -44,9 +43,8 @@ impl Member {
         let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
         // Each write keeps its original identity.
         let sender = Sender::new(shard, 0);
-        let (_always, write_target) = watch::channel(WriteTarget::Cluster);
         tokio::select! {
-            () = sender.run(self, write_target) => Err(transient!("the server is stopping")),
+            () = sender.run_to_cluster(self) => Err(transient!("the server is stopping")),
             sent = send_all(&sender, from, &directory, entries) => sent,
         }
     }

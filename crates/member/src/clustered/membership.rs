@@ -13,6 +13,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use limits::{Failure, transient};
 use model::Entry;
+use shard::taken::is_loopback;
 use status::{ClusterError, ClusterStatus, MemberVersion};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -32,6 +33,10 @@ impl Membership for Member {
             let (sender, member) = (sender.clone(), self.clone());
             let write_target = member.write_target.subscribe();
             host.spawn(async move { sender.run(&member, write_target).await });
+        }
+        for sender in &self.loopback_senders {
+            let (sender, member) = (sender.clone(), self.clone());
+            host.spawn(async move { sender.run_to_cluster(&member).await });
         }
         host.spawn(join::join_cluster(Arc::downgrade(&self), host.options.server.cluster_id.clone()));
         host.spawn(shards::reconcile_replicas(self.clone()));
@@ -63,12 +68,14 @@ impl Membership for Member {
         let is_routed = !*self.isolated.borrow();
         let (lost, lanes): (Lanes, Lanes) =
             lanes.into_iter().partition(|(shard, _)| is_routed && self.is_lost(*shard));
+        let is_from_task = identity.is_some_and(|(sender, _)| is_loopback(sender));
+        let senders = if is_from_task { &self.loopback_senders } else { &self.senders };
         let sent = lanes.into_iter().map(|(shard, runs)| {
             let directory = directories[shard as usize].clone();
             directory.lock().note_written(&runs, clock);
             let entry =
                 Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
-            let ack = self.senders[shard as usize].send(directory, entry, identity);
+            let ack = senders[shard as usize].send(directory, entry, identity);
             let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
             (shard, async move { ack.await.map_err(stopping)?.map(|()| None) }.boxed().shared())
         });

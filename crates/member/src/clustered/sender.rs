@@ -64,6 +64,12 @@ impl Sender {
         }
     }
 
+    /// Like [`Self::run`], also while the member's other writes are paused or go to its isolated engine.
+    pub async fn run_to_cluster(&self, member: &Member) {
+        let (_always, write_target) = watch::channel(WriteTarget::Cluster);
+        self.run(member, write_target).await;
+    }
+
     /// Sends to the current write target.
     async fn send_to_target(
         &self,
