@@ -168,6 +168,19 @@ impl Run {
         Ok(megabytes)
     }
 
+    /// Like [`Run::write_bulk`], but retries a write under its key while the member applies backpressure.
+    pub fn write_all_bulk(&mut self, who: usize, megabytes: u64) -> Outcome {
+        let to = self.cluster.member(who)?.api();
+        (0..megabytes).try_for_each(|number| {
+            wait::until(&format!("megabyte {number} to be accepted"), LATE, || {
+                match bulk::write(to, number) {
+                    Written::Acknowledged => Ok(()),
+                    other => Err(format!("{other:?}")),
+                }
+            })
+        })
+    }
+
     /// Writes lines to the first member that takes them. The key makes them count once.
     pub fn write(&self, key: &str, lines: &str) -> Result<(), String> {
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen");

@@ -59,7 +59,7 @@ pub fn recovered(stage: &Stage) -> Outcome {
             refused.status, refused.body
         )));
     }
-    run.crash("kill -9 of two members for good", Some(IN_TIME), |cluster| {
+    run.crash("kill -9 of two members, which do not return", Some(IN_TIME), |cluster| {
         [1, 2].iter().try_for_each(|index| cluster.kill9(*index))
     })?;
     run.goes_on(100)?;

@@ -51,7 +51,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     ask(&run, "DELETE", "silences/s", &Value::Null)?;
     told(&run, "load", &["h0", "h0", SILENCED, ACKNOWLEDGED, "h3", "h3"])?;
     let who = run.topic_owner("load")?;
-    run.crash("kill -9 of the member that told of it", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of the member that sent the notification", SUDDEN, |cluster| cluster.kill9(who))?;
     told(&run, "boss", &["h0", SILENCED, "h3"])?;
     grouped(&run)?;
     told(&run, "load", &["h0", "h0", SILENCED, ACKNOWLEDGED, "h3", "h3"])

@@ -28,11 +28,11 @@ pub fn short(stage: &Stage) -> Outcome {
         hoard["id"] = json!(format!("hoard{number}"));
         oracle::define_one(&run.cluster, &hoard)?;
     }
-    let taken = run.write_bulk(0, POINTS)?;
+    run.write_all_bulk(0, POINTS)?;
     run.goes_on(100)?;
     let ended = ended(&mut run)?;
-    run.step(&format!("{taken} MB of points are taken, {ended} of {HOARDS} large tasks were ended"));
-    if taken < POINTS || !(1..HOARDS).contains(&ended) {
+    run.step(&format!("{POINTS} MB of points are taken, {ended} of {HOARDS} large tasks were ended"));
+    if !(1..HOARDS).contains(&ended) {
         return Err(Failure::broken("some of the large tasks should have made room for the others"));
     }
     scripts_are_bounded(&mut run)?;

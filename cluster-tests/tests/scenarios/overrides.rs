@@ -21,7 +21,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     told(&run, "first")?;
 
     let who = run.topic_owner("first")?;
-    run.crash("kill -9 of the member that tells of alerts", SUDDEN, |cluster| cluster.kill9(who))?;
+    run.crash("kill -9 of the member that sends notifications", SUDDEN, |cluster| cluster.kill9(who))?;
     change(&run, "httppost/pager", &json!({"set": {"url": format!("{url}/second")}}))?;
     write(&run, 2)?;
     told(&run, "second")?;
