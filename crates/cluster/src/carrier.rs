@@ -82,6 +82,8 @@ pub mod kind {
     pub const WITHHELD: u32 = 39;
     /// Has a member drop its InfluxDB subscriptions.
     pub const UNSUBSCRIBE: u32 = 40;
+    /// Asks which alerts still have a group.
+    pub const LIVE: u32 = 41;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

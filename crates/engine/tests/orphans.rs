@@ -72,44 +72,83 @@ async fn only_edits_that_remove_the_source_resolve_an_alert() {
     member.stop().await;
 }
 
+/// Keeps writing `line` until the alert of the host `gone` has expired in all topics, in which only the host `stays` may still fire.
+async fn expect_expiry(member: &Member, line: &str, topics: &[&str]) {
+    let keep_writing = async {
+        loop {
+            member.write(line).await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let recoveries = async {
+        for topic in topics {
+            expect_recovery(member, topic, "gone is OK, resolved: its group expired without new points")
+                .await;
+        }
+    };
+    tokio::select! { () = keep_writing => {}, () = recoveries => {} }
+    for topic in topics {
+        let firing = messages(member, topic, Level::Critical);
+        assert!(matches!(&firing[..], [one] if one.ends_with("stays is CRITICAL")), "{topic}: {firing:?}");
+    }
+}
+
+fn expiring(topic: &str) -> String {
+    script(topic).replace("|alert", ".groupTTL(5s)|alert") + ".resolveOnExpiry()"
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
     let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
     member.engine.define_handler("expiring", publish).await.expect("a valid handler");
-    let with_ttl = |topic| script(topic).replace("|alert", ".groupTTL(5s)|alert");
-    member.define("plain", &with_ttl("plain")).await;
-    member.define("expiring", &(with_ttl("expiring") + ".resolveOnExpiry()")).await;
-    member.write("m,host=gone v=95\nm,host=stays v=95\n").await;
+    // No later point reaches the alert nodes of these two.
+    let filtered = expiring("filtered").replace("|alert", "|where(lambda: \"v\" == 95)|alert");
+    let regrouped = filtered.replace("'host'", "*").replace("|alert", "|groupBy('host')|alert");
+    let tasks = [
+        ("plain", expiring("plain").replace(".resolveOnExpiry()", "")),
+        ("expiring", expiring("expiring")),
+        ("filtered", filtered),
+        ("regrouped", regrouped.replace("filtered", "regrouped")),
+    ];
+    for (task, script) in &tasks {
+        member.define(task, script).await;
+    }
+    member.write("m,dc=a,host=gone v=95\nm,dc=a,host=stays v=95\n").await;
     member.delivered().await;
     for status in [catalog::Status::Disabled, catalog::Status::Enabled] {
-        for task in ["expiring", "plain"] {
+        for (task, _) in &tasks {
             let change = TaskChange { status: Some(status), ..TaskChange::default() };
             member.engine.update_task(task, change).await.expect("it exists");
         }
     }
-    let keep_writing = async {
-        loop {
-            member.write("m,host=stays v=95\n").await;
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    let recoveries = async {
-        for topic in ["expiring", "copy"] {
-            expect_recovery(
-                &member,
-                topic,
-                "m:host=gone is OK, resolved: its group expired without new points",
-            )
-            .await;
-        }
-    };
-    tokio::select! { () = keep_writing => {}, () = recoveries => {} }
-    for topic in ["expiring", "copy"] {
-        assert_eq!(messages(&member, topic, Level::Critical), ["m:host=stays is CRITICAL"]);
-    }
+    expect_expiry(&member, "m,dc=a,host=stays v=96\n", &["expiring", "copy", "filtered", "regrouped"]).await;
     assert_eq!(messages(&member, "plain", Level::Critical).len(), 2);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_series_that_disappears_before_an_edit_still_expires() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let member = open(dir.path()).await;
+    let edits = [
+        ("ttl", "(1h)", "(5s)"),
+        ("grouping", "'host').groupTTL(1h)", "'host', 'dc').groupTTL(5s)"),
+        ("nodes", "(1h)", "(5s)|default().field('x', 1)"),
+    ];
+    let script = |task| expiring(task).replace("(5s)", "(1h)") + ".id('{{ index .Tags \"host\" }}')";
+    for (task, ..) in edits {
+        member.define(task, &script(task)).await;
+    }
+    member.write("m,dc=a,host=gone v=95\nm,dc=a,host=stays v=95\n").await;
+    member.delivered().await;
+    for (task, old, new) in edits {
+        let change = TaskChange { script: Some(script(task).replace(old, new)), ..TaskChange::default() };
+        member.engine.update_task(task, change).await.expect("a valid script");
+        member.engine.reload_task(task, false).await.expect("it starts");
+    }
+    expect_expiry(&member, "m,dc=a,host=stays v=95\n", &edits.map(|edit| edit.0)).await;
     member.stop().await;
 }
 

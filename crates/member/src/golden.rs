@@ -58,6 +58,7 @@ fn calls(samples: &mut Samples) {
     call::<GetCardinality>(samples, "GetCardinality");
     call::<GetTrace>(samples, "GetTrace");
     call::<GetLatest>(samples, "GetLatest");
+    call::<GetLive>(samples, "GetLive");
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");

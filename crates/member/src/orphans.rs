@@ -2,6 +2,7 @@
 //! [`Duty::Reconciler`] starts them again.
 
 mod evidence;
+mod expiry;
 
 use crate::host::Host;
 use crate::membership::Membership;
@@ -10,7 +11,7 @@ use alerting::Orphan;
 use alerting::log::MemberKey;
 use alerting::scripts::TaskState;
 use catalog::{Catalog, Command, Duty};
-use evidence::{Evidence, Found};
+use evidence::{Candidate, Evidence, Found};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,8 +35,11 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
         let index = *defined.borrow_and_update();
         host.wait_routed(index).await;
         if may_act(&host) {
-            let due = timers.check(&host);
-            propose(&host, &*membership, &timers.definitions, &due).await;
+            if let Some(mut candidates) = timers.search(&host) {
+                expiry::remove_live(&host, &*membership, &mut candidates).await;
+                let due = timers.due(candidates, host.options.orphan_grace);
+                propose(&host, &*membership, &timers.definitions, &due).await;
+            }
         } else {
             // An owner catches up without any change of the catalog.
             timers = Timers { next: is_responsible(&host).then(Instant::now), ..Timers::default() };
@@ -118,8 +122,8 @@ struct Timers {
 }
 
 impl Timers {
-    /// Returns the orphans that are due.
-    fn check(&mut self, host: &Host) -> Vec<Orphan> {
+    /// Returns `None` if it is not yet time for a search.
+    fn search(&mut self, host: &Host) -> Option<Vec<Candidate>> {
         let (now, grace) = (Instant::now(), host.options.orphan_grace);
         let tasks = host.runs.known.lock().tasks.clone();
         let catalog = host.catalog();
@@ -129,25 +133,31 @@ impl Timers {
         if definitions != self.definitions {
             (self.definitions, self.follow_up) = (definitions, now.checked_add(grace));
         } else if self.next.is_none_or(|next| next > now) {
-            return Vec::new();
+            return None;
         }
         self.next = self.follow_up.filter(|at| *at > now);
-        let before = std::mem::take(&mut self.since);
-        let Found { mut orphans, has_detached_copies } = block_in_place(|| {
-            Evidence::new(&catalog, &tasks, host.options.group_ttl).orphans(&mut self.converted)
-        });
-        if has_detached_copies {
+        let ttls = expiry::ttls(host, &tasks);
+        let Found { candidates, has_detached_copies } =
+            block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
+        if has_detached_copies || !ttls.is_empty() {
             self.next = self.next.or(now.checked_add(grace));
         }
-        orphans.retain(|(orphan, delay)| {
-            let key = (orphan.key.clone(), orphan.revision, *delay);
+        Some(candidates)
+    }
+
+    /// Returns the orphans that all searches have found for long enough.
+    fn due(&mut self, mut candidates: Vec<Candidate>, grace: Duration) -> Vec<Orphan> {
+        let (now, before) = (Instant::now(), std::mem::take(&mut self.since));
+        candidates.retain(|Candidate { orphan, expiry }| {
+            let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
+            let key = (orphan.key.clone(), orphan.revision, delay);
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
             let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();
-            let due = since.checked_add(grace.saturating_add(period).saturating_add(*delay));
+            let due = since.checked_add(grace.saturating_add(period).saturating_add(delay));
             self.next = self.next.into_iter().chain(due).min();
             due.is_some_and(|due| due <= now)
         });
-        orphans.into_iter().map(|(orphan, _)| orphan).collect()
+        candidates.into_iter().map(|candidate| candidate.orphan).collect()
     }
 }

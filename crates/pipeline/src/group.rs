@@ -129,6 +129,11 @@ impl GroupTable {
         Group { tags: self.tags[at].clone(), name: self.names.get(at).cloned().flatten() }
     }
 
+    /// The groups that have not ended.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Group> {
+        (0..self.end()).filter(|group| self.contains(*group)).map(|group| self.get(group))
+    }
+
     /// The chunks that changed since the last call, with their groups. A group that has ended is `None`.
     pub(crate) fn changed(&mut self) -> Vec<(u32, Vec<Option<Group>>)> {
         let chunks = std::mem::take(&mut self.dirty);

@@ -14,9 +14,14 @@ pub struct Lifetimes {
 }
 
 impl Lifetimes {
+    /// The TTL of groups whose script sets the lifetime `own`.
+    pub fn ttl_of(self, own: Option<i64>) -> i64 {
+        own.unwrap_or(self.ttl)
+    }
+
     /// A record for groups whose script sets the lifetime `own`. `None` if they need no record.
     pub(crate) fn idle(self, own: Option<i64>) -> Option<Idle> {
-        let ttl = own.unwrap_or(self.ttl);
+        let ttl = self.ttl_of(own);
         (ttl > 0 || self.ranked).then(|| Idle { step: (ttl / STEPS).max(STEP_MIN), ttl, ..Idle::default() })
     }
 }

@@ -19,7 +19,7 @@ use handlers::InlineKind;
 use model::{Event, Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
 use needs::Need;
 use std::any::Any;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use effects::{
@@ -282,6 +282,11 @@ pub trait Node: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The IDs of the requested alerts whose groups have not expired, if the node ends its alerts with their groups.
+    fn live(&self, _states: &States<Self::State>, _request: &LiveRequest<'_>) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Called before the shard frees its series. A state that keeps rows must replace their series numbers with tags.
     fn release_series(&self, _states: &mut States<Self::State>, _series: &SeriesTable) {}
 
@@ -325,6 +330,17 @@ pub struct LatestRequest<'a> {
     pub zone: &'a jiff::tz::TimeZone,
 }
 
+/// The input of [`Node::live`].
+pub struct LiveRequest<'a> {
+    /// The measurement of each alert, by ID.
+    pub alerts: &'a BTreeMap<String, Name>,
+    pub task: &'a Name,
+    /// The groups of the node's input.
+    pub groups: &'a GroupTable,
+    /// The groups of all of the task's nodes.
+    pub task_groups: &'a [&'a GroupTable],
+}
+
 /// A call to a node when no points came, named after the method of [`Node`].
 #[derive(Clone, Debug)]
 pub enum Turn<'a> {
@@ -353,6 +369,8 @@ pub trait AnyNode: Send + Sync {
     fn by_group(&self) -> bool;
 
     fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event>;
+
+    fn live(&self, states: &dyn AnyStates, request: &LiveRequest<'_>) -> Vec<String>;
 
     fn show(&self, states: &dyn AnyStates) -> Vec<crate::endpoint::Shown>;
 
@@ -426,6 +444,11 @@ impl<N: Node> AnyNode for N {
     fn latest(&self, states: &dyn AnyStates, request: &LatestRequest<'_>) -> Vec<Event> {
         let states: &dyn Any = states;
         Node::latest(self, states.downcast_ref().expect("states that this node made"), request)
+    }
+
+    fn live(&self, states: &dyn AnyStates, request: &LiveRequest<'_>) -> Vec<String> {
+        let states: &dyn Any = states;
+        Node::live(self, states.downcast_ref().expect("states that this node made"), request)
     }
 
     fn by_group(&self) -> bool {

@@ -108,14 +108,19 @@ impl<'a> Reach<'a> {
         self.topics.anonymous.iter().chain(&self.topics.named).map(String::as_str)
     }
 
+    /// Whether the node's alerts end with their groups, and any member can tell which groups those are.
     pub fn resolves_on_expiry(&self) -> bool {
-        self.task.graph.nodes[self.node].downcast::<Alert>().is_some_and(|alert| alert.resolve_on_expiry)
+        let alert = self.task.graph.nodes[self.node].downcast::<Alert>();
+        alert.is_some_and(|alert| alert.resolve_on_expiry) && !self.id_depends_on_member()
+    }
+
+    fn id_depends_on_member(&self) -> bool {
+        self.template.contains("ServerInfo")
     }
 
     /// Why the node certainly cannot report the alert.
     pub fn mismatch(&self, alert: Recorded<'_>) -> Option<Mismatch> {
-        // Such an ID depends on the member that renders it.
-        if self.template.contains("ServerInfo") {
+        if self.id_depends_on_member() {
             return None;
         }
         if self.may_have_id(alert) {

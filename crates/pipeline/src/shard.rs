@@ -14,7 +14,7 @@ mod traces;
 mod walk;
 
 pub use forget::GroupSelector;
-pub use latest::AlertIds;
+pub use latest::{AlertIds, ExpiringAlerts};
 pub use series::SeriesUse;
 pub(crate) use tasks::Running;
 

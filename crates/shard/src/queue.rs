@@ -5,7 +5,7 @@ use crate::running::POINTS_AT_ONCE;
 use cluster::raft::Committed;
 use parking_lot::{Condvar, Mutex};
 use pipeline::endpoint::Shown;
-use pipeline::shard::AlertIds;
+use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,6 +33,8 @@ pub enum Job {
     Trace { topic: String, id: String, reply: oneshot::Sender<Option<AlertTrace>> },
     /// What the latest points of these alerts would report, in all of the worker's shards.
     Latest { alerts: Arc<AlertIds>, reply: oneshot::Sender<Vec<model::Event>> },
+    /// Those of these alerts whose groups exist, for each of the worker's shards.
+    Live { alerts: Arc<ExpiringAlerts>, reply: oneshot::Sender<Vec<(u32, AlertIds)>> },
     /// The time in nanoseconds that the longest idle `part` of a shard's groups has been idle.
     Oldest { shard: u32, part: f64, reply: oneshot::Sender<Option<i64>> },
     /// Makes checkpoints of the shards that have run anything since their last one.

@@ -126,7 +126,7 @@ impl Alerting {
                 self.inherit(event);
                 self.align_topics(event);
                 self.identify_import(event);
-                self.confirm(event);
+                self.confirm_in_isolation(event);
                 return (Reason::NoAlert, Vec::new());
             }
         };
@@ -323,11 +323,11 @@ impl Alerting {
                 .is_some_and(|known| later.contains(&known.state.time))
     }
 
-    /// Raises the revision of an alert whose node has had a point for it that made no event.
-    pub(super) fn confirm(&mut self, event: &Event) {
-        let (fork, revision) = (self.rejoins.fork, self.revision);
-        // Revision 0 marks a converted record. Only an isolated member needs it confirmed.
-        let is_unconfirmed = |alert: &&Alert| fork.map_or(alert.revision > 0, |fork| alert.revision <= fork);
+    /// Notes that an alert's source reports to this isolated member, although the state has not changed.
+    pub(super) fn confirm_in_isolation(&mut self, event: &Event) {
+        let Some(fork) = self.rejoins.fork else { return };
+        let revision = self.revision;
+        let is_unconfirmed = |alert: &&Alert| alert.revision <= fork;
         for topic in &event.topics {
             let find = |task| self.topics.alert(topic, &event.state.id, task);
             // A converted or imported record may lack its task.

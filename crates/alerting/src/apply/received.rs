@@ -50,7 +50,7 @@ impl Alerting {
                     self.put_alert(&topic, renewed);
                 }
                 if self.rejoins.fork.is_some() {
-                    self.confirm(event);
+                    self.confirm_in_isolation(event);
                 }
             }
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));

@@ -3,13 +3,14 @@
 use super::Host;
 use crate::calls::{Call, Envelope};
 use crate::gather_calls;
+use crate::membership::CALL_TIMEOUT;
 use crate::samples::{Measurement, Place};
 use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
 use cluster::carrier::kind;
 use futures::future::join_all;
 use pipeline::endpoint::Shown;
-use pipeline::shard::AlertIds;
+use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use serde::{Deserialize, Serialize};
 use shard::queue::Job;
@@ -94,26 +95,41 @@ impl Call for GetLatest {
 /// How long a reminder waits for a busy worker. It leaves time to respond with the events of the others.
 const LATEST_TIMEOUT: Duration = Duration::from_millis(700);
 
+/// Which of these alerts still have a group, for each shard that the member runs. Needs cluster version 4.
+#[derive(Serialize, Deserialize)]
+pub struct GetLive(pub Arc<ExpiringAlerts>);
+
+impl Call for GetLive {
+    type Response = Vec<(u32, AlertIds)>;
+    const ENVELOPE: Envelope = Envelope::Own(kind::LIVE);
+}
+
 impl Host {
-    pub(crate) async fn latest(&self, GetLatest(alerts): &GetLatest) -> Vec<model::Event> {
+    /// The responses of the workers that respond within `limit`.
+    async fn ask_workers<T>(&self, limit: Duration, job: impl Fn(oneshot::Sender<T>) -> Job) -> Vec<T> {
         let request = |worker: &Arc<Worker>| {
             let (reply, wait) = oneshot::channel();
-            worker.push(Job::Latest { alerts: alerts.clone(), reply });
-            tokio::time::timeout(LATEST_TIMEOUT, wait)
+            worker.push(job(reply));
+            tokio::time::timeout(limit, wait)
         };
         let responses = join_all(self.workers.iter().map(request)).await;
-        responses.into_iter().filter_map(|response| response.ok()?.ok()).flatten().collect()
+        responses.into_iter().filter_map(|response| response.ok()?.ok()).collect()
+    }
+
+    pub(crate) async fn latest(&self, GetLatest(alerts): &GetLatest) -> Vec<model::Event> {
+        let job = |reply| Job::Latest { alerts: alerts.clone(), reply };
+        self.ask_workers(LATEST_TIMEOUT, job).await.into_iter().flatten().collect()
+    }
+
+    pub(crate) async fn live(&self, GetLive(alerts): &GetLive) -> Vec<(u32, AlertIds)> {
+        let job = |reply| Job::Live { alerts: alerts.clone(), reply };
+        self.ask_workers(CALL_TIMEOUT, job).await.into_iter().flatten().collect()
     }
 
     /// The trace of an alert in the shards that run here.
     pub async fn trace(&self, GetTrace(topic, id): &GetTrace) -> Option<AlertTrace> {
-        let request = |worker: &Arc<Worker>| {
-            let (reply, wait) = oneshot::channel();
-            worker.push(Job::Trace { topic: topic.clone(), id: id.clone(), reply });
-            tokio::time::timeout(TRACE_TIMEOUT, wait)
-        };
-        let responses = join_all(self.workers.iter().map(request)).await;
-        responses.into_iter().find_map(|response| response.ok()?.ok()?)
+        let job = |reply| Job::Trace { topic: topic.clone(), id: id.clone(), reply };
+        self.ask_workers(TRACE_TIMEOUT, job).await.into_iter().flatten().next()
     }
 
     pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
@@ -161,6 +177,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, GetCardinality| async move { host.cardinality_report() });
     calls.serve(host, |host, call: GetTrace| async move { host.trace(&call).await });
     calls.serve(host, |host, call: GetLatest| async move { host.latest(&call).await });
+    calls.serve(host, |host, call: GetLive| async move { host.live(&call).await });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

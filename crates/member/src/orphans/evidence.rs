@@ -17,10 +17,20 @@ use std::time::Duration;
 
 #[derive(Default)]
 pub struct Found {
-    /// Each with the time that it needs beyond the grace period.
-    pub orphans: Vec<(Orphan, Duration)>,
+    pub candidates: Vec<Candidate>,
     /// Some copies become orphans without another edit, when their originals recover.
     pub has_detached_copies: bool,
+}
+
+pub struct Candidate {
+    pub orphan: Orphan,
+    /// Set if the alert has a source unless its group is gone, which only the shards know.
+    pub expiry: Option<Expiry>,
+}
+
+pub struct Expiry {
+    pub ttl: Duration,
+    pub measurement: Name,
 }
 
 pub struct Evidence<'a> {
@@ -28,8 +38,7 @@ pub struct Evidence<'a> {
     /// The alert nodes of the running tasks that have firing alerts.
     nodes: BTreeMap<&'a Name, Vec<Reach<'a>>>,
     handlers: Vec<(&'a Name, &'a Handler)>,
-    /// Of the running tasks whose groups expire.
-    ttls: BTreeMap<&'a Name, Duration>,
+    ttls: &'a BTreeMap<Name, Duration>,
 }
 
 /// The handlers that feed other topics, each with its own topic.
@@ -56,21 +65,17 @@ fn recorded(alert: &Alert) -> Recorded<'_> {
 }
 
 impl<'a> Evidence<'a> {
+    /// `ttls` are those of the tasks that end alerts with their groups.
     pub fn new(
         catalog: &'a Catalog,
         tasks: &'a BTreeMap<Name, (Arc<Run>, Arc<Task>)>,
-        default_ttl: Duration,
+        ttls: &'a BTreeMap<Name, Duration>,
     ) -> Evidence<'a> {
         let current = tasks.iter().filter(|(id, (built, _))| {
             catalog.alerting().topics.has_firing(id)
                 && catalog.run(id).is_some_and(|run| run.revision == built.revision)
         });
         let nodes = current.filter_map(|(id, (_, task))| Some((id, Reach::of_nodes(task)?))).collect();
-        let ttl = |task: &Task| {
-            task.group_ttl.map_or(default_ttl, |ttl| Duration::from_nanos(ttl.max(0).unsigned_abs()))
-        };
-        let ttls =
-            tasks.iter().map(|(id, (_, task))| (id, ttl(task))).filter(|(_, ttl)| !ttl.is_zero()).collect();
         Evidence { catalog, nodes, handlers: feeding_handlers(catalog).collect(), ttls }
     }
 
@@ -105,11 +110,10 @@ impl<'a> Evidence<'a> {
                         .has_original_recovered(alert)
                         .then_some("it has ended in a topic that no longer forwards it");
                 }
-                let expiry = || Some((GROUP_EXPIRED, self.ttl_without_group(alert)?));
-                if let Some((reason, delay)) = reason.map(|reason| (reason, Duration::ZERO)).or_else(expiry) {
-                    found
-                        .orphans
-                        .push((Orphan { key, revision: alert.revision, reason: reason.into() }, delay));
+                let expiry = reason.is_none().then(|| self.expiry(alert)).flatten();
+                if let Some(reason) = reason.or(expiry.as_ref().map(|_| GROUP_EXPIRED)) {
+                    let orphan = Orphan { key, revision: alert.revision, reason: reason.into() };
+                    found.candidates.push(Candidate { orphan, expiry });
                 }
             }
         }
@@ -134,11 +138,10 @@ impl<'a> Evidence<'a> {
             && originals.iter().any(|alert| alert.origin != Origin::Orphaned)
     }
 
-    /// The TTL of an alert that should end with its group, and has had no point since its task started from scratch. No group
-    /// holds it, so its node cannot end it.
-    fn ttl_without_group(&self, alert: &Alert) -> Option<Duration> {
+    /// `None` unless the alert should end with its group.
+    fn expiry(&self, alert: &Alert) -> Option<Expiry> {
         let source = &alert.source;
-        let (ttl, since) = (self.ttls.get(&source.task)?, self.catalog.run(&source.task)?.since);
+        let ttl = *self.ttls.get(&source.task)?;
         let is_its_node = |node: &&Reach<'_>| {
             let is_its_topic = |topic: &str| {
                 topic == &*source.topic || task_of_topic(topic).and(task_of_topic(&source.topic)).is_some()
@@ -146,12 +149,10 @@ impl<'a> Evidence<'a> {
             node.topics().any(is_its_topic) && node.mismatch(recorded(alert)).is_none()
         };
         let mut nodes = self.nodes.get(&source.task)?.iter().filter(is_its_node).peekable();
-        if !source.via.is_empty() || nodes.peek().is_none() || !nodes.all(Reach::resolves_on_expiry) {
-            return None;
-        }
-        let originals = self.originals(alert);
-        let is_left = |one: &&Alert| (1..since).contains(&one.revision) || one.origin == Origin::Orphaned;
-        (!originals.is_empty() && originals.iter().all(is_left)).then_some(*ttl)
+        // A converted or imported record may lack its measurement.
+        let is_from_node = source.via.is_empty() && !source.measurement.is_empty() && nodes.peek().is_some();
+        (is_from_node && nodes.all(Reach::resolves_on_expiry))
+            .then(|| Expiry { ttl, measurement: source.measurement.clone() })
     }
 
     /// A topic, and those whose alerts are published or escalated to it.

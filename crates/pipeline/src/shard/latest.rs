@@ -1,14 +1,43 @@
-//! Asks a shard's alert nodes for the current values of firing alerts.
+//! Asks a shard's alert nodes about firing alerts: their current values, and whether their groups still exist.
 
 use super::{Running, Shard};
-use crate::node::LatestRequest;
+use crate::node::{LatestRequest, LiveRequest};
 use model::{Event, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Alert IDs by task.
 pub type AlertIds = BTreeMap<Name, BTreeSet<String>>;
 
+/// By task, the measurement of each alert ID.
+pub type ExpiringAlerts = BTreeMap<Name, BTreeMap<String, Name>>;
+
 impl Shard {
+    /// See [`crate::node::Node::live`]. All alerts of a failed task count, because it gets no points.
+    pub fn live(&self, alerts: &ExpiringAlerts) -> AlertIds {
+        let running =
+            alerts.iter().filter_map(|(id, alerts)| Some((&self.tasks[self.position(id)?], alerts)));
+        running.map(|(running, alerts)| (running.task.id.clone(), self.live_of(running, alerts))).collect()
+    }
+
+    fn live_of(&self, running: &Running, alerts: &BTreeMap<String, Name>) -> BTreeSet<String> {
+        if running.failed.is_some() {
+            return alerts.keys().cloned().collect();
+        }
+        let operators = running.task.operators.iter().enumerate();
+        let operators: Vec<_> =
+            operators.filter_map(|(at, operator)| Some((at, operator.as_ref()?))).collect();
+        let spaces: BTreeSet<usize> = operators.iter().map(|(at, _)| running.spaces[*at].0).collect();
+        let task_groups: Vec<_> = spaces.into_iter().map(|space| &self.spaces[space]).collect();
+        let mut live = BTreeSet::new();
+        for (at, operator) in operators {
+            let Some(Some(states)) = running.states.get(at) else { continue };
+            let groups = &self.spaces[running.spaces[at].0];
+            let request = LiveRequest { alerts, task: &running.task.id, groups, task_groups: &task_groups };
+            live.extend(operator.node.live(&**states, &request));
+        }
+        live
+    }
+
     /// See [`crate::node::Node::latest`].
     pub fn latest(&self, alerts: &AlertIds) -> Vec<Event> {
         let mut events = Vec::new();

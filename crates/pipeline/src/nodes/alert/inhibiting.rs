@@ -5,7 +5,7 @@ use super::memory::Memory;
 use super::operator::Operator;
 use crate::edge::{Flow, Mark, Message};
 use crate::endpoint::Shown;
-use crate::node::{Cx, LatestRequest, Node};
+use crate::node::{Cx, LatestRequest, LiveRequest, Node};
 use crate::reshard::Targets;
 use crate::state::{States, Trailer};
 use model::{Event, Time};
@@ -44,6 +44,10 @@ impl Node for Inhibiting {
 
     fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
         self.0.latest(states, request)
+    }
+
+    fn live(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+        self.0.live(states, request)
     }
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {

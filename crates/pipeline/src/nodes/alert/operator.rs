@@ -23,7 +23,7 @@ use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
 use crate::lookback::Lookback;
-use crate::node::{Build, Cx, Isolation, LatestRequest, Node};
+use crate::node::{Build, Cx, Isolation, LatestRequest, LiveRequest, Node};
 use crate::reshard::Targets;
 use crate::restored::Resets;
 use crate::rowshape::{FIELDS_LIKELY, batch_row, point_row_of};
@@ -199,6 +199,10 @@ impl Node for Operator {
 
     fn latest(&self, states: &States<Memory>, request: &LatestRequest<'_>) -> Vec<Event> {
         states.iter().filter_map(|(group, memory)| self.suppressed_event(group, memory, request)).collect()
+    }
+
+    fn live(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+        if self.resolve_on_expiry { self.live_ids(states, request) } else { Vec::new() }
     }
 
     /// The pending alerts, and one conflict between the series of a group.
@@ -506,7 +510,7 @@ impl Operator {
             memory.suppressed = Suppressed::keep(cx, before, point);
         }
         if level != Level::Ok && turn.is_none() {
-            self.confirm(cx, memory, group, point);
+            self.confirm_in_isolation(cx, memory, group, point);
         }
         if self.resolve_on_expiry && (turn.is_some() || memory.subject().is_none()) {
             memory.set_subject((point.name.clone(), point.tags.clone()));

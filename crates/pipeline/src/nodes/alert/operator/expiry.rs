@@ -3,7 +3,7 @@
 use super::{FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, level_of};
 use crate::edge::Run;
 use crate::group::Group;
-use crate::node::Cx;
+use crate::node::{Cx, LiveRequest};
 use crate::nodes::alert::GROUP_EXPIRED;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
@@ -35,6 +35,31 @@ impl Operator {
                 self.tell_inhibitors(cx, &event.group, event.inhibits);
             }
         }
+    }
+
+    /// The requested IDs that some group of the task yields. A group counts before its first point has reached this node, as
+    /// while a window fills.
+    pub(super) fn live_ids(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+        let (mut live, mut scratch) = (Vec::new(), String::new());
+        let mut check = |group: &Group, name: &str, tags: &TagSet| {
+            let subject = Subject { name, task: request.task, group: &group.id(), tags };
+            let id = self.templates.id(subject, &mut scratch).ok();
+            live.extend(id.filter(|id| request.alerts.contains_key(id)));
+        };
+        for (group, memory) in states.iter() {
+            if let Some((name, tags)) = memory.subject() {
+                check(&request.groups.get(group), name, tags);
+            }
+        }
+        let by = &request.groups.by;
+        let measurements: BTreeSet<&Name> = request.alerts.values().collect();
+        for source in request.task_groups.iter().flat_map(|table| table.iter()) {
+            for &name in &measurements {
+                let group = Group { tags: by.project(&source.tags), name: by.by_name.then(|| name.clone()) };
+                check(&group, name, &source.tags);
+            }
+        }
+        live
     }
 
     /// While a grouped `stats` node has no groups, it sends a zero without tags, so that its deadman fires. That alert ends when

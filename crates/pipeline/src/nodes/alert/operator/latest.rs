@@ -9,16 +9,17 @@ use crate::nodes::alert::templates::{Happening, Subject};
 use model::{Event, EventState, Name, Purpose};
 
 impl Operator {
-    /// Reports the first such point where the topics must know that the alert still gets points. An isolated member reminds only of
-    /// those alerts. With `.resolveOnExpiry()`, the server ends the others, because no group holds them.
-    pub(super) fn confirm(&self, cx: &mut Cx<'_>, memory: &mut Memory, group: u32, point: Observed<'_>) {
+    /// Reports the first such point in an isolated member, which reminds only of the alerts that it observes.
+    pub(super) fn confirm_in_isolation(
+        &self,
+        cx: &mut Cx<'_>,
+        memory: &mut Memory,
+        group: u32,
+        point: Observed<'_>,
+    ) {
         let is_isolated =
             self.isolation.as_ref().is_some_and(|isolation| isolation.began_by(cx.identity).is_some());
-        let is_first = match is_isolated {
-            true => !std::mem::replace(&mut memory.is_confirmed, true),
-            false => self.resolve_on_expiry && memory.subject().is_none(),
-        };
-        if !is_first {
+        if !is_isolated || std::mem::replace(&mut memory.is_confirmed, true) {
             return;
         }
         let group: Name = cx.group(group).id().into();
