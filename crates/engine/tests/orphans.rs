@@ -103,13 +103,14 @@ async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
     let member = open(dir.path()).await;
     let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
     member.engine.define_handler("expiring", publish).await.expect("a valid handler");
-    // No later point reaches the alert nodes of these two.
+    // No later point reaches the alert nodes of the tasks with this filter.
     let filtered = expiring("filtered").replace("|alert", "|where(lambda: \"v\" == 95)|alert");
     let regrouped = filtered.replace("'host'", "*").replace("|alert", "|groupBy('host')|alert");
     let tasks = [
         ("plain", expiring("plain").replace(".resolveOnExpiry()", "")),
         ("expiring", expiring("expiring")),
-        ("filtered", filtered),
+        ("filtered", filtered.clone()),
+        ("tagged", filtered.replace("filtered", "tagged") + ".id('{{ index .Tags \"dc\" }}/{{ .Group }}')"),
         ("regrouped", regrouped.replace("filtered", "regrouped")),
     ];
     for (task, script) in &tasks {
@@ -123,7 +124,12 @@ async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
             member.engine.update_task(task, change).await.expect("it exists");
         }
     }
-    expect_expiry(&member, "m,dc=a,host=stays v=96\n", &["expiring", "copy", "filtered", "regrouped"]).await;
+    expect_expiry(
+        &member,
+        "m,dc=a,host=stays v=96\n",
+        &["expiring", "copy", "filtered", "regrouped", "tagged"],
+    )
+    .await;
     assert_eq!(messages(&member, "plain", Level::Critical).len(), 2);
     member.stop().await;
 }
@@ -133,11 +139,11 @@ async fn a_series_that_disappears_before_an_edit_still_expires() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
     let edits = [
-        ("ttl", "(1h)", "(5s)"),
-        ("grouping", "'host').groupTTL(1h)", "'host', 'dc').groupTTL(5s)"),
-        ("nodes", "(1h)", "(5s)|default().field('x', 1)"),
+        ("ttl", "(5s)", "(6s)"),
+        ("grouping", "'host')", "'host', 'dc')"),
+        ("nodes", "|alert", "|default().field('x', 1)|alert"),
     ];
-    let script = |task| expiring(task).replace("(5s)", "(1h)") + ".id('{{ index .Tags \"host\" }}')";
+    let script = |task| expiring(task) + ".id('{{ index .Tags \"host\" }}')";
     for (task, ..) in edits {
         member.define(task, &script(task)).await;
     }

@@ -36,8 +36,8 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
         host.wait_routed(index).await;
         if may_act(&host) {
             if let Some(mut candidates) = timers.search(&host) {
-                expiry::remove_live(&host, &*membership, &mut candidates).await;
-                let due = timers.due(candidates, host.options.orphan_grace);
+                let all_responded = expiry::remove_live(&host, &*membership, &mut candidates).await;
+                let due = timers.due(candidates, all_responded, host.options.orphan_grace);
                 propose(&host, &*membership, &timers.definitions, &due).await;
             }
         } else {
@@ -145,14 +145,17 @@ impl Timers {
         Some(candidates)
     }
 
-    /// Returns the orphans that all searches have found for long enough.
-    fn due(&mut self, mut candidates: Vec<Candidate>, grace: Duration) -> Vec<Orphan> {
+    /// Returns the orphans that all searches have found for long enough. No alert expires unless all shards have responded.
+    fn due(&mut self, mut candidates: Vec<Candidate>, all_responded: bool, grace: Duration) -> Vec<Orphan> {
         let (now, before) = (Instant::now(), std::mem::take(&mut self.since));
         candidates.retain(|Candidate { orphan, expiry }| {
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
             let key = (orphan.key.clone(), orphan.revision, delay);
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
+            if expiry.is_some() && !all_responded {
+                return false;
+            }
             let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();
             let due = since.checked_add(grace.saturating_add(period).saturating_add(delay));
             self.next = self.next.into_iter().chain(due).min();

@@ -18,6 +18,7 @@ use crate::stats::NodeStats;
 use handlers::InlineKind;
 use model::{Event, Identity, Level, Name, Origin, SeriesTable, TagSet, Time};
 use needs::Need;
+use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -330,10 +331,26 @@ pub struct LatestRequest<'a> {
     pub zone: &'a jiff::tz::TimeZone,
 }
 
+/// What the topics have recorded of an alert's last point.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ExpiringAlert {
+    pub measurement: Name,
+    pub group: Name,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum LiveSearch {
+    /// Finds the alerts that a node will end when their groups expire.
+    Nodes,
+    /// Finds those whose next point has not reached the node yet, as while a window fills. This reads all groups.
+    Groups,
+}
+
 /// The input of [`Node::live`].
 pub struct LiveRequest<'a> {
-    /// The measurement of each alert, by ID.
-    pub alerts: &'a BTreeMap<String, Name>,
+    /// By ID.
+    pub alerts: &'a BTreeMap<String, ExpiringAlert>,
+    pub search: LiveSearch,
     pub task: &'a Name,
     /// The groups of the node's input.
     pub groups: &'a GroupTable,

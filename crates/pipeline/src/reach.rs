@@ -5,7 +5,7 @@ use crate::group::{Group, GroupBy};
 use crate::nodes::alert::Alert;
 use crate::nodes::alert::id_tags::words;
 use crate::nodes::alert::templates::{Subject, Templates};
-use crate::nodes::{from, influxql, r#where::Where};
+use crate::nodes::{barrier::Barrier, from, influxql, r#where::Where};
 use crate::task::{AlertTopics, compile_lambda};
 use crate::{Server, Task};
 use lambda::{Env, Lambda, TagScope};
@@ -108,10 +108,14 @@ impl<'a> Reach<'a> {
         self.topics.anonymous.iter().chain(&self.topics.named).map(String::as_str)
     }
 
-    /// Whether the node's alerts end with their groups, and any member can tell which groups those are.
+    /// Whether the node's alerts end with their groups, and the absence of a group shows that its series is silent. A barrier
+    /// deletes the groups of series that are only pausing.
     pub fn resolves_on_expiry(&self) -> bool {
-        let alert = self.task.graph.nodes[self.node].downcast::<Alert>();
-        alert.is_some_and(|alert| alert.resolve_on_expiry) && !self.id_depends_on_member()
+        let nodes = &self.task.graph.nodes;
+        let deletes = |at: usize| nodes[at].downcast::<Barrier>().is_some_and(|barrier| barrier.delete);
+        nodes[self.node].downcast::<Alert>().is_some_and(|alert| alert.resolve_on_expiry)
+            && !self.id_depends_on_member()
+            && !self.above.iter().any(|(at, _)| deletes(*at))
     }
 
     fn id_depends_on_member(&self) -> bool {

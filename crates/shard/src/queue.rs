@@ -5,6 +5,7 @@ use crate::running::POINTS_AT_ONCE;
 use cluster::raft::Committed;
 use parking_lot::{Condvar, Mutex};
 use pipeline::endpoint::Shown;
+use pipeline::node::LiveSearch;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use std::collections::VecDeque;
@@ -34,7 +35,7 @@ pub enum Job {
     /// What the latest points of these alerts would report, in all of the worker's shards.
     Latest { alerts: Arc<AlertIds>, reply: oneshot::Sender<Vec<model::Event>> },
     /// Those of these alerts whose groups exist, for each of the worker's shards.
-    Live { alerts: Arc<ExpiringAlerts>, reply: oneshot::Sender<Vec<(u32, AlertIds)>> },
+    Live { alerts: Arc<ExpiringAlerts>, search: LiveSearch, reply: oneshot::Sender<Vec<(u32, AlertIds)>> },
     /// The time in nanoseconds that the longest idle `part` of a shard's groups has been idle.
     Oldest { shard: u32, part: f64, reply: oneshot::Sender<Option<i64>> },
     /// Makes checkpoints of the shards that have run anything since their last one.

@@ -166,9 +166,10 @@ impl Core {
                 let events = shards.flat_map(|running| running.shard.latest(&alerts)).collect();
                 let _ = reply.send(events);
             }
-            Job::Live { alerts, reply } => {
+            Job::Live { alerts, search, reply } => {
                 let shards = self.shards.iter().take_while(|_| !reply.is_closed());
-                let live = shards.map(|(shard, running)| (*shard, running.shard.live(&alerts))).collect();
+                let live =
+                    shards.map(|(shard, running)| (*shard, running.shard.live(&alerts, search))).collect();
                 let _ = reply.send(live);
             }
             Job::Oldest { shard, part, reply } => {

@@ -49,9 +49,7 @@ impl Alerting {
                 if renewed != *known {
                     self.put_alert(&topic, renewed);
                 }
-                if self.rejoins.fork.is_some() {
-                    self.confirm_in_isolation(event);
-                }
+                self.confirm_in_isolation(event);
             }
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }

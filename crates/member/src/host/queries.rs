@@ -10,6 +10,7 @@ use crate::trends::Trend;
 use cluster::carrier::kind;
 use futures::future::join_all;
 use pipeline::endpoint::Shown;
+use pipeline::node::LiveSearch;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use serde::{Deserialize, Serialize};
@@ -97,7 +98,7 @@ const LATEST_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Which of these alerts still have a group, for each shard that the member runs. Needs cluster version 4.
 #[derive(Serialize, Deserialize)]
-pub struct GetLive(pub Arc<ExpiringAlerts>);
+pub struct GetLive(pub Arc<ExpiringAlerts>, pub LiveSearch);
 
 impl Call for GetLive {
     type Response = Vec<(u32, AlertIds)>;
@@ -121,8 +122,8 @@ impl Host {
         self.ask_workers(LATEST_TIMEOUT, job).await.into_iter().flatten().collect()
     }
 
-    pub(crate) async fn live(&self, GetLive(alerts): &GetLive) -> Vec<(u32, AlertIds)> {
-        let job = |reply| Job::Live { alerts: alerts.clone(), reply };
+    pub(crate) async fn live(&self, GetLive(alerts, search): &GetLive) -> Vec<(u32, AlertIds)> {
+        let job = |reply| Job::Live { alerts: alerts.clone(), search: *search, reply };
         self.ask_workers(CALL_TIMEOUT, job).await.into_iter().flatten().collect()
     }
 

@@ -8,6 +8,7 @@ use alerting::{Alert, Orphan};
 use catalog::Catalog;
 use model::Name;
 use pipeline::Task;
+use pipeline::node::ExpiringAlert;
 use pipeline::nodes::alert::GROUP_EXPIRED;
 use pipeline::reach::{Mismatch, Reach, Recorded};
 use shard::definition::Run;
@@ -30,7 +31,7 @@ pub struct Candidate {
 
 pub struct Expiry {
     pub ttl: Duration,
-    pub measurement: Name,
+    pub alert: ExpiringAlert,
 }
 
 pub struct Evidence<'a> {
@@ -151,8 +152,9 @@ impl<'a> Evidence<'a> {
         let mut nodes = self.nodes.get(&source.task)?.iter().filter(is_its_node).peekable();
         // A converted or imported record may lack its measurement.
         let is_from_node = source.via.is_empty() && !source.measurement.is_empty() && nodes.peek().is_some();
-        (is_from_node && nodes.all(Reach::resolves_on_expiry))
-            .then(|| Expiry { ttl, measurement: source.measurement.clone() })
+        let recorded =
+            || ExpiringAlert { measurement: source.measurement.clone(), group: alert.group.clone() };
+        (is_from_node && nodes.all(Reach::resolves_on_expiry)).then(|| Expiry { ttl, alert: recorded() })
     }
 
     /// A topic, and those whose alerts are published or escalated to it.

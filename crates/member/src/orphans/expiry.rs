@@ -7,6 +7,7 @@ use crate::membership::Membership;
 use futures::future::join;
 use model::Name;
 use pipeline::Task;
+use pipeline::node::LiveSearch;
 use pipeline::shard::ExpiringAlerts;
 use shard::definition::Run;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,24 +23,34 @@ pub fn ttls(host: &Host, tasks: &BTreeMap<Name, (Arc<Run>, Arc<Task>)>) -> BTree
         .collect()
 }
 
-/// Removes the candidates that still have a group. If a shard does not respond, it may have any of them.
-pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &mut Vec<Candidate>) {
+/// Removes the candidates that still have a group. Returns false if a shard has not responded, which may have the others.
+pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &mut Vec<Candidate>) -> bool {
+    for search in [LiveSearch::Nodes, LiveSearch::Groups] {
+        let alerts = expiring(candidates);
+        if alerts.is_empty() {
+            break;
+        }
+        let call = GetLive(Arc::new(alerts), search);
+        let (mut shards, responses) = join(host.live(&call), membership.call_all(&call)).await;
+        shards.extend(responses.values().flatten());
+        candidates.retain(|Candidate { orphan, expiry }| {
+            let mut live = shards.iter().filter_map(|(_, live)| live.get(&orphan.key.task));
+            expiry.is_none() || !live.any(|ids| ids.contains(&*orphan.key.id))
+        });
+        let responded: BTreeSet<u32> = shards.iter().map(|(shard, _)| *shard).collect();
+        if responded.len() < host.options.shards as usize {
+            return false;
+        }
+    }
+    true
+}
+
+fn expiring(candidates: &[Candidate]) -> ExpiringAlerts {
     let mut alerts = ExpiringAlerts::new();
-    for Candidate { orphan, expiry } in candidates.iter() {
+    for Candidate { orphan, expiry } in candidates {
         let Some(expiry) = expiry else { continue };
         let of_task = alerts.entry(orphan.key.task.clone()).or_default();
-        of_task.insert(orphan.key.id.to_string(), expiry.measurement.clone());
+        of_task.insert(orphan.key.id.to_string(), expiry.alert.clone());
     }
-    if alerts.is_empty() {
-        return;
-    }
-    let call = GetLive(Arc::new(alerts));
-    let (mut shards, responses) = join(host.live(&call), membership.call_all(&call)).await;
-    shards.extend(responses.values().flatten());
-    let responded: BTreeSet<u32> = shards.iter().map(|(shard, _)| *shard).collect();
-    let is_complete = responded.len() == host.options.shards as usize;
-    candidates.retain(|Candidate { orphan, expiry }| {
-        let mut live = shards.iter().filter_map(|(_, live)| live.get(&orphan.key.task));
-        expiry.is_none() || is_complete && !live.any(|ids| ids.contains(&*orphan.key.id))
-    });
+    alerts
 }

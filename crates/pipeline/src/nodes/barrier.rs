@@ -37,7 +37,7 @@ pub static KIND: Kind = Kind {
 pub struct Barrier {
     idle: i64,
     period: i64,
-    delete: bool,
+    pub(crate) delete: bool,
 }
 
 impl Definition for Barrier {

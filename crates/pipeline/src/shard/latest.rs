@@ -1,25 +1,32 @@
 //! Asks a shard's alert nodes about firing alerts: their current values, and whether their groups still exist.
 
 use super::{Running, Shard};
-use crate::node::{LatestRequest, LiveRequest};
+use crate::node::{ExpiringAlert, LatestRequest, LiveRequest, LiveSearch};
 use model::{Event, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Alert IDs by task.
 pub type AlertIds = BTreeMap<Name, BTreeSet<String>>;
 
-/// By task, the measurement of each alert ID.
-pub type ExpiringAlerts = BTreeMap<Name, BTreeMap<String, Name>>;
+/// By task and alert ID.
+pub type ExpiringAlerts = BTreeMap<Name, BTreeMap<String, ExpiringAlert>>;
 
 impl Shard {
     /// See [`crate::node::Node::live`]. All alerts of a failed task count, because it gets no points.
-    pub fn live(&self, alerts: &ExpiringAlerts) -> AlertIds {
+    pub fn live(&self, alerts: &ExpiringAlerts, search: LiveSearch) -> AlertIds {
         let running =
             alerts.iter().filter_map(|(id, alerts)| Some((&self.tasks[self.position(id)?], alerts)));
-        running.map(|(running, alerts)| (running.task.id.clone(), self.live_of(running, alerts))).collect()
+        running
+            .map(|(running, alerts)| (running.task.id.clone(), self.live_of(running, alerts, search)))
+            .collect()
     }
 
-    fn live_of(&self, running: &Running, alerts: &BTreeMap<String, Name>) -> BTreeSet<String> {
+    fn live_of(
+        &self,
+        running: &Running,
+        alerts: &BTreeMap<String, ExpiringAlert>,
+        search: LiveSearch,
+    ) -> BTreeSet<String> {
         if running.failed.is_some() {
             return alerts.keys().cloned().collect();
         }
@@ -32,7 +39,8 @@ impl Shard {
         for (at, operator) in operators {
             let Some(Some(states)) = running.states.get(at) else { continue };
             let groups = &self.spaces[running.spaces[at].0];
-            let request = LiveRequest { alerts, task: &running.task.id, groups, task_groups: &task_groups };
+            let request =
+                LiveRequest { alerts, search, task: &running.task.id, groups, task_groups: &task_groups };
             live.extend(operator.node.live(&**states, &request));
         }
         live

@@ -3,7 +3,7 @@
 use super::{FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, level_of};
 use crate::edge::Run;
 use crate::group::Group;
-use crate::node::{Cx, LiveRequest};
+use crate::node::{Cx, LiveRequest, LiveSearch};
 use crate::nodes::alert::GROUP_EXPIRED;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::templates::Subject;
@@ -37,29 +37,44 @@ impl Operator {
         }
     }
 
-    /// The requested IDs that some group of the task yields. A group counts before its first point has reached this node, as
-    /// while a window fills.
     pub(super) fn live_ids(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
-        let (mut live, mut scratch) = (Vec::new(), String::new());
-        let mut check = |group: &Group, name: &str, tags: &TagSet| {
-            let subject = Subject { name, task: request.task, group: &group.id(), tags };
-            let id = self.templates.id(subject, &mut scratch).ok();
-            live.extend(id.filter(|id| request.alerts.contains_key(id)));
-        };
-        for (group, memory) in states.iter() {
-            if let Some((name, tags)) = memory.subject() {
-                check(&request.groups.get(group), name, tags);
-            }
+        match request.search {
+            LiveSearch::Nodes => self.held_ids(states, request),
+            LiveSearch::Groups => self.reachable_ids(request),
         }
+    }
+
+    fn held_ids(&self, states: &States<Memory>, request: &LiveRequest<'_>) -> Vec<String> {
+        let held =
+            states.iter().filter(|(_, memory)| memory.legacy.as_ref().is_some_and(|legacy| legacy.open));
+        let ids = held.filter_map(|(group, memory)| {
+            let ((name, tags), group) = (memory.subject()?, request.groups.get(group).id());
+            self.templates
+                .id(Subject { name, task: request.task, group: &group, tags }, &mut String::new())
+                .ok()
+        });
+        ids.filter(|id| request.alerts.contains_key(id)).collect()
+    }
+
+    /// The alerts whose recorded group, or whose ID, the points of some group of the task would get in this node.
+    fn reachable_ids(&self, request: &LiveRequest<'_>) -> Vec<String> {
         let by = &request.groups.by;
-        let measurements: BTreeSet<&Name> = request.alerts.values().collect();
+        let measurements: BTreeSet<&Name> = request.alerts.values().map(|alert| &alert.measurement).collect();
+        let mut missing_groups: BTreeSet<&str> = request.alerts.values().map(|alert| &*alert.group).collect();
+        let (mut ids, mut scratch) = (Vec::new(), String::new());
         for source in request.task_groups.iter().flat_map(|table| table.iter()) {
             for &name in &measurements {
-                let group = Group { tags: by.project(&source.tags), name: by.by_name.then(|| name.clone()) };
-                check(&group, name, &source.tags);
+                let group =
+                    Group { tags: by.project(&source.tags), name: by.by_name.then(|| name.clone()) }.id();
+                missing_groups.remove(&*group);
+                let subject = Subject { name, task: request.task, group: &group, tags: &source.tags };
+                let id = self.templates.id(subject, &mut scratch).ok();
+                ids.extend(id.filter(|id| request.alerts.contains_key(id)));
             }
         }
-        live
+        let with_group = request.alerts.iter().filter(|(_, alert)| !missing_groups.contains(&*alert.group));
+        ids.extend(with_group.map(|(id, _)| id.clone()));
+        ids
     }
 
     /// While a grouped `stats` node has no groups, it sends a zero without tags, so that its deadman fires. That alert ends when
