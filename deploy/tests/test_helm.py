@@ -183,7 +183,13 @@ class Chart(unittest.TestCase):
         release.deploy(chart=released_directory("deploy/kubernetes/chart", self.cluster.root / "released"))
         release.wait_until_healthy(3)
         self.assert_rollout_keeps_state(release, Workload(self.stack, release), "--reuse-values", "--set=image.tag=next")
-        release.kubectl("get", "clusterrole", "kapacitor")
+        release.kubectl("get", "clusterrole", "kapacitor:released")
+
+    def test_upgrade_keeps_a_cluster_role_without_the_namespace(self) -> None:
+        release, root = self.release("older", level="baseline", name="older"), self.cluster.root / "older"
+        release.deploy("--set=replicaCount=1", chart=released_directory("deploy/kubernetes/chart", root, "08c927d9"))
+        release.deploy("--reuse-values")
+        release.kubectl("get", "clusterrole", "older-kapacitor")
 
     def test_pod_waits_until_it_can_be_spared(self) -> None:
         release = self.release("spared")

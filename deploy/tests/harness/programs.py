@@ -42,10 +42,10 @@ def system_program(name: str) -> str:
     raise unittest.SkipTest(f"{name} is missing; make prerequisites-test-all installs it")
 
 
-def released_directory(path: str, destination: Path) -> Path:
-    """Extracts a directory of the last release from git, and returns its copy."""
+def released_directory(path: str, destination: Path, commit: str = "") -> Path:
+    """Extracts a directory of a release, by default the last, from git, and returns its copy."""
     lines = (REPOSITORY / "tools/upgrade/releases.txt").read_text().splitlines()
-    commit = [line.split()[0] for line in lines if line.strip() and not line.startswith("#")][-1]
+    commit = commit or [line.split()[0] for line in lines if line.strip() and not line.startswith("#")][-1]
     command = ["git", "-c", "safe.directory=*", "archive", commit, path]
     archive = subprocess.run(command, cwd=REPOSITORY, capture_output=True)
     if archive.returncode:
