@@ -134,7 +134,7 @@ pub fn kapacitor(
     err: &mut dyn Write,
 ) -> i32 {
     // If standard error cannot be written, the exit code still reports the failure.
-    run(args, surroundings, out, err).unwrap_or(3)
+    run(&flags::expand_version(args), surroundings, out, err).unwrap_or(3)
 }
 
 fn run(

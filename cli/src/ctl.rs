@@ -128,7 +128,7 @@ pub fn kapacitorctl(
     out: &mut dyn Write,
     err: &mut dyn Write,
 ) -> i32 {
-    match run(args, surroundings, out, err) {
+    match run(&flags::expand_version(args), surroundings, out, err) {
         Ok(()) | Err(Failure::Closed) => 0,
         Err(Failure::Unhealthy) => 2,
         Err(Failure::Undecided) => 3,

@@ -141,6 +141,14 @@ pub fn list(flags: &[Flag]) -> String {
     text
 }
 
+/// The arguments of a program, with `--version` alone standing for the command `version`.
+pub fn expand_version(args: &[String]) -> Vec<String> {
+    match args {
+        [only] if only == "--version" || only == "-version" => vec!["version".to_owned()],
+        _ => args.to_vec(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -208,6 +208,7 @@ fn the_environment() {
 
 #[test]
 fn version() {
+    assert_eq!(run(&["--version"], &surroundings()), run(&["version"], &surroundings()));
     let (code, out, err) = run(&["version"], &surroundings());
     assert_eq!((code, err.as_str()), (0, ""));
     assert!(out.starts_with("Kapacitor OSS ") && out.ends_with(")\n") && out.contains(" (git: "), "{out}");

@@ -100,6 +100,7 @@ fn version() {
     let (code, out, err) = run(&["version"], &surroundings());
     assert_eq!((code, err.as_str()), (0, ""));
     assert!(out.starts_with("Kapacitor OSS ") && out.contains(" (git: "), "{out}");
+    assert_eq!(run(&["--version"], &surroundings()), run(&["version"], &surroundings()));
     let (_, out, _) = run(&["version", "-json"], &surroundings());
     let shown: Value = serde_json::from_str(&out).unwrap();
     assert!(shown["version"].is_string(), "{out}");

@@ -111,6 +111,7 @@ const COMMANDS: &[Command] = &[
 
 /// Runs the command that the arguments name; `run` when they name none.
 pub fn main(args: &[String]) -> Result<(), String> {
+    let args = &flags::expand_version(args)[..];
     let (name, rest) = match args.split_first() {
         Some((name, rest)) if !name.starts_with('-') => (name.as_str(), rest),
         Some((flag, _)) if matches!(flag.as_str(), "-h" | "-help" | "--help") => ("help", &args[1..]),

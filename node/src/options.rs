@@ -191,9 +191,9 @@ pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
     table.tls_enabled.then(|| settings.load().map(Arc::new)).transpose()
 }
 
-pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
+pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
     let (http, auth) = (&config.http, &config.auth);
-    let oidc = api::OidcSettings {
+    let oidc = auth::OidcSettings {
         issuer: auth.oidc_issuer.clone(),
         client_id: auth.oidc_client_id.clone(),
         client_secret: auth.oidc_client_secret.clone(),
@@ -204,7 +204,7 @@ pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
         allowed_domains: auth.oidc_allowed_domains.clone(),
         ca: auth.oidc_ca.clone(),
     };
-    let settings = api::AuthSettings {
+    let settings = auth::AuthSettings {
         required: http.auth_enabled,
         users: http.auth_enabled || auth.enabled,
         bcrypt_cost: u32::try_from(auth.bcrypt_cost).unwrap_or_default(),
@@ -213,14 +213,21 @@ pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
         admin_password: auth.admin_password.clone(),
         pprof_is_open: http.pprof_enabled,
         enterprise: enterprise(auth)?,
-        proxy: api::TrustedProxy::new(
+        proxy: auth::TrustedProxy::new(
             &auth.proxy_addresses,
             &auth.proxy_user_header,
             &auth.proxy_groups_header,
         )?,
-        oidc: api::Oidc::new(oidc)?.map(Arc::new),
-        groups: api::Groups::new(&auth.groups)?,
+        oidc: auth::Oidc::new(oidc)?.map(Arc::new),
+        groups: auth::Groups::new(&auth.groups)?,
+        sessions: auth::SessionLimits { idle: auth.session_idle_timeout, lifetime: auth.session_lifetime },
     };
+    if auth.session_idle_timeout.is_zero() || auth.session_lifetime.is_zero() {
+        return Err("[auth] session-idle-timeout and session-lifetime must be above zero".to_owned());
+    }
+    if auth.session_lifetime > auth::SessionLimits::LIFETIME_MAX {
+        return Err("[auth] session-lifetime must be at most 720h (30 days)".to_owned());
+    }
     if settings.proxy.is_some() || settings.oidc.is_some() {
         if !http.auth_enabled {
             return Err("single sign-on needs [http] auth-enabled = true; without it, nobody has to log in"
@@ -236,7 +243,7 @@ pub fn auth(config: &Config) -> Result<api::AuthSettings, String> {
 }
 
 /// The meta node that knows the users, if there is one.
-fn enterprise(auth: &Auth) -> Result<Option<Arc<api::Enterprise>>, String> {
+fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, String> {
     if !auth.enabled || auth.meta_addr.is_empty() {
         return Ok(None);
     }
@@ -257,7 +264,7 @@ fn enterprise(auth: &Auth) -> Result<Option<Arc<api::Enterprise>>, String> {
     };
     let node = MetaNode::new(auth.meta_addr.trim(), auth.meta_use_tls, &tls, credentials);
     let node = node.map_err(|why| format!("cannot use the meta node of [auth]: {why}"))?;
-    Ok(Some(Arc::new(api::Enterprise::new(node, auth.cache_expiration))))
+    Ok(Some(Arc::new(auth::Enterprise::new(node, auth.cache_expiration))))
 }
 
 fn deadman(config: &Config) -> pipeline::nodes::deadman::Settings {

@@ -200,7 +200,14 @@ async fn serve(
             .spawn(heartbeat.run(move || backend.accepts_writes(), move || gated.withholds_heartbeat()));
     }
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    let serving = tokio::spawn(api::serve(listener, backend.clone(), settings, Arc::new(log), stopped));
+    let serving = tokio::spawn(api::serve(
+        listener,
+        backend.clone(),
+        api_console::routes(),
+        settings,
+        Arc::new(log),
+        stopped,
+    ));
     tracing::info!(address = config.http.bind_address, version = VERSION, "listening");
     let exposed_handlers = &engine.options().exposed_handlers;
     if !exposed_handlers.is_empty() {

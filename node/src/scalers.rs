@@ -4,7 +4,7 @@ use config::Config;
 use engine::Scalers;
 use pipeline::nodes::autoscale::Platform;
 use scaler::kubernetes::SERVICE_ACCOUNT;
-use scaler::{Ec2, Kubernetes, Scaler, Swarm, Tls, aws};
+use scaler::{Ec2, Kubernetes, Scaler, Swarm, Tls};
 use std::collections::BTreeMap;
 use std::path::Path;
 

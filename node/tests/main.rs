@@ -2,6 +2,7 @@
 
 mod api_fuzz;
 mod as_code;
+mod audit;
 mod console;
 mod diagnoses;
 mod end_to_end;

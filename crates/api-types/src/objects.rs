@@ -11,28 +11,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// Declares objects whose field names are in the given case. `field: Type as "Other"` has the schema of `Other`, and
-/// is required there unless that is an `Option`. `omit "predicate"` leaves the field out when the predicate holds.
-macro_rules! objects {
-    ($case:literal $($(#[$about:meta])* $name:ident {
-        $($(#[$detail:meta])* $field:ident: $kind:ty $(as $schema:literal $(omit $omit:literal)?)?,)*
-    })*) => {
-        $(
-            #[derive(Clone, Debug, Default, Deserialize, Serialize, JsonSchema)]
-            #[serde(default, rename_all = $case)]
-            #[schemars(!default)]
-            $(#[$about])*
-            pub struct $name {$(
-                $(#[$detail])* $(#[schemars(with = $schema)] $(#[serde(skip_serializing_if = $omit)])?)?
-                pub $field: $kind,
-            )*}
-        )*
-    };
-}
-
 objects! {
     "kebab-case"
     Error { error: String, message: String, }
+    /// The alerts that a request has changed.
+    Selected { alerts: Vec<Value>, }
     Link { rel: String, href: String, }
     /// A database with one of its retention policies.
     #[derive(PartialEq, Eq)]

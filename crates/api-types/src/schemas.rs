@@ -1,14 +1,15 @@
-//! Types that only describe the API: requests, which the server parses as Go does, and responses that are not built
-//! from a struct. `Option` marks a field that may be missing or null.
+//! Types that only describe the API: requests whose errors quote Go's decoder or another server, and responses that are not
+//! built from a struct. `Option` marks a field that may be missing or null.
 
-use crate::objects::{Dbrp, FluxTask, Recording, Replay, Task, Template, User, Var};
+use crate::objects::{FluxTask, Recording, Replay, Task, Template, User};
+use crate::requests::{NewTask, NewTemplate};
 use crate::values::*;
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 /// Declares objects whose field names are in the given case.
-macro_rules! objects {
+macro_rules! schemas {
     ($case:literal $($(#[$about:meta])* $name:ident { $($(#[$detail:meta])* $member:ident: $kind:ty,)* })*) => {
         $(
             $(#[$about])*
@@ -19,7 +20,7 @@ macro_rules! objects {
     };
 }
 
-objects! {
+schemas! {
     "kebab-case"
     /// The parameters in queries.
     Parameters {
@@ -115,80 +116,14 @@ objects! {
     Health { name: String, status: HealthStatus, reasons: Option<Vec<String>>, version: Option<String>, influxdb: Option<Vec<Value>>, }
 
     Tasks { tasks: Vec<Partial<Task>>, }
-    /// A task to be defined or changed. It has a script or a template.
-    NewTask {
-        #[schemars(example = &"cpu")]
-        id: Option<String>,
-        template_id: Option<String>,
-        r#type: Option<TaskKind>,
-        dbrps: Option<Vec<Dbrp>>,
-        #[schemars(example = "stream|from()|window().period(1s).every(1s)|count('v')|httpOut('last')")]
-        script: Option<String>,
-        vars: Option<BTreeMap<String, Var>>,
-        status: Option<TaskStatus>,
-    }
     Rows { series: Option<Vec<Option<Row>>>, }
     Row { name: Option<String>, tags: Option<BTreeMap<String, String>>, columns: Option<Vec<String>>, values: Option<Vec<Vec<Value>>>, }
 
     Templates { templates: Vec<Partial<Template>>, }
-    NewTemplate {
-        id: Option<String>,
-        #[schemars(example = "var m = 'cpu'\nstream|from().measurement(m)|httpOut('last')")]
-        script: Option<String>,
-    }
 
     Recordings { recordings: Vec<Partial<Recording>>, }
-    /// Has either `stop`, to record what comes, or `past`, to record what the running task has received.
-    StreamRecording {
-        id: Option<String>,
-        task: String,
-        stop: Option<Time>,
-        #[schemars(example = "10m")]
-        past: Option<String>,
-    }
-    BatchRecording { id: Option<String>, task: String, start: Time, stop: Option<Time>, }
-    QueryRecording { id: Option<String>, r#type: TaskKind, query: String, cluster: Option<String>, }
     Replays { replays: Vec<Partial<Replay>>, }
-    NewReplay { id: Option<String>, task: String, recording: String, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
-    BatchReplay { id: Option<String>, task: String, start: Time, stop: Option<Time>, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
-    QueryReplay { id: Option<String>, task: String, query: String, cluster: Option<String>, recording_time: Option<bool>, clock: Option<Clock>, execute: Option<bool>, }
 
-    Acknowledgement { matchers: Vec<String>, author: Option<String>, comment: Option<String>, undo: Option<bool>, }
-    Resolution {
-        matchers: Vec<String>,
-        author: Option<String>,
-        comment: Option<String>,
-        /// Tasks forget the alerts' groups, and all groups that have the tags of the matchers, until they report again.
-        forget: Option<bool>,
-        /// Has no effect.
-        undo: Option<bool>,
-    }
-    Selected { alerts: Vec<Value>, }
-    /// It needs an end or a duration, such as `2h`.
-    NewSilence {
-        id: Option<String>,
-        #[schemars(example = ["host=db1"])]
-        matchers: Vec<String>,
-        start: Option<Time>,
-        end: Option<Time>,
-        #[schemars(example = "2h")]
-        duration: Option<String>,
-        every: Option<String>,
-        until: Option<Time>,
-        /// Repeats at the same local time in this zone, such as `Europe/Berlin`. `every` must be whole days.
-        time_zone: Option<String>,
-        author: Option<String>,
-        comment: Option<String>,
-    }
-    TableRows {
-        #[schemars(example = serde_json::json!({ "db1": { "limit": 90 } }))]
-        rows: Map<String, Value>,
-    }
-    NewRoutingTree {
-        #[schemars(example = serde_json::json!({ "route": { "receiver": "none" }, "receivers": [{ "name": "none" }] }))]
-        config: Map<String, Value>,
-        dry_run: Option<bool>,
-    }
     NewEvents { events: Vec<NewEvent>, }
     ForeignTopics { topics: Vec<ForeignTopic>, }
     ForeignTopic { topic: String, events: Vec<NewEvent>, }
@@ -229,8 +164,6 @@ objects! {
     PatchStep { op: PatchOperation, path: String, from: Option<String>, value: Option<Value>, }
 
     Users { users: Vec<Partial<User>>, }
-    NewUser { name: String, password: String, r#type: Option<UserKind>, permissions: Option<Vec<Permission>>, }
-    UserChange { password: Option<String>, r#type: Option<UserKind>, permissions: Option<Vec<Permission>>, }
 
     ConfigChange { set: Option<Map<String, Value>>, delete: Option<Vec<String>>, add: Option<Map<String, Value>>, remove: Option<Vec<String>>, }
     StoreAction { action: Rebuild, }
@@ -254,7 +187,7 @@ objects! {
 }
 
 // The APIs of InfluxDB 2.x and Alertmanager.
-objects! {
+schemas! {
     "camelCase"
     FluxTasks { links: BTreeMap<String, String>, tasks: Vec<FluxTask>, }
     NewFluxTask {

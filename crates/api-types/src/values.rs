@@ -66,8 +66,8 @@ impl JsonSchema for Time {
 macro_rules! words {
     ($($name:ident $case:literal { $($word:ident)* })*) => {
         $(
-            #[derive(JsonSchema)]
-            #[schemars(rename_all = $case)]
+            #[derive(Clone, Copy, Debug, Deserialize, Serialize, JsonSchema)]
+            #[serde(rename_all = $case)]
             pub enum $name { $($word,)* }
         )*
     };

@@ -80,7 +80,7 @@ fn nanos(duration: std::time::Duration) -> i64 {
 /// Clients of InfluxDB send their password in the query. It must not reach the log.
 fn without_password(uri: &Uri) -> String {
     // The query of a sign-on has a one-time code.
-    let Some(query) = uri.query().filter(|_| uri.path() != crate::auth::oidc::CALLBACK) else {
+    let Some(query) = uri.query().filter(|_| uri.path() != auth::oidc::CALLBACK) else {
         return without_query(uri);
     };
     // Some clients write `;` for `&`.

@@ -1,7 +1,5 @@
 //! Reads request bodies piece by piece, bounded in size and in time.
 
-pub mod cpu;
-
 use crate::reply::Reply;
 use axum::body::Body;
 use bytes::Bytes;

@@ -2,10 +2,11 @@
 
 mod body;
 
-use crate::auth::Client;
+use crate::operations::Actor;
 use crate::query;
 use crate::reply::Reply;
 use crate::state::Server;
+use auth::Client;
 use axum::body::Body;
 use http::request::Parts;
 use limits::budget::Reservation;
@@ -37,6 +38,12 @@ impl Call {
 
     pub fn user(&self) -> Option<&catalog::User> {
         self.parts.extensions.get::<Client>()?.user().map(|user| &**user)
+    }
+
+    /// For the operation that the request stands for.
+    pub fn into_actor(self) -> Actor {
+        let user = self.parts.extensions.get::<Client>().and_then(Client::user).cloned();
+        Actor::new(self.server, user, self.memory)
     }
 
     /// The sender, for group commit. A proxy's connections are shared, so only the address that it forwards counts. That need

@@ -6,9 +6,10 @@ use crate::reply::Reply;
 use heads::HeadMemory;
 use http::StatusCode;
 use limits::MemoryBudget;
+use limits::fair_queue::network;
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
@@ -122,14 +123,6 @@ impl Clients {
 
     fn now(&self) -> u64 {
         u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX)
-    }
-}
-
-/// A host has as many IPv6 addresses as it likes, all in one network of 64 bits.
-pub fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-        address => address,
     }
 }
 

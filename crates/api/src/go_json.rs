@@ -1,5 +1,9 @@
 //! Reads JSON with the error texts of Go's decoder, which some answers quote.
 
+mod typed;
+
+pub use typed::{parse, text};
+
 use serde::Deserialize;
 use serde_json::Value;
 

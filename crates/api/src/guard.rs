@@ -1,37 +1,29 @@
 //! Checks requests to the API: credentials, permissions, and a line in the log for each change.
 
 pub mod cookies;
-mod session;
+mod credentials;
 
-pub use session::Session;
-
-use crate::auth::credentials::{self, Credentials};
-use crate::auth::{Client, permissions, refusal, token, unauthorized, unavailable};
 use crate::body;
 use crate::pages;
 use crate::query;
 use crate::reply::Reply;
 use crate::state::Server;
+use auth::{AuthError, Client, Session, permissions};
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use catalog::{Permission, User};
+use credentials::Credentials;
+use engine::SUBSCRIBER;
 use engine::clock::wall;
-use engine::{SUBSCRIBER, TaskError};
+use http::Method;
 use http::request::Parts;
-use http::{Method, StatusCode};
 use model::Time;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The administrator that `[auth] admin-password` makes.
-const FIRST_ADMIN: &str = "admin";
-
 /// Paths to which InfluxDB sends the points of its subscriptions.
 const SUBSCRIBED: [&str; 2] = ["/write", "/kapacitor/v1/write"];
-
-const RETRY: Duration = Duration::from_secs(1);
 
 /// Interval at which the user of an answer that goes on is checked again.
 const REVOKED_CHECK: Duration = Duration::from_secs(1);
@@ -49,11 +41,11 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     let client = parts.extensions.get::<Client>().cloned().unwrap_or_else(Client::unknown);
     let user = match admit(&server, &mut parts, &client).await {
         Ok(user) => user,
-        Err(reply) => {
+        Err(error) => {
             body::drain_unasked(&parts.headers, &mut body).await;
             // Browsers send a password that they remember with every page, also when it is an old one.
-            let asks = reply.status == StatusCode::UNAUTHORIZED && pages::is_page(parts.uri.path());
-            let reply = if asks { pages::log_in_first(&parts) } else { reply };
+            let asks = matches!(error, AuthError::Unauthenticated(_)) && pages::is_page(parts.uri.path());
+            let reply = if asks { pages::log_in_first(&parts) } else { Reply::from(error) };
             return reply.closing().into_response();
         }
     };
@@ -71,7 +63,7 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     }
     if reply.stream.is_some() {
         reply.end_stream_after(async move {
-            let is_over = || session.as_ref().is_some_and(|session| session.is_ended(&server));
+            let is_over = || session.as_ref().is_some_and(|session| server.auth.is_logged_out(session));
             while !is_over() && is_still_allowed(&server, &user, signed_on, &method, &path).await {
                 tokio::time::sleep(REVOKED_CHECK).await;
             }
@@ -89,15 +81,15 @@ async fn is_still_allowed(
     path: &str,
 ) -> bool {
     if let Some(SignedOn { at }) = signed_on {
-        return wall() < at + session::AGE_MAX;
+        return wall() < server.auth.end_of_life(at);
     }
     // Without an answer nothing is known to have changed.
-    let Ok(now) = known(server, &user.name).await else { return true };
+    let Ok(now) = server.auth.user(&user.name).await else { return true };
     now.is_some_and(|now| now.hash == user.hash && permissions::check(&now, method, path).is_ok())
 }
 
 /// Checks credentials and permissions. `None` is somebody unknown who may ask for the health.
-async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Option<Arc<User>>, Reply> {
+async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Option<Arc<User>>, AuthError> {
     let is_page = pages::is_page(parts.uri.path());
     if is_page && pages::is_open_page(parts.uri.path()) {
         return Ok(None);
@@ -107,7 +99,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
         let method = if is_page { &Method::GET } else { &parts.method };
         return permit(client, Arc::new(user), method, parts.uri.path()).map(Some);
     }
-    if is_page && let Some(session) = Session::of(server, parts).await? {
+    if is_page && let Some(session) = session(server, parts).await? {
         let user = session.user.clone();
         if session.is_external() {
             parts.extensions.insert(SignedOn { at: session.begun });
@@ -124,110 +116,75 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
         {
             return Ok(None);
         }
-        Err(error) => return Err(unauthorized(&error)),
+        Err(error) => return Err(AuthError::Unauthenticated(error)),
     };
     let user = match credentials {
-        Credentials::Password { name, password } => login(server, &name, &password, client.address()).await?,
-        Credentials::Bearer(token) => {
-            let now = wall() / 1_000_000_000;
-            let name = token::user_of(&token, &server.settings.auth.shared_secret, now)
-                .map_err(|error| unauthorized(&error))?;
-            known(server, &name).await?.ok_or_else(|| unauthorized("no user exists"))?
+        Credentials::Password { name, password } => {
+            server.auth.login(&name, &password, client.address()).await?
         }
+        Credentials::Bearer(token) => server.auth.bearer(&token).await?,
         Credentials::Subscription(token) => {
             return permit(client, subscriber(server, parts, &token)?, &parts.method, path).map(Some);
         }
     };
     // What a page changes is permitted with the call of the API that it stands for.
     let user = permit(client, user, if is_page { &Method::GET } else { &parts.method }, path)?;
-    if let Some(enterprise) = &server.settings.auth.enterprise {
-        enterprise.check_database(&user, parts).await?;
+    if let Some(enterprise) = &server.settings.auth.enterprise
+        && permissions::resource(path) == permissions::WRITE
+    {
+        enterprise.check_database(&user, &database(parts)).await?;
     }
     Ok(Some(user))
 }
 
 /// The user that a trusted proxy names. Its header from any other address is an error.
-pub fn proxy_user(server: &Server, parts: &Parts) -> Result<Option<User>, Reply> {
+pub fn proxy_user(server: &Server, parts: &Parts) -> Result<Option<User>, AuthError> {
     let auth = &server.settings.auth;
     let (Some(proxy), Some(client)) = (&auth.proxy, parts.extensions.get::<Client>()) else {
         return Ok(None);
     };
     let user = proxy.user(&parts.headers, client.address(), &auth.groups);
-    user.map_err(|error| refusal(StatusCode::FORBIDDEN, &error))
+    user.map_err(AuthError::Forbidden)
 }
 
-/// True if the user of a page may make a call of the API. Without users, everybody may.
-pub fn may_call(server: &Server, user: Option<&User>, method: &Method, path: &str) -> Result<(), Reply> {
-    let checked = match user {
-        Some(user) => permissions::check(user, method, path),
-        None if server.settings.auth.required => Err("log in first".to_owned()),
-        None => Ok(()),
-    };
-    checked.map_err(|error| refusal(StatusCode::FORBIDDEN, &error))
+/// The session of a request, if it has a valid one.
+pub async fn session(server: &Server, parts: &Parts) -> Result<Option<Session>, AuthError> {
+    match cookies::get(parts, cookies::SESSION) {
+        Some(token) => server.auth.session(token).await,
+        None => Ok(None),
+    }
+}
+
+/// The database that a request names. Empty if it names none.
+fn database(parts: &Parts) -> String {
+    let query = parts.uri.query().unwrap_or_default();
+    let value = |key| query::get(query, key).unwrap_or_default();
+    let without_policy = |key| value(key).split('/').next().unwrap_or_default().to_owned();
+    match parts.uri.path() {
+        "/api/v2/write" => without_policy("bucket"),
+        "/api/v3/write_lp" => without_policy("db"),
+        _ => value("db").into_owned(),
+    }
 }
 
 fn is_open_profile(server: &Server, path: &str) -> bool {
     server.settings.auth.pprof_is_open && permissions::resource(path).starts_with("/debug/pprof/")
 }
 
-pub async fn login(server: &Server, name: &str, password: &str, client: IpAddr) -> Result<Arc<User>, Reply> {
-    if name.is_empty() {
-        return Err(unauthorized("username required"));
-    }
-    let mut user = known(server, name).await?;
-    let enterprise = server.settings.auth.enterprise.as_deref();
-    let verify = async |user: Option<&User>| server.passwords.verify(user, name, password, client).await;
-    let checked = enterprise.and_then(|enterprise| enterprise.checked(name));
-    let mut verified = verify(checked.as_deref().or(user.as_deref())).await;
-    if let (Some(enterprise), Some(_), Ok(false)) = (enterprise, &user, &verified)
-        && let Some(renewed) = enterprise.renewed(name, password, &server.passwords).await?
-    {
-        verified = verify(Some(&renewed)).await;
-        user = known(server, name).await?;
-    }
-    match verified.map(|is_right| user.filter(|_| is_right)) {
-        Ok(Some(user)) => Ok(user),
-        Ok(None) => Err(unauthorized("authorization failed")),
-        Err(busy) => {
-            let text = "too many concurrent failed logins: check the password, and try again later";
-            Err(refusal(StatusCode::TOO_MANY_REQUESTS, text).retry_after(busy.retry_after))
-        }
-    }
-}
-
-async fn know_users(server: &Server) -> Result<(), Reply> {
-    server.engine.know_users().await.map_err(|error| unavailable(&error.to_string()))
-}
-
-/// The user of this name, the same on all members. A member that does not know the users of its cluster yet says so.
-async fn known(server: &Server, name: &str) -> Result<Option<Arc<User>>, Reply> {
-    know_users(server).await?;
-    if let Some(enterprise) = &server.settings.auth.enterprise {
-        return enterprise.user(name).await;
-    }
-    let find = || server.engine.catalog().user(name).cloned();
-    if let Some(user) = find() {
-        return Ok(Some(user));
-    }
-    let ready = server.engine.ready().await;
-    ready.map_err(|error| unavailable(&error.to_string()))?;
-    Ok(find())
-}
-
 /// InfluxDB may write to the database that its token is for.
-fn subscriber(server: &Server, parts: &Parts, token: &str) -> Result<Arc<User>, Reply> {
+fn subscriber(server: &Server, parts: &Parts, token: &str) -> Result<Arc<User>, AuthError> {
     let database = query::get(parts.uri.query().unwrap_or_default(), "db").unwrap_or_default();
     // Other routes for points name their database in another way.
     let writes = parts.method == Method::POST && SUBSCRIBED.contains(&parts.uri.path());
     if !writes || !server.engine.is_subscription_token(token, &database) {
-        return Err(unauthorized("invalid subscription token"));
+        return Err(AuthError::unauthenticated("invalid subscription token"));
     }
     let permissions = [Permission::WritePoints].into();
     Ok(Arc::new(User { name: SUBSCRIBER.into(), hash: String::new(), admin: false, permissions }))
 }
 
 /// Checks the user's permissions. The user is recorded even if they fail, for the log and so that logging out works.
-fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Result<Arc<User>, Reply> {
+fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Result<Arc<User>, AuthError> {
     client.set_user(user.clone());
     let checked = permissions::check(&user, method, path).map_err(|error| match pages::is_page(path) {
         true => {
@@ -235,46 +192,5 @@ fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Resu
         }
         false => error,
     });
-    checked.map(|()| user).map_err(|error| refusal(StatusCode::FORBIDDEN, &error))
-}
-
-/// Creates what logins need. It cannot be created later, when quorum is lost.
-pub async fn prepare_logins(server: Arc<Server>) {
-    make_first_admin(server.clone()).await;
-    while server.engine.ready().await.is_err() || server.engine.make_subscription_key().await.is_err() {
-        tokio::time::sleep(RETRY).await;
-    }
-}
-
-/// Makes the first administrator, when there is none and the configuration has a password.
-async fn make_first_admin(server: Arc<Server>) {
-    let settings = &server.settings.auth;
-    if settings.enterprise.is_some() || settings.admin_password.is_empty() && settings.groups.has_admin() {
-        return;
-    }
-    loop {
-        if server.engine.ready().await.is_ok() {
-            if server.engine.catalog().users().any(|user| user.admin) {
-                return;
-            }
-            if settings.admin_password.is_empty() {
-                return tracing::warn!("no administrator exists: set [auth] admin-password and restart");
-            }
-            let hash = server.passwords.hash(&settings.admin_password).await;
-            let user = User { name: FIRST_ADMIN.into(), hash, admin: true, permissions: [].into() };
-            match server.engine.create_user(user).await {
-                Ok(()) => return tracing::info!(user = FIRST_ADMIN, "created the first administrator"),
-                Err(TaskError::Invalid(error)) => {
-                    // Usually another member was faster.
-                    return tracing::info!(
-                        user = FIRST_ADMIN,
-                        error,
-                        "did not create the first administrator"
-                    );
-                }
-                Err(error) => tracing::warn!(%error, "cannot create the first administrator; retrying"),
-            }
-        }
-        tokio::time::sleep(RETRY).await;
-    }
+    checked.map(|()| user).map_err(AuthError::Forbidden)
 }

@@ -5,6 +5,7 @@ use crate::json_patch::kind;
 use alert::HandlerSpec;
 use alerting::Topic;
 use catalog::Catalog;
+use engine::Engine;
 use serde_json::{Map, Value};
 
 /// A handler, and the topic beside it, which only patches and files look at.
@@ -13,6 +14,17 @@ pub struct Asked {
     pub topic: String,
     /// Warnings about keys that have no effect.
     pub ignored: Vec<String>,
+}
+
+impl Asked {
+    /// Logs the warnings about a definition that was accepted, and returns them.
+    pub fn log_warnings(&self, engine: &Engine, topic: &str) -> Vec<String> {
+        let warnings = [self.ignored.clone(), engine.handler_warnings(&self.spec)].concat();
+        for warning in &warnings {
+            tracing::warn!(topic, handler = &*self.spec.id, warning, "a handler may not work as intended");
+        }
+        warnings
+    }
 }
 
 /// The handlers that were put on a topic, without those of its script.

@@ -2,56 +2,59 @@
 //!
 //! [`bind`] takes the address, [`serve`] answers until it is told to stop. `routes.rs` lists the routes; each
 //! family has a file of its own. Routes use the shared state in `state.rs`; `server.rs` accepts connections and calls them.
+//! The public modules are for the console's routes, in the crate `api_console`.
 
 mod access;
-mod auth;
-mod banner;
 mod body;
 mod call;
 mod clients;
 mod cpu_profile;
+mod error;
 mod fields;
 mod gather;
 mod glob;
 mod go_json;
-mod guard;
-mod handler_request;
+pub mod guard;
+pub mod handler_request;
 mod health;
-mod json;
+pub mod json;
 mod json_patch;
 mod listen;
 mod listing;
 mod live;
 pub mod load_dir;
 mod logs;
-mod origin;
+pub mod merged_alerts;
+pub mod operations;
+pub mod origin;
 mod own_stats;
-mod pages;
+pub mod pages;
 mod path;
 mod places;
 mod prefix;
-mod query;
-mod reply;
+pub mod query;
+pub mod reply;
+mod route;
 mod routes;
 mod server;
 mod settings;
-mod silence_request;
+pub mod silence_request;
 mod state;
 mod task_json;
-mod task_request;
-#[cfg(test)]
-mod tests;
+pub mod task_request;
 mod tls;
-mod var_json;
+pub mod var_json;
 
-pub use auth::{AuthSettings, Enterprise, Groups, Oidc, OidcSettings, TrustedProxy};
+pub use call::Call;
 pub use clients::ClientLimits;
 pub use cpu_profile::{CpuProfile, CpuProfileError};
+pub use error::ApiError;
 pub use listen::{Listener, bind};
-pub use logs::{LogLine, LogStreams};
+pub use logs::{BUFFER_BYTES_MAX, LogLine, LogStreams, STREAMS_MAX};
 pub use origin::Origins;
 pub use prefix::Prefix;
+pub use route::Route;
 pub use server::serve;
 pub use settings::{KAPACITOR_VERSION, Log, OwnStats, Settings, Timeouts};
-pub use state::Backend;
+pub use state::{Backend, Server};
 pub use tls::{Tls, TlsSettings, open_tls};

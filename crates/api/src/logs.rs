@@ -3,11 +3,11 @@
 mod filter;
 mod line;
 
-use crate::clients::network;
 use bytes::Bytes;
 use engine::Engine;
 use engine::cluster_log::{LogQuery, MemberLog};
 use futures::Stream;
+use limits::fair_queue::network;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::net::IpAddr;

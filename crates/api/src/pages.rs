@@ -1,7 +1,7 @@
 //! Tells console paths from API paths, and turns errors into console pages.
 
-use crate::auth::oidc::CALLBACK;
 use crate::reply::{Content, Reply};
+use auth::oidc::CALLBACK;
 use console::login::Login;
 use console::{Frame, Place};
 use http::request::Parts;

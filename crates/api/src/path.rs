@@ -1,8 +1,5 @@
 //! Cleans paths as Go's request multiplexer does before it looks for a route.
 
-/// The prefix of Kapacitor's routes.
-pub const BASE: &str = "/kapacitor/v1";
-
 /// The clean form of a path; `None` when it is clean already.
 pub fn cleaned(path: &str) -> Option<String> {
     let suspect = !path.starts_with('/') || path.contains("//") || path.contains("/.");
@@ -24,16 +21,6 @@ pub fn cleaned(path: &str) -> Option<String> {
         clean.push('/');
     }
     (clean != path).then_some(clean)
-}
-
-/// Whether the path is about silences, or acknowledges or resolves alerts.
-pub fn is_on_call(path: &str) -> bool {
-    let of_alerts =
-        path.strip_prefix(BASE).and_then(|path| path.strip_prefix("/alerts/")).unwrap_or_default();
-    matches!(of_alerts, "acknowledge" | "resolve" | "silences")
-        || of_alerts.starts_with("silences/")
-        || path == "/api/v2/silences"
-        || path.starts_with("/api/v2/silence/")
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Places for answers that stay open for long, such as live pages. One address gets at most as many as it leaves for others.
 
-use crate::clients::network;
+use limits::fair_queue::network;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::IpAddr;

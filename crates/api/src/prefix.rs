@@ -54,7 +54,7 @@ impl Prefix {
     }
 
     /// Users' text is left alone, because its quotes are escaped.
-    pub(crate) fn added_to_page(&self, page: String) -> String {
+    pub fn added_to_page(&self, page: String) -> String {
         let attributes = ATTRIBUTES.iter().filter(|_| !self.0.is_empty());
         attributes.fold(page, |page, name| {
             page.replace(&format!(" {name}=\"/console"), &format!(" {name}=\"{}/console", self.0))

@@ -6,9 +6,9 @@ mod grpc;
 mod pulse;
 mod repoll;
 
-use crate::guard;
 use crate::listen::Listener;
 use crate::own_stats;
+use crate::route::Route;
 use crate::settings::{Log, Settings};
 use crate::state::{Backend, Server};
 use axum::Router;
@@ -34,10 +34,11 @@ const CLIENT_FULL: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nConnection: close
 /// Answer to a connection whose next request has a head for which there is no memory.
 const HEADS_FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 79\r\n\r\ntoo many requests with long headers at once: try again, or send shorter headers";
 
-/// Answers requests until `stopped` is true and the running ones have finished.
+/// Answers requests until `stopped` is true and the running ones have finished. `pages` are the routes of the console.
 pub async fn serve(
     Listener { api, tls, mut opentsdb, opentelemetry }: Listener,
     backend: Backend,
+    pages: Vec<Route>,
     settings: Settings,
     log: Arc<dyn Log>,
     mut stopped: watch::Receiver<bool>,
@@ -46,13 +47,16 @@ pub async fn serve(
     if server.engine.is_clustered() {
         server.log.streams().share(&server.engine, &server.settings.server.hostname);
     }
-    let router = crate::routes::router(server.clone());
+    let router = crate::routes::router(server.clone(), pages);
     let opentsdb_router = crate::routes::opentsdb_router(server.clone());
     let watching = tokio::spawn(watch_health(server.clone()));
     let own_stats = server.settings.own_stats.clone();
     let writing =
         own_stats.map(|settings| tokio::spawn(own_stats::write_regularly(server.clone(), settings)));
-    let logins = server.settings.auth.required.then(|| tokio::spawn(guard::prepare_logins(server.clone())));
+    let logins = server.settings.auth.required.then(|| {
+        let server = server.clone();
+        tokio::spawn(async move { server.auth.prepare_logins().await })
+    });
     let serving_grpc =
         opentelemetry.map(|listener| tokio::spawn(grpc::serve(listener, server.clone(), stopped.clone())));
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));

@@ -1,10 +1,10 @@
 //! The settings of the API, from the configuration.
 
-use crate::auth::AuthSettings;
 use crate::clients::ClientLimits;
 use crate::load_dir::LoadDir;
 use crate::logs::LogStreams;
 use crate::origin::Origins;
+use auth::AuthSettings;
 use std::sync::Arc;
 use std::time::Duration;
 

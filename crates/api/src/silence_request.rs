@@ -1,14 +1,14 @@
 //! The body of a request, or the file, that defines a silence.
 
-use crate::fields::{instant, span, texts};
-use crate::reply::Reply;
-use crate::task_request::text;
+use crate::error::ApiError;
+use crate::fields::{moment, span};
+use crate::task_request::given;
 use alert::SilenceSpec;
 use alert::silence::{DAY, Zone};
+use api_types::NewSilence;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use model::Time;
-use serde_json::Value;
 use std::sync::Arc;
 
 /// How far ahead a silence follows the changes of its zone's offset. After that it keeps the last one.
@@ -19,34 +19,26 @@ pub fn new_id() -> String {
 }
 
 /// Without an id it gets one, without a start it begins now.
-pub fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
-    let id = match text(body, "id")? {
-        id if id.is_empty() => new_id(),
-        id => id,
-    };
-    let start = instant(body, "start")?.unwrap_or_else(engine::clock::wall);
-    let end = match (instant(body, "end")?, duration(body, "duration")?) {
+pub fn spec(request: NewSilence) -> Result<SilenceSpec, ApiError> {
+    let start = moment(&request.start, "start")?.unwrap_or_else(engine::clock::wall);
+    let end = match (moment(&request.end, "end")?, span(&request.duration, "duration")?) {
         (Some(end), None) => end,
         (None, Some(duration)) => start.saturating_add(duration),
-        _ => return Err(Reply::bad_request("must provide either end, a time, or duration, such as \"2h\"")),
+        _ => return Err(ApiError::invalid("must provide either end, a time, or duration, such as \"2h\"")),
     };
-    let until = instant(body, "until")?.unwrap_or(Time::MAX);
-    let zone = match text(body, "time-zone")?.as_str() {
-        "" => None,
-        name => {
-            Some(Arc::new(offsets(&time_zone(name).map_err(|why| Reply::bad_request(&why))?, start, until)))
-        }
-    };
+    let until = moment(&request.until, "until")?.unwrap_or(Time::MAX);
+    let zone =
+        given(request.time_zone).map(|name| time_zone(&name)).transpose().map_err(ApiError::Invalid)?;
     Ok(SilenceSpec {
-        id: id.into(),
-        matchers: texts(body, "matchers")?,
+        id: given(request.id).unwrap_or_else(new_id).into(),
+        matchers: request.matchers,
         start,
         end,
-        every: duration(body, "every")?.unwrap_or(0),
+        every: span(&request.every, "every")?.unwrap_or(0),
         until,
-        zone,
-        author: text(body, "author")?,
-        comment: text(body, "comment")?,
+        zone: zone.map(|zone| Arc::new(offsets(&zone, start, until))),
+        author: request.author,
+        comment: request.comment,
     })
 }
 
@@ -72,8 +64,4 @@ fn offsets(zone: &TimeZone, start: Time, until: Time) -> Zone {
         offset: zone.to_offset(timestamp(start)).seconds(),
         transitions: transitions.collect(),
     }
-}
-
-fn duration(body: &Value, name: &str) -> Result<Option<i64>, Reply> {
-    span(&text(body, name)?, name)
 }

@@ -1,16 +1,16 @@
 //! The state that the routes and the connections of a server share.
 
-use crate::auth::Passwords;
-use crate::body::cpu::CpuLimiter;
 use crate::clients::Clients;
 use crate::health::Health;
 use crate::live::LivePages;
 use crate::reply::memory::AnswerMemory;
 use crate::settings::{Log, Settings};
+use auth::Authenticator;
 use engine::Engine;
 use http::HeaderValue;
 use jobs::Jobs;
 use limits::MemoryBudget;
+use limits::cpu::CpuLimiter;
 use listeners::Listeners;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -59,13 +59,12 @@ pub struct Shared {
     pub body_memory: Arc<MemoryBudget>,
     pub answer_memory: AnswerMemory,
     pub cpu: CpuLimiter,
-    pub passwords: Passwords,
+    pub auth: Authenticator,
     /// For work that takes a few milliseconds and cannot be cut into steps.
     pub short_cpu: CpuLimiter,
     pub clients: Clients,
     /// Pages of the console that are open.
     pub live_pages: LivePages,
-    pub banner: Arc<crate::banner::Banner>,
     /// Clients speak TLS with this server.
     pub has_tls: bool,
     pub version: HeaderValue,
@@ -94,9 +93,10 @@ impl Server {
         let body_memory = engine.options().incoming_memory.clone();
         let answer_memory = AnswerMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
         let live_pages = LivePages::new(settings.timeouts.page_refresh);
-        let passwords = Passwords::new(settings.auth.bcrypt_cost, settings.auth.cache_expiration);
+        let auth = Authenticator::new(engine.clone(), settings.auth.clone());
         let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADS_PART);
-        let cpu = CpuLimiter::for_scripts(engine.options().memory.total());
+        let scripts = engine.options().memory.total() / engine::SCRIPT_BYTES_MAX;
+        let cpu = CpuLimiter::at_most(usize::try_from(scripts).unwrap_or(usize::MAX));
         let shared = Arc::new(Shared {
             listeners,
             settings,
@@ -105,11 +105,10 @@ impl Server {
             body_memory,
             answer_memory,
             cpu,
-            passwords,
+            auth,
             short_cpu: CpuLimiter::default(),
             clients,
             live_pages,
-            banner: Arc::default(),
             has_tls,
             version,
             node,

@@ -1,9 +1,8 @@
 //! Tasks as the API shows them.
 
 use crate::json::{ZERO_TIME, link, rfc3339};
-use crate::path::BASE;
 use crate::var_json;
-use api_types::{Dbrp, Entries, LostAlert, NodeError, Task, TaskStats};
+use api_types::{BASE, Dbrp, Entries, LostAlert, NodeError, Task, TaskStats};
 use engine::{Engine, TaskView};
 use pipeline::graph::DotView;
 use pipeline::partition::Placement;

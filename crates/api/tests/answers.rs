@@ -75,7 +75,7 @@ async fn many_large_answers_take_little_memory() {
         timeouts: api::Timeouts::default(),
         prefix: Default::default(),
         origins: Origins { allowed: Vec::new(), hosts: Vec::new() },
-        auth: api::AuthSettings::default(),
+        auth: auth::AuthSettings::default(),
         opentsdb: ("d".into(), "r".into()),
         opentelemetry: ("opentelemetry".into(), "autogen".into()),
         load_dir: None,
@@ -83,7 +83,8 @@ async fn many_large_answers_take_little_memory() {
         server: pipeline::Server::default(),
     };
     let (stop, stopped) = watch::channel(false);
-    let serving = tokio::spawn(serve(listener, backend, settings, Arc::new(Log(Arc::default())), stopped));
+    let serving =
+        tokio::spawn(serve(listener, backend, Vec::new(), settings, Arc::new(Log(Arc::default())), stopped));
 
     let task = r#"{"id": "t", "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}],
         "script": "stream|from().groupBy('h')|httpOut('o')|alert().id('{{ index .Tags \"h\" }}').message('{{ index .Fields \"s\" }}').details('').crit(lambda: TRUE).topic('tp')"}"#;

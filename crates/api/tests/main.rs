@@ -1,3 +1,32 @@
-//! The integration tests of this package, in one binary.
+//! The API and the console over sockets, with a real engine in a directory of its own.
 
+mod alertmanager;
+mod alerts;
+mod cases;
+mod check;
+mod clients;
+mod cluster;
+mod console;
+mod enterprise;
+mod explain;
+mod fixture;
+mod flux;
+mod handlers;
+mod influxdb;
+mod inputs;
+mod limits;
+mod load;
 mod load_dir;
+mod logs;
+mod pprof;
+mod recordings;
+mod responses;
+mod routed;
+mod silences;
+mod sources;
+mod stats;
+mod stop;
+mod tls;
+mod users;
+mod warnings;
+mod write;

@@ -35,10 +35,10 @@ struct Override {
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Change {
-    set: Option<Options>,
-    delete: Option<Vec<String>>,
-    add: Option<Options>,
-    remove: Option<Vec<String>>,
+    pub set: Option<Options>,
+    pub delete: Option<Vec<String>>,
+    pub add: Option<Options>,
+    pub remove: Option<Vec<String>>,
 }
 
 /// An element of a section, without its secrets.

@@ -1,4 +1,4 @@
-//! The pages of the console, made of plain data. The crate `api` gathers the data and serves the pages.
+//! The pages of the console, made of plain data. The crate `api_console` gathers the data and serves the pages.
 //!
 //! A page is HTML that reads well without JavaScript. Where it says `data-live`, `assets/live.js` keeps the content up
 //! to date: the page's own address sends the new content. Texts of users go through [`text::shown`] and maud, so that

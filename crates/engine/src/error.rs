@@ -18,6 +18,8 @@ pub enum TaskError {
         /// The full diagnostic.
         diagnostic: Box<tick::Diagnostic>,
     },
+    #[error(r#"must specify dbrp; set dbrps, or begin the script with dbrp "telegraf"."autogen""#)]
+    NoDbrp,
     /// There is no such task.
     #[error("no task exists")]
     NoTask,

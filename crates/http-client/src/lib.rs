@@ -2,12 +2,14 @@
 
 mod blocked;
 mod connection;
+mod fetched;
 mod listed;
 pub mod reachability;
 mod tls;
 
 pub use blocked::{block, send};
 pub use connection::{Connection, Proxy};
+pub use fetched::{Fetched, fetch};
 pub use tls::{Tls, Versions, read as read_pem};
 
 use blocked::{Resolver, names_blocked};

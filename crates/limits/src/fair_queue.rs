@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -39,6 +39,14 @@ impl FairQueue {
         clients.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
         let semaphore = clients.entry(client).or_insert_with(|| Arc::new(Semaphore::new(self.admitted_max)));
         (Arc::strong_count(semaphore) <= requests_max).then(|| semaphore.clone())
+    }
+}
+
+/// A host has as many IPv6 addresses as it likes, all in one network of 64 bits.
+pub fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+        address => address,
     }
 }
 

@@ -4,6 +4,7 @@
 mod backoff;
 pub mod budget;
 mod connections;
+pub mod cpu;
 mod failure;
 pub mod fair_queue;
 mod plan;

@@ -145,17 +145,18 @@ impl Timers {
         Some(candidates)
     }
 
-    /// Returns the orphans that all searches have found for long enough. No alert expires unless all shards have responded.
+    /// Returns the orphans that all searches have found for long enough. Unless all shards have responded, no expiry starts or ends.
     fn due(&mut self, mut candidates: Vec<Candidate>, all_responded: bool, grace: Duration) -> Vec<Orphan> {
         let (now, before) = (Instant::now(), std::mem::take(&mut self.since));
         candidates.retain(|Candidate { orphan, expiry }| {
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
             let key = (orphan.key.clone(), orphan.revision, delay);
-            let since = before.get(&key).copied().unwrap_or(now);
-            self.since.insert(key, since);
             if expiry.is_some() && !all_responded {
+                self.since.extend(before.get(&key).map(|since| (key, *since)));
                 return false;
             }
+            let since = before.get(&key).copied().unwrap_or(now);
+            self.since.insert(key, since);
             let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();
             let due = since.checked_add(grace.saturating_add(period).saturating_add(delay));
             self.next = self.next.into_iter().chain(due).min();

@@ -1,7 +1,7 @@
 //! Auto Scaling Groups of EC2.
 
-use crate::aws::{Api, Aws, Settings, element};
 use crate::{Environment, Failure, Found};
+use aws::{Api, Aws, Settings, element};
 use serde_json::Value;
 
 const API: Api =
@@ -21,7 +21,7 @@ impl Ec2 {
         match capacity {
             Some(replicas) => Ok(Found { replicas, state: Value::Null }),
             None => {
-                Err(Failure::Lasting(format!("there is no such Auto Scaling Group in {}", self.0.region)))
+                Err(Failure::Permanent(format!("there is no such Auto Scaling Group in {}", self.0.region)))
             }
         }
     }

@@ -75,14 +75,14 @@ impl Kubernetes {
         finish: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Value, Failure> {
         let (client, token) =
-            self.client().and_then(|client| Ok((client, self.token()?))).map_err(Failure::Lasting)?;
+            self.client().and_then(|client| Ok((client, self.token()?))).map_err(Failure::Permanent)?;
         let request = |url: &str| {
             let request = client.request(method.clone(), format!("{url}{path}"));
             finish(if token.is_empty() { request } else { request.bearer_auth(&token) })
         };
         let answer = self.servers.send(request).await?;
         answer.json().map_err(|failure| match failure {
-            Failure::Lasting(why) if answer.status == 403 => Failure::Lasting(format!(
+            Failure::Permanent(why) if answer.status == 403 => Failure::Permanent(format!(
                 "{why}; deploy/kubernetes/statefulsets/kapacitor.yaml has the role that is needed"
             )),
             other => other,

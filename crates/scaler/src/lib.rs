@@ -1,10 +1,9 @@
 //! Reads and changes how many replicas something has: a resource of Kubernetes, a service of Docker Swarm, or an Auto
-//! Scaling Group of EC2. [`aws`] also serves the discovery of scrape targets.
+//! Scaling Group of EC2.
 //!
 //! A change names the number that it replaces. So it can be made again by somebody who does not know whether it was made,
 //! and it never undoes what others did meanwhile.
 
-pub mod aws;
 mod ec2;
 pub mod kubernetes;
 mod servers;
@@ -15,15 +14,14 @@ pub use http_client::Tls;
 pub use kubernetes::Kubernetes;
 pub use swarm::Swarm;
 
+use aws::Environment;
+use limits::Failure;
 use serde_json::Value;
 use std::time::Duration;
 
 /// Attempts to read or change a number, and the pause before the second one, which doubles each time.
 const ATTEMPTS: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// The value of an environment variable.
-pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
 
 pub enum Scaler {
     Kubernetes(Kubernetes),
@@ -46,13 +44,6 @@ struct Found {
     state: Value,
 }
 
-#[derive(Debug)]
-pub enum Failure {
-    /// The same may succeed in a moment. Whether a change was made is not known.
-    Passing(String),
-    Lasting(String),
-}
-
 impl Scaler {
     /// Returns the number of replicas. With `change`, sets the second number if there are as many as the first says.
     pub async fn scale(&self, resource: Resource<'_>, change: Option<(i64, i64)>) -> Result<i64, String> {
@@ -60,10 +51,10 @@ impl Scaler {
         loop {
             match self.try_to_scale(resource, change).await {
                 Ok(replicas) => return Ok(replicas),
-                Err(Failure::Passing(_)) if attempt < ATTEMPTS => {
+                Err(Failure::Transient(_)) if attempt < ATTEMPTS => {
                     tokio::time::sleep(backoff.after(attempt)).await
                 }
-                Err(Failure::Passing(why) | Failure::Lasting(why)) => return Err(why),
+                Err(Failure::Transient(why) | Failure::Permanent(why)) => return Err(why),
             }
             attempt += 1;
         }
@@ -93,7 +84,7 @@ impl Scaler {
             Scaler::Swarm(swarm) => swarm.ping().await,
             Scaler::Ec2(ec2) => ec2.ping().await,
         };
-        answer.map_err(|(Failure::Passing(why) | Failure::Lasting(why))| why)
+        answer.map_err(String::from)
     }
 }
 
@@ -102,6 +93,6 @@ fn plain(name: &str) -> Result<&str, Failure> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     match !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_plain) {
         true => Ok(name),
-        false => Err(Failure::Lasting(format!("{name:?} is not a resource name"))),
+        false => Err(Failure::Permanent(format!("{name:?} is not a resource name"))),
     }
 }

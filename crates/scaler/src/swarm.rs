@@ -28,7 +28,7 @@ impl Swarm {
         let mode = &service["Spec"]["Mode"];
         match mode["Replicated"]["Replicas"].as_i64() {
             Some(replicas) => Ok(Found { replicas, state: service }),
-            None => Err(Failure::Lasting(format!(
+            None => Err(Failure::Permanent(format!(
                 "its mode is {mode}: only replicated services have a number of replicas"
             ))),
         }

@@ -1,6 +1,6 @@
 //! Conversations with the services, each as a list of requests and their answers.
 
-use scaler::{Ec2, Kubernetes, Resource, Scaler, Swarm, Tls, aws};
+use scaler::{Ec2, Kubernetes, Resource, Scaler, Swarm, Tls};
 use std::sync::Mutex;
 use test_support::http::{Response, Server};
 

@@ -64,14 +64,9 @@ pub fn facts() -> Facts {
         let names = query.filter_map(|parameter| parameter["name"].as_str());
         facts.extend(names.map(|name| format!("{} ?{name}", operation.name())));
     }
-    for [method, pattern] in captures(r#"route!\((\w+) "([^"]+)""#, &code("crates/api/src/routes.rs")) {
-        let is_described = |operation: &Operation<'_>| {
-            operation.method == method && pattern != "/" && operation.path.starts_with(&pattern)
-        };
-        if !operations.iter().any(is_described) {
-            facts.insert(format!("{method} {pattern}"));
-        }
-    }
+    let lists = ["crates/api/src/routes.rs", "crates/api-console/src/lib.rs"].map(code).concat();
+    let undescribed = captures(r#"Route::new\(\s*Method::(\w+),\s*"([^"]+)""#, &lists);
+    facts.extend(undescribed.into_iter().map(|[method, pattern]| format!("{method} {pattern}")));
     facts
 }
 

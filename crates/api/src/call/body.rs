@@ -2,10 +2,11 @@
 
 use super::Call;
 use crate::body::{drain, invalid_json, next, too_large, without_memory};
+use crate::go_json;
 use crate::reply::Reply;
 use http::header::CONTENT_LENGTH;
 use limits::budget::NoRoom;
-use serde::de::Deserialize;
+use serde::de::{Deserialize, DeserializeOwned};
 use serde_json::Value;
 
 const JSON_BYTES_MAX: usize = 16 << 20;
@@ -27,10 +28,25 @@ impl Call {
     }
 
     /// Does the same, and responds to invalid JSON with the position and the cause.
-    pub async fn read_valid_json(&mut self) -> Result<Value, Reply> {
+    async fn read_valid_json(&mut self) -> Result<Value, Reply> {
         let bytes = self.read_bytes().await?;
         Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
             .map_err(|error| invalid_json(&files::json::explain(&bytes, &error).to_string()))
+    }
+
+    /// Reads a JSON object, or null.
+    pub async fn read_object(&mut self) -> Result<Value, Reply> {
+        let body = self.read_valid_json().await?;
+        if body.is_object() || body.is_null() {
+            Ok(body)
+        } else {
+            Err(invalid_json("the body must be an object"))
+        }
+    }
+
+    /// Reads one of the request types of `api_types`.
+    pub async fn read<T: DeserializeOwned>(&mut self) -> Result<T, Reply> {
+        Ok(go_json::parse(&self.read_valid_json().await?)?)
     }
 
     /// Reads a body as UTF-8, bounded in its length and in its number of JSON values.

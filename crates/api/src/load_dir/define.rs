@@ -1,10 +1,11 @@
 //! Defines and deletes what the files of a load directory hold, with the rules of the API.
 
 use super::flux;
-use crate::body::INVALID_JSON;
+use crate::error::ApiError;
+use crate::go_json;
 use crate::handler_request;
-use crate::reply::Reply;
-use crate::task_request::Request;
+use crate::silence_request;
+use crate::task_request::new_task;
 use alert::silence::SilenceState;
 use alert::{HandlerSpec, SilenceSpec};
 use catalog::tables::Table;
@@ -54,8 +55,8 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
         }),
         (Kind::Task, Format::Yaml | Format::Csv) => {
             let values = document(config::task_file::read)?.values.into();
-            let request = Request::read(&values).map_err(|refused| reason(&refused))?;
-            let mut task = NewTask { status: Status::Enabled, ..request.into_new() };
+            let task = go_json::parse(&values).and_then(new_task).map_err(reason)?;
+            let mut task = NewTask { status: Status::Enabled, ..task };
             if task.template_id.is_none() {
                 return Err(
                     "template-id is missing: a task with a script of its own is a .tick file".to_owned()
@@ -90,9 +91,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
         (Kind::Silence, _) => {
             let mut request = config::silence_file::read(&file.text, warnings)?;
             request.insert("id".to_owned(), id.into());
-            Content::Silence(
-                crate::silence_request::spec(&request.into()).map_err(|refused| reason(&refused))?,
-            )
+            Content::Silence(go_json::parse(&request.into()).and_then(silence_request::spec).map_err(reason)?)
         }
         (Kind::Flux, _) | (_, Format::Flux) => {
             let options = jobs::flux_options(&file.text).map_err(|error| error.to_string())?;
@@ -102,8 +101,11 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
 }
 
 /// The text of a refusal, for a file that need not be JSON.
-fn reason(refused: &Reply) -> String {
-    refused.error_text().trim_start_matches(INVALID_JSON).to_owned()
+fn reason(error: ApiError) -> String {
+    match error {
+        ApiError::InvalidJson(cause) => cause,
+        other => other.to_string(),
+    }
 }
 
 impl Content {

@@ -1,11 +1,11 @@
 //! Ping, health, the list of routes, and the log level.
 
 use super::listing;
-use crate::auth::Client;
 use crate::call::Call;
 use crate::go_json::member;
 use crate::json;
 use crate::reply::{Content, Reply};
+use auth::Client;
 use engine::status::{Health, InfluxView};
 use http::StatusCode;
 use serde_json::{Value, json};

@@ -4,11 +4,12 @@
 pub mod posted;
 pub mod silences;
 
-use super::alerts::merged::{Merged, find, groups_of};
-use super::alerts::{alert_bytes, long_list, matchers, show_tags};
+use super::alerts::{alert_bytes, long_list, show_tags};
 use crate::call::Call;
 use crate::json::pieces::{Frame, pieces};
 use crate::json::{compact, time};
+use crate::merged_alerts::matchers;
+use crate::merged_alerts::{Merged, find, groups_of};
 use crate::query;
 use crate::reply::Reply;
 use alert::RECEIVER_PREFIX;

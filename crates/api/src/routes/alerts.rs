@@ -1,27 +1,16 @@
-//! Shows the alerts of all topics together, and acknowledges them.
+//! Shows the alerts of all topics together, and acknowledges and resolves them.
 
-pub mod merged;
-
-use super::recordings::read;
-use super::tasks::failed;
 use crate::call::{Call, number};
-use crate::fields::texts;
-use crate::go_json::member;
 use crate::json::{pretty_list, rfc3339, strings};
+use crate::merged_alerts::{Merged, Retry, find, matchers};
 use crate::query;
 use crate::reply::Reply;
-use crate::task_request::text;
 use alert::Ack;
-use alert::labels::Matcher;
-use alert::silence::MATCHERS_MAX;
-use alerting::record::Selected;
 use api_types::{Acknowledged, Suppressed};
 use bytes::Bytes;
 use catalog::Catalog;
-use http::StatusCode;
-use merged::{Merged, Retry, find};
 use model::{EventState, Level, Name, TagSet, Time};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -93,14 +82,6 @@ pub fn alert_bytes(state: &EventState, tags: &TagSet) -> usize {
 /// The length of a list of alerts that a request asks for.
 pub fn limit(call: &Call) -> Result<usize, Reply> {
     Ok(usize::try_from(number(call, "limit", LIMIT)?).unwrap_or(LIMIT_MAX).min(LIMIT_MAX))
-}
-
-pub fn matchers(texts: &[String]) -> Result<Vec<Matcher>, Reply> {
-    if texts.len() > MATCHERS_MAX {
-        return Err(Reply::bad_request(&format!("give at most {MATCHERS_MAX} matchers")));
-    }
-    let matchers = texts.iter().map(|text| Matcher::parse(text));
-    matchers.collect::<Result<_, _>>().map_err(|error| Reply::bad_request(&error.to_string()))
 }
 
 /// The number of alerts that a silence would cover now.
@@ -220,59 +201,12 @@ fn suppressed<'c, H: ToString>(
 
 /// POST /alerts/acknowledge
 pub async fn acknowledge(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let Selection { alerts, shown, author, comment, .. } = select(&call, &body)?.require_alerts()?;
-    let engine = &call.server.engine;
-    let changed = if matches!(member(&body, "undo"), Some(Value::Bool(true))) {
-        engine
-            .unacknowledge(alerts.into_iter().map(|alert| (alert.topic, alert.id)).collect(), call.user())
-            .await
-    } else {
-        engine.acknowledge(alerts, author, comment, call.user()).await
-    };
-    changed.map_err(|error| failed(&error))?;
-    Ok(Reply::json(&json!({ "alerts": shown })))
+    let request = call.read().await?;
+    Ok(Reply::object(call.into_actor().acknowledge(request).await?))
 }
 
-/// The alerts that a request is about, and who makes it.
-pub struct Selection {
-    pub alerts: Vec<Selected>,
-    /// The same for the answer.
-    pub shown: Vec<Value>,
-    /// The tags that the matchers require. Empty if one of them does more than compare a tag with a value.
-    pub tags: TagSet,
-    pub author: String,
-    pub comment: String,
-}
-
-impl Selection {
-    pub fn require_alerts(self) -> Result<Selection, Reply> {
-        let text = "no alert matches; GET /kapacitor/v1/alerts or kapacitor alerts shows them";
-        if self.alerts.is_empty() { Err(Reply::error(StatusCode::NOT_FOUND, text)) } else { Ok(self) }
-    }
-}
-
-/// Finds the alerts that all `matchers` of a request match.
-pub fn select(call: &Call, body: &Value) -> Result<Selection, Reply> {
-    let texts = texts(body, "matchers")?;
-    if texts.is_empty() {
-        return Err(Reply::bad_request("must provide matchers, such as [\"id=cpu db1\"]"));
-    }
-    let matchers = matchers(&texts)?;
-    let (author, comment) = (text(body, "author")?, text(body, "comment")?);
-    let catalog = call.server.engine.catalog_in_turn();
-    let found = find(&catalog, Level::Info, |labels, _| matchers.iter().all(|one| one.matches(labels)));
-    let tags: Option<Vec<_>> = matchers.iter().map(Matcher::required_tag).collect();
-    let tags = tags.map(TagSet::new).filter(|tags| tags.len() == matchers.len()).unwrap_or_default();
-    let alerts = found.iter().flat_map(|alert| &alert.records).map(|&(topic, record)| Selected {
-        topic: topic.clone(),
-        id: record.state.id.as_str().into(),
-        task: Some(record.source.task.clone()),
-        level: record.level(),
-    });
-    let shown = found.iter().map(|alert| {
-        let state = &alert.first().state;
-        json!({"id": state.id, "level": state.level.name(), "topics": alert.topics()})
-    });
-    Ok(Selection { alerts: alerts.collect(), shown: shown.collect(), tags, author, comment })
+/// POST /alerts/resolve
+pub async fn resolve(mut call: Call) -> Result<Reply, Reply> {
+    let request = call.read().await?;
+    Ok(Reply::object(call.into_actor().resolve(request).await?))
 }

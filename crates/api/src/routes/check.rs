@@ -1,21 +1,19 @@
 //! POST /check: says what the server would refuse of templates, tasks and handlers, and what it would warn of, and changes
 //! nothing. They may need each other.
 
-use super::tasks::failed;
 use super::topics::handlers;
 use crate::call::Call;
-use crate::go_json::member;
+use crate::go_json::{self, member, text};
 use crate::handler_request;
 use crate::reply::Reply;
-use crate::task_request::{Request, check as check_shape, text};
+use crate::task_request::new_task;
 use api_types::{Refusal, Refusals, Warning};
 use engine::{Engine, TaskError};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 pub async fn check(mut call: Call) -> Result<Reply, Reply> {
-    let body = call.read_valid_json().await?;
-    check_shape(&body)?;
+    let body = call.read_object().await?;
     let engine = &call.server.engine;
     let (mut templates, mut refused, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
     let mut note = |kind: &str, id: &str, checked: Result<Vec<String>, String>| match checked {
@@ -36,17 +34,16 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
         note("template", id, judged(checked)?);
     }
     for (task, id) in tasks.iter().zip(&ids) {
-        let checked = match Request::read(task) {
-            Ok(task) => judged(engine.check_task(task.into_new(), &templates).await)?,
-            Err(reply) => Err(reply.error_text()),
+        let checked = match go_json::parse(task).and_then(new_task) {
+            Ok(task) => judged(engine.check_task(task, &templates).await)?,
+            Err(error) => Err(error.to_string()),
         };
         note("task", id, checked);
     }
     let mut changed_handlers = Vec::new();
     for handler in list(&body, "handlers")? {
         let id = format!("{}/{}", text(handler, "topic")?, text(handler, "id")?);
-        let checked = engine.check_script(|| check_handler(engine, handler)).await;
-        let checked = checked.map_err(|error| failed(&error))?;
+        let checked = engine.check_script(|| check_handler(engine, handler)).await?;
         changed_handlers.extend(checked.as_ref().is_ok_and(|checked| checked.is_changed).then(|| id.clone()));
         note("handler", &id, checked.map(|checked| checked.warnings));
     }
@@ -56,7 +53,7 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
 /// Returns the warnings or the mistake in a definition. The outer error is the answer of a server that is too busy to check.
 fn judged(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>, String>, Reply> {
     match checked {
-        Err(error @ TaskError::Unavailable(_)) => Err(failed(&error)),
+        Err(error @ TaskError::Unavailable(_)) => Err(Reply::from(error)),
         checked => Ok(checked.map_err(|error| error.to_string())),
     }
 }

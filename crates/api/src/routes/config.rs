@@ -1,14 +1,12 @@
 //! Shows the configuration, and changes it in place of the files.
 
-use super::tasks::failed;
 use crate::call::Call;
+use crate::error::ApiError;
 use crate::go_json;
 use crate::json::{link, strings};
-use crate::path::BASE;
 use crate::reply::Reply;
-use api_types::{ConfigElement, ConfigSection, ConfigSections, Entries};
+use api_types::{BASE, ConfigElement, ConfigSection, ConfigSections, Entries};
 use config::{Change, Config, Shown};
-use engine::status::problems::services;
 use http::StatusCode;
 use serde::Deserialize;
 use serde_json::json;
@@ -25,7 +23,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
 
 /// GET /config/SECTION and /config/SECTION/ELEMENT
 pub async fn show(call: Call) -> Result<Reply, Reply> {
-    let (name, wanted) = place(&call);
+    let (name, wanted) = place(call.rest(PREFIX));
     let config = overridden(&call)?;
     if name.is_empty() {
         return Err(Reply::bad_request("section not specified, do you have an extra trailing '/'?"));
@@ -46,24 +44,19 @@ pub async fn change(mut call: Call) -> Result<Reply, Reply> {
     let change = go_json::read(&bytes)
         .and_then(|value| Option::<Change>::deserialize(value).map_err(|error| format!(" {error}")));
     let change = change.map_err(|error| Reply::bad_request(&format!("failed to decode JSON:{error}")))?;
-    let (section, element) = place(&call);
-    let engine = &call.server.engine;
-    let changed = engine.override_config(section, element, change.unwrap_or_default()).await;
-    let unusable = changed.map_err(|error| failed(&error))?;
-    let problems = unusable.iter().map(|service| services::unusable("this server", service).what);
-    let posts = if section == "httppost" { engine.posts_to_nowhere() } else { Vec::new() };
-    Ok(Reply::no_content().warning(&problems.chain(posts).collect::<Vec<_>>().join("; ")))
+    let path = call.rest(PREFIX).to_owned();
+    let (section, element) = place(&path);
+    let warnings = call.into_actor().change_config(section, element, change.unwrap_or_default()).await?;
+    Ok(Reply::no_content().warning(&warnings.join("; ")))
 }
 
 /// The section and the element of a path. A section that is no list has one element, whose name is empty.
-fn place(call: &Call) -> (&str, Option<&str>) {
-    let path = call.rest(PREFIX);
+fn place(path: &str) -> (&str, Option<&str>) {
     path.split_once('/').map_or((path, None), |(section, element)| (section, Some(element)))
 }
 
-fn overridden(call: &Call) -> Result<Config, Reply> {
-    let refusal = || Reply::error(StatusCode::FORBIDDEN, "config override service is not enabled");
-    call.server.engine.overridden_config().ok_or_else(refusal)
+fn overridden(call: &Call) -> Result<Config, ApiError> {
+    call.server.engine.overridden_config().ok_or(ApiError::OverridesDisabled)
 }
 
 fn section(name: &str, elements: &[Shown]) -> ConfigSection {

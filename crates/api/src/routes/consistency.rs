@@ -3,9 +3,9 @@
 
 use super::cluster::refusal;
 use crate::call::{Call, one_of};
-use crate::path::BASE;
 use crate::reply::Reply;
 use crate::state::Server;
+use api_types::BASE;
 use engine::Engine;
 use engine::status::ClusterError;
 use http::Method;
@@ -49,12 +49,12 @@ pub fn is_of_alerts(path: &str) -> bool {
 
 /// The path is about silences or acknowledgements, which an isolated member can change.
 pub fn is_on_call(path: &str) -> bool {
-    crate::path::is_on_call(path) && !path.ends_with("/alerts/resolve")
+    auth::permissions::is_on_call(path) && !path.ends_with("/alerts/resolve")
 }
 
 impl Server {
     /// The server that accepts silences and acknowledgements, with or without quorum.
-    pub(super) async fn for_on_call(self: Arc<Server>) -> Result<Arc<Server>, Reply> {
+    pub async fn for_on_call(self: Arc<Server>) -> Result<Arc<Server>, Reply> {
         self.engine.ready_for_on_call().await.map_err(|error| refusal(&error))?;
         Ok(self.for_reading())
     }

@@ -3,11 +3,11 @@
 mod request;
 mod runs;
 
-use crate::auth::Client;
 use crate::call::Call;
 use crate::json::{pretty_list, rfc3339};
 use crate::reply::Reply;
 use crate::routes::alerts::long_list;
+use auth::Client;
 use catalog::FluxTask;
 use engine::TaskError;
 use http::{HeaderName, StatusCode};

@@ -1,14 +1,13 @@
 //! Shows the changes of alert levels.
 
-use super::alerts::{limit, long_list, matchers, show_lost, show_tags};
+use super::alerts::{limit, long_list, show_lost, show_tags};
 use crate::call::{Call, number};
 use crate::fields::{moment, span};
 use crate::json::{pretty_list, rfc3339, strings};
+use crate::merged_alerts::{history_labels, matchers};
 use crate::query;
 use crate::reply::Reply;
-use alert::{Change, Labels, Lost};
-use alerting::Alerting;
-use alerting::received::RECEIVED;
+use alert::{Change, Lost};
 use model::{Name, Time};
 use serde_json::json;
 use std::sync::Arc;
@@ -38,7 +37,7 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     let catalog = call.server.engine.catalog_in_turn();
     let matches = |change: &Change| {
         let in_topic = |topic: &Name| {
-            let labels = labels(catalog.alerting(), topic, change);
+            let labels = history_labels(catalog.alerting(), topic, change);
             matchers.iter().all(|matcher| matcher.matches(&labels))
         };
         (start..stop).contains(&change.time) && change.topics.iter().any(in_topic)
@@ -51,13 +50,6 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     let shown: Vec<Shown> = shown.collect();
     let bytes = shown.iter().map(|(change, lost)| size_of::<Change>() + change.bytes() + lost.len() * 500);
     Ok((bytes.sum(), (total, shown)))
-}
-
-/// The labels that the alert had after a change.
-pub fn labels<'a>(alerting: &'a Alerting, topic: &'a str, change: &'a Change) -> Labels<'a> {
-    let is_received = change.task.is_empty() && change.topics.iter().any(|topic| **topic == *RECEIVED);
-    let severity = if is_received { "" } else { alerting.severities().label(change.level) };
-    Labels { task: &change.task, severity, ..Labels::new(topic, &change.id, change.level, &change.tags) }
 }
 
 fn show(change: &Change, lost: &[Lost]) -> api_types::Change {

@@ -1,14 +1,11 @@
-//! GET /openapi.json: a description of the API for programs, in OpenAPI 3.1. It has the routes of `routes.rs`, each as
-//! `operations.rs` describes it, with the types of the crate `api_types`.
+//! GET /openapi.json: the routes in OpenAPI 3.1, with the types of the crate `api_types`.
 
-mod operations;
-
-use super::{ROUTES, Route, consistency};
+use super::{ROUTES, consistency};
 use crate::call::Call;
-use crate::path::BASE;
 use crate::reply::Reply;
+use crate::route::{Content, Operation};
+use api_types::BASE;
 use http::Method;
-use operations::{Content, Operation};
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value, json};
@@ -28,11 +25,11 @@ fn document(version: &str) -> Value {
     let mut schemas = settings.into_generator();
     let parameters = api_types::Parameters::json_schema(&mut schemas);
     let mut paths: Map<String, Value> = Map::new();
-    let operations = operations::all();
-    for route in ROUTES {
-        for operation in operations.iter().filter(|operation| belongs(operation, route)) {
+    for route in ROUTES.iter() {
+        for operation in &route.operations {
             let path = paths.entry(operation.path).or_insert_with(|| json!({}));
-            path[operation.method.as_str().to_lowercase()] = describe(operation, &parameters, &mut schemas);
+            path[route.method.as_str().to_lowercase()] =
+                describe(&route.method, operation, &parameters, &mut schemas);
         }
     }
     json!({
@@ -54,18 +51,13 @@ fn document(version: &str) -> Value {
     })
 }
 
-/// True if requests for an operation reach this route.
-fn belongs(operation: &Operation, route: &Route) -> bool {
-    let fits = |route: &&Route| {
-        let below = route.pattern.ends_with('/') && operation.path.starts_with(route.pattern);
-        route.method == operation.method && (below || route.pattern == operation.path)
-    };
-    let longest = ROUTES.iter().filter(fits).max_by_key(|route| route.pattern.len());
-    longest.is_some_and(|longest| std::ptr::eq(longest, route))
-}
-
-fn describe(operation: &Operation, parameters: &Schema, schemas: &mut SchemaGenerator) -> Value {
-    let Operation { method, path, summary, query, request, answers, error } = operation;
+fn describe(
+    method: &Method,
+    operation: &Operation,
+    parameters: &Schema,
+    schemas: &mut SchemaGenerator,
+) -> Value {
+    let Operation { path, summary, query, request, responses, error } = operation;
     let in_path = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
     let in_path = in_path.map(|name| {
         json!({"name": name, "in": "path", "required": true, "schema": {"type": "string", "minLength": 1}})
@@ -87,7 +79,7 @@ fn describe(operation: &Operation, parameters: &Schema, schemas: &mut SchemaGene
     if let Some(content) = content(request, schemas) {
         described["requestBody"] = json!({ "content": content });
     }
-    let answers = answers.iter().map(|(status, content)| (status.to_string(), content));
+    let answers = responses.iter().map(|(status, content)| (status.to_string(), content));
     let answers = answers.chain([("default".to_owned(), error)]).map(|(status, kind)| {
         let mut answer = json!({"description": if status == "default" { "An error" } else { "Done" }});
         if let Some(content) = content(kind, schemas) {
@@ -110,19 +102,6 @@ fn content(content: &Content, schemas: &mut SchemaGenerator) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_description_has_each_route_and_no_other() {
-        let operations = operations::all();
-        for route in ROUTES {
-            let is_described = operations.iter().any(|operation| belongs(operation, route));
-            assert!(is_described, "describe {} {} in operations.rs", route.method, route.pattern);
-        }
-        for operation in &operations {
-            let has_route = ROUTES.iter().any(|route| belongs(operation, route));
-            assert!(has_route, "there is no route for {} {}", operation.method, operation.path);
-        }
-    }
 
     #[test]
     fn parameters_and_types_are_there() {

@@ -1,19 +1,17 @@
 //! Makes, lists, shows and deletes recordings.
 
-use super::tasks::detached;
 use crate::call::Call;
-use crate::fields::{instant, span};
+use crate::fields::{moment, span};
 use crate::json::{link, rfc3339};
 use crate::listing;
-use crate::path::BASE;
+use crate::operations::detached;
 use crate::reply::Reply;
-use crate::task_request::{check, text};
-use api_types::Recording;
+use crate::task_request::given;
+use api_types::{BASE, BatchRecording, QueryRecording, Recording, StreamRecording};
 use catalog::{JobStatus, TaskKind};
 use http::StatusCode;
 use jobs::RecordingView;
 use model::Time;
-use serde_json::Value;
 use std::time::Duration;
 
 const PREFIX: &str = "/kapacitor/v1/recordings/";
@@ -72,14 +70,14 @@ enum StreamTime {
 
 /// POST /recordings/stream
 pub async fn stream(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let time = match (instant(&body, "stop")?, span(&text(&body, "past")?, "past")?) {
+    let StreamRecording { id, task, stop, past } = call.read().await?;
+    let time = match (moment(&stop, "stop")?, span(&past, "past")?) {
         (Some(stop), None) => StreamTime::Until(stop),
         (None, Some(past)) => StreamTime::Past(Duration::from_nanos(past.unsigned_abs())),
         (None, None) => return Err(missing("stop")),
         _ => return Err(Reply::bad_request("cannot set both stop and past")),
     };
-    let (id, task) = (text(&body, "id")?, needed(&body, "task")?);
+    let task = needed(task, "task")?;
     let jobs = call.server.jobs.clone();
     let recorded = async move {
         match time {
@@ -92,9 +90,9 @@ pub async fn stream(mut call: Call) -> Result<Reply, Reply> {
 
 /// POST /recordings/batch
 pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let (start, stop) = range(&body)?;
-    let (id, task) = (text(&body, "id")?, needed(&body, "task")?);
+    let BatchRecording { id, task, start, stop } = call.read().await?;
+    let (start, stop) = range(&start, &stop)?;
+    let task = needed(task, "task")?;
     let jobs = call.server.jobs.clone();
     let recorded = async move { jobs.record_batches(id, &task, start, stop).await };
     Ok(whole(&detached(&call.server.engine, recorded).await?, StatusCode::CREATED))
@@ -102,8 +100,8 @@ pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
 
 /// POST /recordings/query
 pub async fn query(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let kind = match needed(&body, "type")?.as_str() {
+    let QueryRecording { id, r#type, query, cluster } = call.read().await?;
+    let kind = match needed(r#type, "type")?.as_str() {
         "stream" => TaskKind::Stream,
         "batch" => TaskKind::Batch,
         other => {
@@ -111,7 +109,7 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
             return Err(Reply::bad_request(&text));
         }
     };
-    let (id, query, cluster) = (text(&body, "id")?, needed(&body, "query")?, text(&body, "cluster")?);
+    let query = needed(query, "query")?;
     let jobs = call.server.jobs.clone();
     let recorded = async move { jobs.record_query(id, query, cluster, kind).await };
     Ok(whole(&detached(&call.server.engine, recorded).await?, StatusCode::CREATED))
@@ -124,14 +122,8 @@ pub async fn delete(call: Call) -> Result<Reply, Reply> {
     Ok(Reply::no_content())
 }
 
-pub(super) async fn read(call: &mut Call) -> Result<Value, Reply> {
-    let body = call.read_valid_json().await?;
-    check(&body)?;
-    Ok(body)
-}
-
-pub(super) fn needed(body: &Value, name: &str) -> Result<String, Reply> {
-    Some(text(body, name)?).filter(|text| !text.is_empty()).ok_or_else(|| missing(name))
+pub(super) fn needed(text: String, name: &str) -> Result<String, Reply> {
+    given(text).ok_or_else(|| missing(name))
 }
 
 fn missing(name: &str) -> Reply {
@@ -139,7 +131,7 @@ fn missing(name: &str) -> Reply {
 }
 
 /// Without an end it is now.
-pub(super) fn range(body: &Value) -> Result<(Time, Time), Reply> {
-    let start = instant(body, "start")?.ok_or_else(|| missing("start time"))?;
-    Ok((start, instant(body, "stop")?.unwrap_or_else(engine::clock::wall)))
+pub(super) fn range(start: &str, stop: &str) -> Result<(Time, Time), Reply> {
+    let start = moment(start, "start")?.ok_or_else(|| missing("start time"))?;
+    Ok((start, moment(stop, "stop")?.unwrap_or_else(engine::clock::wall)))
 }

@@ -1,19 +1,16 @@
 //! Begins, lists, shows and deletes replays.
 
-use super::recordings::{needed, progress, range, read, status};
-use super::tasks::detached;
+use super::recordings::{needed, progress, range, status};
 use crate::call::Call;
-use crate::go_json::member;
 use crate::json::{link, rfc3339};
 use crate::listing;
-use crate::path::BASE;
+use crate::operations::detached;
 use crate::reply::Reply;
-use crate::task_request::text;
-use api_types::{Effect, Effects, Entries, Replay, TaskStats};
+use api_types::{BASE, BatchReplay, Effect, Effects, Entries, QueryReplay, Replay, TaskStats};
 use engine::TaskError;
 use http::StatusCode;
 use jobs::{NewReplay, Outcome, ReplayData, ReplayView, Report};
-use serde_json::{Value, json};
+use serde_json::json;
 
 const PREFIX: &str = "/kapacitor/v1/replays/";
 
@@ -79,22 +76,26 @@ fn effects(report: Report) -> Effects {
 
 /// POST /replays
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    begin(call, request(&body, ReplayData::Recording(needed(&body, "recording")?))?).await
+    let api_types::NewReplay { id, task, recording, recording_time, clock, execute } = call.read().await?;
+    let data = ReplayData::Recording(needed(recording, "recording")?);
+    let (real_clock, task) = (is_real(&clock)?, needed(task, "task")?);
+    begin(call, NewReplay { id, task, data, recording_time, real_clock, executes: execute }).await
 }
 
 /// POST /replays/batch
 pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let (start, stop) = range(&body)?;
-    begin(call, request(&body, ReplayData::Past { start, stop })?).await
+    let BatchReplay { id, task, start, stop, recording_time, clock, execute } = call.read().await?;
+    let data = range(&start, &stop).map(|(start, stop)| ReplayData::Past { start, stop })?;
+    let (real_clock, task) = (is_real(&clock)?, needed(task, "task")?);
+    begin(call, NewReplay { id, task, data, recording_time, real_clock, executes: execute }).await
 }
 
 /// POST /replays/query
 pub async fn query(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let (text, cluster) = (needed(&body, "query")?, text(&body, "cluster")?);
-    begin(call, request(&body, ReplayData::Query { text, cluster })?).await
+    let QueryReplay { id, task, query, cluster, recording_time, clock, execute } = call.read().await?;
+    let data = ReplayData::Query { text: needed(query, "query")?, cluster };
+    let (real_clock, task) = (is_real(&clock)?, needed(task, "task")?);
+    begin(call, NewReplay { id, task, data, recording_time, real_clock, executes: execute }).await
 }
 
 async fn begin(call: Call, new: NewReplay) -> Result<Reply, Reply> {
@@ -109,31 +110,13 @@ async fn begin(call: Call, new: NewReplay) -> Result<Reply, Reply> {
     Ok(whole(&detached(&call.server.engine, begun).await?.ok_or_else(no_task)?, StatusCode::CREATED))
 }
 
-/// What all requests for a replay have in common.
-fn request(body: &Value, data: ReplayData) -> Result<NewReplay, Reply> {
-    let real_clock = match text(body, "clock")?.as_str() {
-        "" | "fast" => false,
-        "real" => true,
+fn is_real(clock: &str) -> Result<bool, Reply> {
+    match clock {
+        "" | "fast" => Ok(false),
+        "real" => Ok(true),
         other => {
-            let text = format!("invalid clock {}: expected fast or real", tick::quote(other));
-            return Err(Reply::bad_request(&text));
+            Err(Reply::bad_request(&format!("invalid clock {}: expected fast or real", tick::quote(other))))
         }
-    };
-    Ok(NewReplay {
-        id: text(body, "id")?,
-        task: needed(body, "task")?,
-        data,
-        recording_time: flag(body, "recording-time")?,
-        real_clock,
-        executes: flag(body, "execute")?,
-    })
-}
-
-fn flag(body: &Value, name: &str) -> Result<bool, Reply> {
-    match member(body, name) {
-        None | Some(Value::Null) => Ok(false),
-        Some(Value::Bool(on)) => Ok(*on),
-        Some(_) => Err(Reply::bad_request(&format!("{name} must be true or false"))),
     }
 }
 

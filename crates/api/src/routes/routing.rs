@@ -1,12 +1,9 @@
 //! Shows, replaces and deletes the routing tree.
 
-use super::recordings::read;
-use super::tasks::failed;
 use crate::call::Call;
 use crate::json::link;
-use crate::path::BASE;
 use crate::reply::Reply;
-use api_types::{AppliedRoutes, RoutingTree};
+use api_types::{AppliedRoutes, BASE, NewRoutingTree, RoutingTree};
 use http::StatusCode;
 use serde_json::Value;
 
@@ -23,24 +20,19 @@ pub async fn show(call: Call) -> Reply {
 
 /// PUT /alerts/routes
 pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let Some(config) = body.get("config").filter(|config| config.is_object()) else {
+    let NewRoutingTree { config, dry_run } = call.read().await?;
+    if !config.is_object() {
         return Err(Reply::bad_request(
             "must provide config, the content of alertmanager.yml as a JSON object",
         ));
-    };
-    let is_dry_run = match &body["dry-run"] {
-        Value::Null => false,
-        other => other.as_bool().ok_or_else(|| Reply::bad_request("dry-run must be true or false"))?,
-    };
-    let applied =
-        call.server.engine.set_routes(config.clone(), is_dry_run).await.map_err(|error| failed(&error))?;
+    }
+    let applied = call.server.engine.set_routes(config, dry_run).await?;
     let notice = applied.notice.map(str::to_owned);
     Ok(Reply::object(AppliedRoutes { changed: applied.differs, warnings: applied.warnings, notice }))
 }
 
 /// DELETE /alerts/routes
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
-    call.server.engine.delete_routes().await.map_err(|error| failed(&error))?;
+    call.server.engine.delete_routes().await?;
     Ok(Reply::no_content())
 }

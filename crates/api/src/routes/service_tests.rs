@@ -3,8 +3,8 @@
 use crate::call::Call;
 use crate::glob;
 use crate::json::link;
-use crate::path::BASE;
 use crate::reply::Reply;
+use api_types::BASE;
 use http::StatusCode;
 use serde_json::{Map, Value, json};
 

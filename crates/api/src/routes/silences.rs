@@ -1,14 +1,13 @@
 //! Defines, lists, shows and ends silences.
 
 use super::alerts::{count, long_list};
-use super::recordings::read;
-use super::tasks::failed;
 use crate::call::Call;
 use crate::json::{link, pretty_list, rfc3339};
-use crate::path::BASE;
 use crate::reply::Reply;
 use crate::silence_request::spec;
+use crate::state::Server;
 use alert::{Silence, SilenceSpec};
+use api_types::BASE;
 use http::StatusCode;
 use model::Time;
 use serde_json::json;
@@ -37,12 +36,12 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
 /// GET /alerts/silences/ID
 pub async fn show(call: Call) -> Reply {
     let permit = call.server.cpu.acquire().await;
-    permit.run(|| whole(&call, call.rest(PREFIX)))
+    permit.run(|| whole(&call.server, call.rest(PREFIX)))
 }
 
 /// A silence with the number of alerts that it matches now.
-fn whole(call: &Call, id: &str) -> Reply {
-    let catalog = call.server.engine.catalog_in_turn();
+fn whole(server: &Server, id: &str) -> Reply {
+    let catalog = server.engine.catalog_in_turn();
     let Some(silence) = catalog.silences().get(id) else {
         let text = format!("unknown silence: {}", tick::quote(id));
         return Reply::error(StatusCode::NOT_FOUND, &text);
@@ -74,15 +73,15 @@ fn view(spec: &SilenceSpec, now: Time) -> api_types::Silence {
 
 /// POST /alerts/silences
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
-    let spec = spec(&read(&mut call).await?)?;
-    let id = spec.id.clone();
-    call.server.engine.put_silence(spec, call.user()).await.map_err(|error| failed(&error))?;
-    let permit = call.server.cpu.acquire().await;
-    Ok(permit.run(|| whole(&call, &id)))
+    let spec = spec(call.read().await?)?;
+    let (id, actor) = (spec.id.clone(), call.into_actor());
+    actor.put_silence(spec).await?;
+    Ok(actor.server.cpu.acquire().await.run(|| whole(&actor.server, &id)))
 }
 
 /// DELETE /alerts/silences/ID
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
-    call.server.engine.end_silence(call.rest(PREFIX), call.user()).await.map_err(|error| failed(&error))?;
+    let id = call.rest(PREFIX).to_owned();
+    call.into_actor().end_silence(&id).await?;
     Ok(Reply::no_content())
 }

@@ -4,9 +4,8 @@
 use crate::call::Call;
 use crate::go_json::member;
 use crate::json::link;
-use crate::path::BASE;
 use crate::reply::Reply;
-use api_types::{Store, Stores};
+use api_types::{BASE, Store, Stores};
 use http::StatusCode;
 use serde_json::Value;
 

@@ -1,10 +1,8 @@
 //! Lists, shows, changes and deletes the tables that `sideload` nodes read.
 
-use super::recordings::read;
-use super::tasks::failed;
 use crate::call::Call;
 use crate::reply::Reply;
-use api_types::{Table, Tables};
+use api_types::{Table, TableRows, Tables};
 use http::StatusCode;
 use serde_json::Value;
 
@@ -30,30 +28,29 @@ pub async fn show(call: Call) -> Reply {
 }
 
 /// PUT /tables/NAME
-pub async fn replace(call: Call) -> Result<Reply, Reply> {
-    change(call, true).await
+pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
+    let rows = rows(call.read().await?)?;
+    call.server.engine.change_table(call.rest(PREFIX), &rows, true).await?;
+    Ok(Reply::no_content())
 }
 
 /// PATCH /tables/NAME
-pub async fn update(call: Call) -> Result<Reply, Reply> {
-    change(call, false).await
+pub async fn update(mut call: Call) -> Result<Reply, Reply> {
+    let (name, rows) = (call.rest(PREFIX).to_owned(), rows(call.read().await?)?);
+    call.into_actor().merge_table(&name, &rows).await?;
+    Ok(Reply::no_content())
 }
 
-async fn change(mut call: Call, replaces: bool) -> Result<Reply, Reply> {
-    let body = read(&mut call).await?;
-    let Some(Value::Object(rows)) = body.get("rows") else {
-        return Err(Reply::bad_request("must provide rows, an object such as {\"db1\": {\"limit\": 90}}"));
-    };
-    call.server
-        .engine
-        .change_table(call.rest(PREFIX), rows, replaces)
-        .await
-        .map_err(|error| failed(&error))?;
-    Ok(Reply::no_content())
+fn rows(request: TableRows) -> Result<catalog::tables::Table, Reply> {
+    match request.rows {
+        Value::Object(rows) => Ok(rows),
+        _ => Err(Reply::bad_request(r#"must provide rows, an object such as {"db1": {"limit": 90}}"#)),
+    }
 }
 
 /// DELETE /tables/NAME
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
-    call.server.engine.delete_table(call.rest(PREFIX)).await.map_err(|error| failed(&error))?;
+    let name = call.rest(PREFIX).to_owned();
+    call.into_actor().delete_table(&name).await?;
     Ok(Reply::no_content())
 }

@@ -7,10 +7,9 @@ use crate::listing;
 use crate::reply::Reply;
 use crate::state::Server;
 use crate::task_json::{EXTRA_FIELDS, FIELDS, Format, listed, whole};
-use crate::task_request::Request;
+use crate::task_request::{new_task, task_change};
 use bytes::Bytes;
-use engine::{Engine, Reloaded, TaskError, TaskView};
-use http::StatusCode;
+use engine::{Reloaded, TaskError, TaskView};
 use model::Row;
 use pipeline::graph::DotView;
 use std::sync::Arc;
@@ -59,11 +58,11 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
 
 /// A task, or the same as a replay runs it.
 async fn find(jobs: &jobs::Jobs, id: &str, replay: &str) -> Result<TaskView, Reply> {
-    let view = jobs.engine.task(named(id, "task id")?).await.ok_or_else(no_task)?;
+    let view = jobs.engine.task(named(id, "task id")?).await.ok_or(TaskError::NoTask)?;
     if replay.is_empty() {
         return Ok(view);
     }
-    let view = jobs.replayed_task(id, replay).await.map_err(|error| failed(&error))?;
+    let view = jobs.replayed_task(id, replay).await?;
     view.ok_or_else(|| Reply::bad_request(&format!("no running replay with ID: {replay}")))
 }
 
@@ -76,8 +75,8 @@ async fn show_endpoint(call: Call, id: &str, endpoint: &str) -> Result<Reply, Re
         name.insert(0, '/');
         bytes = engine.endpoint_bytes(id, &name).await;
     }
-    let share = call.server.answer_memory.reserve(bytes.ok_or_else(no_task)?).await?;
-    let (rows, missing) = engine.endpoint(id, &name).await.ok_or_else(no_task)?;
+    let share = call.server.answer_memory.reserve(bytes.ok_or(TaskError::NoTask)?).await?;
+    let (rows, missing) = engine.endpoint(id, &name).await.ok_or(TaskError::NoTask)?;
     Ok(Reply::pieces(&call.parts.headers, series(rows), share).missing(&missing))
 }
 
@@ -93,43 +92,24 @@ fn series(rows: Vec<Option<Arc<Row>>>) -> impl Iterator<Item = Bytes> + Send + '
 
 /// POST /tasks
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
-    let request = Request::read(&call.read_valid_json().await?)?;
-    let (server, engine) = (call.server.clone(), call.server.engine.clone());
-    let created = async move {
-        let _reservation = call.memory;
-        let task = engine.create_task(request.into_new()).await?;
-        Ok(engine.task(&task.id).await)
-    };
-    defined(&server, detached(&server.engine, created).await?).await
+    let new = new_task(call.read().await?)?;
+    let actor = call.into_actor();
+    defined(&actor.server, &actor.create_task(new).await?.id).await
 }
 
 /// PATCH /tasks/ID
 pub async fn update(mut call: Call) -> Result<Reply, Reply> {
     let id = named(call.rest(PREFIX), "task id")?.to_owned();
-    let request = Request::read(&call.read_valid_json().await?)?;
-    let (server, engine) = (call.server.clone(), call.server.engine.clone());
-    if engine.catalog().task(&id).is_none() {
-        return Err(Reply::error(StatusCode::NOT_FOUND, "task does not exist, cannot update"));
-    }
-    if !request.id.is_empty() && request.id != id && engine.catalog().task(&request.id).is_some() {
-        let text = "failed to create new task during ID change: object already exists";
-        return Err(Reply::bad_request(text));
-    }
-    let updated = async move {
-        let _reservation = call.memory;
-        let task = engine.update_task(&id, request.into_change()).await?;
-        Ok(engine.task(&task.id).await)
-    };
-    defined(&server, detached(&server.engine, updated).await?).await
+    let change = task_change(call.read().await?)?;
+    let actor = call.into_actor();
+    defined(&actor.server, &actor.update_task(&id, change).await?.id).await
 }
 
-/// POST /tasks/ID/reload: has a task run as it is now defined. Nodes that are unchanged keep their state.
+/// POST /tasks/ID/reload
 pub async fn reload(call: Call) -> Result<Reply, Reply> {
     let id = call.rest(PREFIX).strip_suffix("/reload").ok_or_else(Reply::not_found)?.to_owned();
     let reset = one_of(&call, "reset", &["false", "true"])? == "true";
-    let engine = call.server.engine.clone();
-    let reloaded = detached(&call.server.engine, async move { engine.reload_task(&id, reset).await }).await?;
-    Ok(Reply::object(show_reloaded(&reloaded)))
+    Ok(Reply::object(show_reloaded(&call.into_actor().reload_task(&id, reset).await?)))
 }
 
 pub(super) fn show_reloaded(reloaded: &Reloaded) -> api_types::Reloaded {
@@ -139,53 +119,21 @@ pub(super) fn show_reloaded(reloaded: &Reloaded) -> api_types::Reloaded {
 /// DELETE /tasks/ID
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
     let id = named(call.rest(PREFIX), "task id")?.to_owned();
-    let engine = call.server.engine.clone();
-    detached(&call.server.engine, async move { engine.delete_task(&id).await }).await?;
+    call.into_actor().delete_task(&id).await?;
     Ok(Reply::no_content())
 }
 
-/// Carries out a change when it is the client's turn, and to its end even when the client does not wait for it.
-pub(super) async fn detached<T: Send + 'static>(
-    engine: &Engine,
-    change: impl Future<Output = Result<T, TaskError>> + Send + 'static,
-) -> Result<T, Reply> {
-    let permit = engine.begin_change().await.map_err(|error| failed(&error))?;
-    let change = async move {
-        let _permit = permit;
-        change.await
-    };
-    let panicked =
-        |_| Err(TaskError::Unavailable("the change failed: the server's log has the details".into()));
-    tokio::spawn(change).await.unwrap_or_else(panicked).map_err(|error| failed(&error))
-}
-
-/// `view` is `None` if the task was deleted in the meantime.
-async fn defined(server: &Server, view: Option<TaskView>) -> Result<Reply, Reply> {
-    let view = view.ok_or_else(no_task)?;
+async fn defined(server: &Server, id: &str) -> Result<Reply, Reply> {
+    // It may have been deleted in the meantime.
+    let view = server.engine.task(id).await.ok_or(TaskError::NoTask)?;
     let format = Format { raw: false, dot: DotView::Attributes };
     Ok(server.cpu.acquire().await.run(|| Reply::object(whole(&server.engine, &view, format, Vec::new()))))
-}
-
-pub(super) fn failed(error: &TaskError) -> Reply {
-    let status = match error {
-        TaskError::Invalid(_) | TaskError::Script { .. } => StatusCode::BAD_REQUEST,
-        TaskError::NoTask | TaskError::NoTemplate | TaskError::NoRecording => StatusCode::NOT_FOUND,
-        TaskError::Start(_) => StatusCode::INTERNAL_SERVER_ERROR,
-        TaskError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-        TaskError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-    };
-    let reply = Reply::error(status, &error.to_string());
-    if status == StatusCode::SERVICE_UNAVAILABLE { reply.retry_after(1) } else { reply }
-}
-
-pub(super) fn no_task() -> Reply {
-    Reply::error(StatusCode::NOT_FOUND, "no task exists")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::path::BASE;
+    use api_types::BASE;
 
     #[test]
     fn the_prefix_is_the_routes() {

@@ -1,19 +1,17 @@
 //! Defines, lists, shows, changes and deletes templates.
 
-use super::tasks::{detached, failed, show_reloaded};
+use super::tasks::show_reloaded;
 use crate::call::{Call, named, one_of};
 use crate::json::{link, rfc3339};
 use crate::listing;
-use crate::path::BASE;
+use crate::operations::detached;
 use crate::reply::Reply;
 use crate::state::Server;
-use crate::task_request::{check, text};
 use crate::{task_json, var_json};
-use api_types::Entries;
+use api_types::{BASE, Entries, NewTemplate};
 use catalog::Template;
 use engine::TaskError;
 use engine::definition::compile_template;
-use http::StatusCode;
 use std::sync::Arc;
 
 const PREFIX: &str = "/kapacitor/v1/templates/";
@@ -42,14 +40,14 @@ fn is_raw(call: &Call) -> Result<bool, Reply> {
 /// GET /templates/ID
 pub async fn show(call: Call) -> Result<Reply, Reply> {
     let template = call.server.engine.catalog().template(id(&call)?).cloned();
-    let template = template.ok_or_else(|| failed(&TaskError::NoTemplate))?;
+    let template = template.ok_or(TaskError::NoTemplate)?;
     let raw = is_raw(&call)?;
     Ok(call.server.cpu.acquire().await.run(|| Reply::object(view(&call.server, &template, raw))))
 }
 
 /// POST /templates
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
-    let (id, script) = read(&mut call).await?;
+    let NewTemplate { id, script } = call.read().await?;
     let (server, engine) = (call.server.clone(), call.server.engine.clone());
     let created = async move {
         let _reservation = call.memory;
@@ -62,24 +60,12 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
 /// PATCH /templates/ID
 pub async fn update(mut call: Call) -> Result<Reply, Reply> {
     let id = id(&call)?.to_owned();
-    let (new, script) = read(&mut call).await?;
-    let (server, engine) = (call.server.clone(), call.server.engine.clone());
-    if engine.catalog().template(&id).is_none() {
-        return Err(Reply::error(StatusCode::NOT_FOUND, "template does not exist, cannot update"));
-    }
-    if new != id && engine.catalog().template(&new).is_some() {
-        let text = "failed to create new template for ID change: template already exists";
-        return Err(Reply::bad_request(text));
-    }
-    let given = |text: String| Some(text).filter(|text| !text.is_empty());
-    let updated = async move {
-        let _reservation = call.memory;
-        engine.update_template(&id, given(new), given(script)).await
-    };
-    let (template, tasks) = detached(&server.engine, updated).await?;
+    let change = call.read().await?;
+    let actor = call.into_actor();
+    let ((template, tasks), server) = (actor.update_template(&id, change).await?, &actor.server);
     let reloaded = Entries(tasks.iter().map(|(id, nodes)| (id.to_string(), show_reloaded(nodes))).collect());
     let permit = server.cpu.acquire().await;
-    Ok(permit.run(|| Reply::object(api_types::Template { reloaded, ..view(&server, &template, false) })))
+    Ok(permit.run(|| Reply::object(api_types::Template { reloaded, ..view(server, &template, false) })))
 }
 
 /// DELETE /templates/ID
@@ -88,13 +74,6 @@ pub async fn delete(call: Call) -> Result<Reply, Reply> {
     let engine = call.server.engine.clone();
     detached(&call.server.engine, async move { engine.delete_template(&id).await }).await?;
     Ok(Reply::no_content())
-}
-
-/// Reads the id and the script of a request; both may be empty. The script says what type it has.
-async fn read(call: &mut Call) -> Result<(String, String), Reply> {
-    let body = call.read_valid_json().await?;
-    check(&body)?;
-    Ok((text(&body, "id")?, text(&body, "script")?))
 }
 
 fn id(call: &Call) -> Result<&str, Reply> {

@@ -7,11 +7,11 @@ use crate::call::{Call, number};
 use crate::glob;
 use crate::handler_request::specs;
 use crate::json::{link, pretty_list, rfc3339};
-use crate::path::{self, BASE};
+use crate::path;
 use crate::reply::Reply;
 use alert::HandlerSpec;
 use alerting::Topic;
-use api_types::{Event, Handler, Handlers, Topics};
+use api_types::{BASE, Event, Handler, Handlers, Topics};
 use catalog::Catalog;
 use engine::Engine;
 use http::StatusCode;
@@ -73,7 +73,12 @@ pub async fn create(call: Call) -> Result<Reply, Reply> {
 pub async fn delete(call: Call) -> Reply {
     let topic = call.rest(PREFIX);
     if let Some((topic, id)) = topic.split_once("/handlers/") {
-        return handlers::delete(&call.server.engine, topic, id).await;
+        let (topic, id) = (topic.to_owned(), id.to_owned());
+        return call
+            .into_actor()
+            .delete_handler(&topic, &id)
+            .await
+            .map_or_else(Reply::from, |()| Reply::no_content());
     }
     if topic.is_empty() || topic.contains('/') {
         return Reply::not_found();

@@ -1,6 +1,5 @@
 //! The trial beside another server: what it has withheld, what a comparison must know, and its end.
 
-use super::tasks::failed;
 use super::topics::events::Event;
 use crate::call::Call;
 use crate::reply::Reply;
@@ -90,7 +89,7 @@ pub async fn end(mut call: Call) -> Result<Reply, Reply> {
             shown.push((topic.as_str().into(), event.read().map_err(invalid)?));
         }
     }
-    let ended = call.server.engine.end_trial(shown).await.map_err(|error| failed(&error))?;
+    let ended = call.server.engine.end_trial(shown).await?;
     let engine::Cutover { same, different, foreign, unknown_topics, unconfirmed } = ended;
     Ok(Reply::object(Cutover { same, different, foreign, unknown_topics, unconfirmed }))
 }

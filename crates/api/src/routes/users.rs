@@ -1,20 +1,15 @@
 //! Creates, lists, shows, changes and deletes users.
 
-use super::recordings::read;
-use super::tasks::failed;
-use crate::auth::PASSWORD_BYTES_MAX;
-use crate::auth::permissions::{ALL, NAMES, parse};
 use crate::call::{Call, named};
-use crate::go_json::member;
 use crate::json::{link, strings};
 use crate::listing;
-use crate::path::BASE;
 use crate::reply::Reply;
 use crate::state::Server;
-use crate::task_request::text;
+use api_types::{BASE, NewUser, UserChange};
+use auth::PASSWORD_BYTES_MAX;
+use auth::permissions::{ALL, NAMES, parse};
 use catalog::{Permission, User, UserPatch};
 use http::StatusCode;
-use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -70,8 +65,8 @@ fn view(user: &User) -> api_types::User {
 /// POST /users
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     users(&call).map(drop)?;
-    let body = read(&mut call).await?;
-    let name = text(&body, "name")?;
+    let request: NewUser = call.read().await?;
+    let name = request.name;
     if name.is_empty() {
         return Err(Reply::bad_request("username is required"));
     }
@@ -87,13 +82,13 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
             tick::quote(&name)
         )));
     }
-    let Some(hash) = hash(&call.server, &body).await? else {
+    let Some(hash) = hash(&call.server, &request.password).await? else {
         return Err(Reply::bad_request("password is required"));
     };
-    let admin = is_admin(&body)?.unwrap_or(false);
-    let permissions = permissions(&body)?.unwrap_or_default();
+    let admin = is_admin(&request.r#type)?.unwrap_or(false);
+    let permissions = permissions(request.permissions)?.unwrap_or_default();
     let user = User { name: name.as_str().into(), hash, admin, permissions };
-    call.server.engine.create_user(user).await.map_err(|error| failed(&error))?;
+    call.server.engine.create_user(user).await?;
     shown(&call, &name)
 }
 
@@ -103,14 +98,14 @@ pub async fn update(mut call: Call) -> Result<Reply, Reply> {
     if users(&call)?.user(&name).is_none() {
         return Err(no_user());
     }
-    let body = read(&mut call).await?;
-    let admin = is_admin(&body)?;
+    let request: UserChange = call.read().await?;
+    let admin = is_admin(&request.r#type)?;
     if admin == Some(false) {
         keep_one_admin(&call, &name)?;
     }
-    let hash = hash(&call.server, &body).await?;
-    let patch = UserPatch { hash, admin, permissions: permissions(&body)? };
-    call.server.engine.update_user(&name, patch).await.map_err(|error| failed(&error))?;
+    let hash = hash(&call.server, &request.password).await?;
+    let patch = UserPatch { hash, admin, permissions: permissions(request.permissions)? };
+    call.server.engine.update_user(&name, patch).await?;
     shown(&call, &name)
 }
 
@@ -118,7 +113,7 @@ pub async fn update(mut call: Call) -> Result<Reply, Reply> {
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
     let name = named(call.rest(PREFIX), "username")?;
     keep_one_admin(&call, name)?;
-    call.server.engine.delete_user(name).await.map_err(|error| failed(&error))?;
+    call.server.engine.delete_user(name).await?;
     Ok(Reply::no_content())
 }
 
@@ -139,16 +134,15 @@ fn no_user() -> Reply {
 }
 
 /// The hash of the password, if there is one.
-async fn hash(server: &Server, body: &Value) -> Result<Option<String>, Reply> {
-    let password = text(body, "password")?;
+async fn hash(server: &Server, password: &str) -> Result<Option<String>, Reply> {
     if password.len() > PASSWORD_BYTES_MAX {
         return Err(Reply::bad_request(&format!("the password is longer than {PASSWORD_BYTES_MAX} bytes")));
     }
-    Ok(if password.is_empty() { None } else { Some(server.passwords.hash(&password).await) })
+    Ok(if password.is_empty() { None } else { Some(server.auth.passwords.hash(password).await) })
 }
 
-fn is_admin(body: &Value) -> Result<Option<bool>, Reply> {
-    match &*text(body, "type")? {
+fn is_admin(kind: &str) -> Result<Option<bool>, Reply> {
+    match kind {
         "" => Ok(None),
         "normal" => Ok(Some(false)),
         "admin" => Ok(Some(true)),
@@ -156,12 +150,7 @@ fn is_admin(body: &Value) -> Result<Option<bool>, Reply> {
     }
 }
 
-fn permissions(body: &Value) -> Result<Option<BTreeSet<Permission>>, Reply> {
-    let names = match member(body, "permissions") {
-        None | Some(Value::Null) => return Ok(None),
-        Some(Value::Array(names)) => names,
-        Some(_) => return Err(Reply::bad_request("permissions must be a list, such as [\"api\"]")),
-    };
-    let permissions = parse(names.iter().map(|name| name.as_str().unwrap_or_default()));
-    permissions.map(Some).map_err(|error| Reply::bad_request(&format!("invalid permissions: {error}")))
+fn permissions(names: Option<Vec<String>>) -> Result<Option<BTreeSet<Permission>>, Reply> {
+    let permissions = names.map(|names| parse(names.iter().map(String::as_str))).transpose();
+    permissions.map_err(|error| Reply::bad_request(&format!("invalid permissions: {error}")))
 }

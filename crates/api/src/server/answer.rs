@@ -1,7 +1,6 @@
 //! Answers a request: finds the route, runs it, and adds the headers that all answers have.
 
 use crate::access::{Access, is_health_check};
-use crate::auth::Client;
 use crate::body;
 use crate::origin;
 use crate::pages;
@@ -11,6 +10,7 @@ use crate::reply::memory::Share;
 use crate::reply::{Content, Reply, gzip};
 use crate::routes;
 use crate::state::Server;
+use auth::Client;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;

@@ -3,8 +3,8 @@
 use super::pulse::{Pulse, Watch, Watched};
 use super::repoll::Repoll;
 use super::{HEADS_FULL, answer, told};
+use crate::clients::Client;
 use crate::clients::heads::HeadMemory;
-use crate::clients::{Client, network};
 use crate::state::Server;
 use crate::tls::{self, HANDSHAKE_MAX, Tls};
 use http::HeaderValue;
@@ -14,6 +14,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use limits::fair_queue::CLIENT;
+use limits::fair_queue::network;
 use listeners::Stream;
 use socket2::{SockRef, TcpKeepalive};
 use std::convert::Infallible;

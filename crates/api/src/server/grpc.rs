@@ -1,7 +1,6 @@
 //! Serves the port of `[opentelemetry]`: gRPC, which is HTTP/2.
 
 use super::{ACCEPT_RETRY, answer, told};
-use crate::clients::network;
 use crate::reply::Reply;
 use crate::routes;
 use crate::state::Server;
@@ -13,6 +12,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use limits::ConnectionLimit;
 use limits::fair_queue::CLIENT;
+use limits::fair_queue::network;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;

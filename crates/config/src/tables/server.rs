@@ -29,6 +29,10 @@ tables! {
         cache_expiration "cache-expiration": Duration = minutes(10);
         /// Cost of password hashing: 2^cost rounds of bcrypt.
         bcrypt_cost "bcrypt-cost": i64 = 10, filled;
+        /// How long a login to the console lasts after its last page.
+        session_idle_timeout "session-idle-timeout": Duration = minutes(60), own;
+        /// How long a login to the console lasts in total.
+        session_lifetime "session-lifetime": Duration = minutes(720), own;
         /// Password of the user "admin", which is created if authentication is enabled and no administrator
         /// exists.
         admin_password "admin-password": String = "", own, redacted;

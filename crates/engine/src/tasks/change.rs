@@ -296,9 +296,6 @@ fn check_id(id: &str) -> Result<(), TaskError> {
     checked.map_err(TaskError::invalid)
 }
 
-/// As in Kapacitor, with advice.
-const NO_DBRP: &str = r#"must specify dbrp; set dbrps, or begin the script with dbrp "telegraf"."autogen""#;
-
 /// Advice when both the script and the request name databases.
 const DUPLICATE_DBRP_ADVICE: &str = "omit -dbrp, or remove the dbrp line from the script";
 
@@ -325,7 +322,7 @@ fn check(
                 "cannot specify dbrp in {twice}; {DUPLICATE_DBRP_ADVICE}"
             )));
         }
-        (true, true) => return Err(TaskError::Invalid(NO_DBRP.into())),
+        (true, true) => return Err(TaskError::NoDbrp),
         (true, false) => dbrps.to_vec(),
         (false, true) => in_script,
     };

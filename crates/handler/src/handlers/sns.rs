@@ -9,7 +9,7 @@ use crate::service_test::{Start, Target};
 use crate::services::sns::{self, Publication};
 use crate::web::{LIMITS, disabled};
 use alert::Delivery;
-use scaler::aws::{Aws, Settings};
+use aws::{Aws, Settings};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

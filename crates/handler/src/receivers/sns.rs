@@ -10,10 +10,10 @@ use crate::services::sns::{self, Publication};
 use crate::web::{FAILED, LIMITS};
 use crate::{DeliveryError, Error};
 use alert::Delivery;
+use aws::{Aws, Role};
 use http_client::Tls;
 use parking_lot::Mutex;
 use reqwest::Client;
-use scaler::aws::{self, Aws, Role};
 use std::sync::Arc;
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {

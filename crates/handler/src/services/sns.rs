@@ -2,8 +2,8 @@
 
 use crate::web::FAILED;
 use crate::{Cause, DeliveryError, Error};
-use scaler::Failure;
-use scaler::aws::{Api, Aws, Settings};
+use aws::{Api, Aws, Settings};
+use limits::Failure;
 use std::collections::BTreeMap;
 
 const API: Api = Api { service: "sns", version: "2010-03-31", url_variable: "AWS_ENDPOINT_URL_SNS" };
@@ -89,14 +89,14 @@ impl Publication {
         let parameters: Vec<(&str, &str)> =
             parameters.iter().map(|(name, value)| (&**name, &**value)).collect();
         aws.ask("Publish", &parameters).await.map(drop).map_err(|failure| match failure {
-            Failure::Lasting(why)
+            Failure::Permanent(why)
                 if why.contains("InvalidParameter") || why.contains("ParameterValueInvalid") =>
             {
                 DeliveryError::lasting(FAILED, why).caused_by(Cause::Content)
             }
-            Failure::Lasting(why) if why.contains("NotFound") => DeliveryError::lasting(FAILED, why),
+            Failure::Permanent(why) if why.contains("NotFound") => DeliveryError::lasting(FAILED, why),
             // Credentials and permissions can be corrected while the notification waits.
-            Failure::Lasting(why) | Failure::Passing(why) => DeliveryError::retryable(FAILED, why),
+            Failure::Permanent(why) | Failure::Transient(why) => DeliveryError::retryable(FAILED, why),
         })
     }
 }

@@ -3,7 +3,6 @@
 use super::Host;
 use crate::calls::{Call, Envelope};
 use crate::gather_calls;
-use crate::membership::CALL_TIMEOUT;
 use crate::samples::{Measurement, Place};
 use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
@@ -105,6 +104,9 @@ impl Call for GetLive {
     const ENVELOPE: Envelope = Envelope::Own(kind::LIVE);
 }
 
+/// How long the search for expired alerts waits for a busy worker.
+const LIVE_TIMEOUT: Duration = Duration::from_secs(2);
+
 impl Host {
     /// The responses of the workers that respond within `limit`.
     async fn ask_workers<T>(&self, limit: Duration, job: impl Fn(oneshot::Sender<T>) -> Job) -> Vec<T> {
@@ -124,7 +126,7 @@ impl Host {
 
     pub(crate) async fn live(&self, GetLive(alerts, search): &GetLive) -> Vec<(u32, AlertIds)> {
         let job = |reply| Job::Live { alerts: alerts.clone(), search: *search, reply };
-        self.ask_workers(CALL_TIMEOUT, job).await.into_iter().flatten().collect()
+        self.ask_workers(LIVE_TIMEOUT, job).await.into_iter().flatten().collect()
     }
 
     /// The trace of an alert in the shards that run here.

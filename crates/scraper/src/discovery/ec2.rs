@@ -2,9 +2,9 @@
 
 use super::cloud::pages;
 use super::{Discoverer, address};
+use aws::Environment;
+use aws::{Api, Aws, Settings, element};
 use config::tables::Ec2;
-use scaler::aws::{Api, Aws, Settings, element};
-use scaler::{Environment, Failure};
 use std::sync::Arc;
 
 const API: Api = Api { service: "ec2", version: "2016-11-15", url_variable: "AWS_ENDPOINT_URL_EC2" };
@@ -42,7 +42,7 @@ async fn find(region: Arc<Region>) -> Result<Vec<String>, String> {
             parameters.push(("NextToken", &page));
         }
         let answer = region.aws.ask("DescribeInstances", &parameters).await;
-        let answer = answer.map_err(|(Failure::Passing(why) | Failure::Lasting(why))| why)?;
+        let answer = answer.map_err(String::from)?;
         parse(&answer, region.port)
     };
     pages(String::new(), read).await

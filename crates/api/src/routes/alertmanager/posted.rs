@@ -5,7 +5,6 @@ use crate::call::Call;
 use crate::fields::instant;
 use crate::go_json::member;
 use crate::reply::{Content, Reply};
-use crate::routes::tasks::failed;
 use alert::notification::UTC_OFFSET;
 use http::StatusCode;
 use jiff::fmt::temporal::Pieces;
@@ -39,7 +38,7 @@ pub async fn take(mut call: Call) -> Reply {
     if !taken.is_empty()
         && let Err(error) = call.server.engine.receive_alerts(taken).await
     {
-        return refused(failed(&error));
+        return refused(Reply::from(error));
     }
     match wrong.into_iter().find_map(Result::err) {
         Some(reply) => refused(reply),

@@ -3,13 +3,11 @@
 use super::{filters, is_excluded, list_pieces, refused};
 use crate::call::Call;
 use crate::fields::instant;
-use crate::go_json::member;
+use crate::go_json::{member, text};
 use crate::json::time;
+use crate::merged_alerts::matchers;
 use crate::reply::{Content, Reply};
-use crate::routes::alerts::{long_list, matchers};
-use crate::routes::recordings::read;
-use crate::routes::tasks::failed;
-use crate::task_request::text;
+use crate::routes::alerts::long_list;
 use alert::labels::{self, Matcher};
 use alert::{Silence, SilenceSpec, SilenceState};
 use catalog::Catalog;
@@ -78,9 +76,10 @@ fn view(silence: &Silence, now: Time) -> Value {
 
 /// POST /api/v2/silences: defines a silence, or changes the one whose id is given.
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
-    let body = read(&mut call).await.map_err(refused)?;
+    let body = call.read_object().await.map_err(refused)?;
     let spec = spec(&body)?;
-    let engine = &call.server.engine;
+    let actor = call.into_actor();
+    let engine = &actor.server.engine;
     let id = match &*spec.id {
         // Some clients of Alertmanager accept no other form.
         "" => uuid::Uuid::new_v4().to_string().into(),
@@ -89,7 +88,7 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     };
     let matchers = stored_matchers(&engine.catalog(), &spec);
     let spec = SilenceSpec { id: id.clone(), matchers, ..spec };
-    engine.put_silence(spec, call.user()).await.map_err(|error| refused(failed(&error)))?;
+    actor.put_silence(spec).await.map_err(|error| refused(error.into()))?;
     let reply = Reply::json(&json!({"silenceID": &*id}));
     if member(&body, "annotations").and_then(Value::as_object).is_some_and(|given| !given.is_empty()) {
         tracing::warn!(silence = &*id, "{ANNOTATIONS_IGNORED}");
@@ -121,7 +120,7 @@ fn end(body: &Value) -> Result<Time, Reply> {
 }
 
 fn spec(body: &Value) -> Result<SilenceSpec, Reply> {
-    let read = || {
+    let read = || -> Result<SilenceSpec, Reply> {
         let given = member(body, "matchers").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
         Ok(SilenceSpec {
             id: text(body, "id")?.into(),
@@ -153,7 +152,7 @@ fn matcher(given: &Value) -> Result<String, Reply> {
 
 /// DELETE /api/v2/silence/ID: ends a silence. One that has expired stays in the list.
 pub async fn expire(call: Call) -> Reply {
-    let id = call.rest(PREFIX);
+    let id = &call.rest(PREFIX).to_owned();
     let state = {
         let catalog = call.server.engine.catalog();
         catalog.silences().get(id).map(|silence| silence.spec.state(engine::clock::wall()))
@@ -161,10 +160,10 @@ pub async fn expire(call: Call) -> Reply {
     let ended = match state {
         None => return unknown(id),
         Some(SilenceState::Expired) => Ok(()),
-        Some(_) => call.server.engine.end_silence(id, call.user()).await,
+        Some(_) => call.into_actor().end_silence(id).await,
     };
     match ended {
         Ok(()) => Reply::new(StatusCode::OK, Content::Json, ""),
-        Err(error) => refused(failed(&error)),
+        Err(error) => refused(Reply::from(error)),
     }
 }

@@ -2,15 +2,14 @@
 
 use super::{PREFIX, show_handler};
 use crate::call::Call;
+use crate::error::ApiError;
 use crate::go_json;
 use crate::handler_request::{Asked, check_names, read, specs};
 use crate::json_patch::Patch;
+use crate::operations::firing_notice;
 use crate::reply::Reply;
-use alert::{CATCH_UP, HandlerSpec, Role};
-use alerting::record::Origin;
-use engine::{Engine, TaskError};
-use http::StatusCode;
-use model::Name;
+use alert::HandlerSpec;
+use engine::Engine;
 use serde_json::json;
 
 /// POST /alerts/topics/T/handlers
@@ -19,33 +18,11 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let body = call.read_bytes().await?;
     let invalid = |why: String| Reply::bad_request(&format!("invalid handler json: {why}"));
     let asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
-    check(&topic, &asked.spec)?;
-    let defined = call.server.engine.define_handler(&topic, asked.spec.clone()).await;
-    defined.map_err(|error| failed("create", &error))?;
-    let engine = &call.server.engine;
-    let notice = call.server.cpu.acquire().await.run(|| firing_notice(engine, &topic, &asked.spec.id));
-    Ok(accepted(engine, &topic, asked, notice))
-}
-
-/// Says how many firing alerts a new handler matches, and whether it gets them.
-pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
-    let (catalog, topic) = (engine.catalog_in_turn(), Name::from(topic));
-    let handler = catalog.alerting().handler(&topic, id);
-    // The others cannot catch up.
-    let handler = handler.filter(|handler| matches!(handler.role, Role::Deliver | Role::Route))?;
-    let catches_up =
-        matches!(handler.role, Role::Route) || matches!(alert::catches_up(&handler.spec), Ok(true));
-    // Another server has sent the imported ones, so the handler misses nothing.
-    let matching = catalog.alerting().matching(&topic, handler);
-    let alerts = match matching.filter(|(_, alert)| catches_up || alert.origin != Origin::Imported).count() {
-        0 => return None,
-        1 => "1 alert that is already firing".to_owned(),
-        count => format!("{count} alerts that are already firing"),
-    };
-    if catches_up {
-        return Some(format!("it gets {alerts}"));
-    }
-    Some(format!("it matches {alerts}, but gets only later events unless the option {CATCH_UP} is true"))
+    let actor = call.into_actor();
+    let mut warnings = actor.create_handler(&topic, &asked).await?;
+    let server = &actor.server;
+    warnings.extend(server.cpu.acquire().await.run(|| firing_notice(&server.engine, &topic, &asked.spec.id)));
+    Ok(Reply::object(show_handler(&topic, &asked.spec, warnings)))
 }
 
 /// PUT /alerts/topics/T/handlers/H
@@ -81,33 +58,11 @@ pub async fn patch(mut call: Call) -> Result<Reply, Reply> {
     update(&call.server.engine, &topic, &id, asked).await
 }
 
-pub async fn delete(engine: &Engine, topic: &str, id: &str) -> Reply {
-    match engine.delete_handler(topic, id).await {
-        Ok(()) => Reply::no_content(),
-        Err(error) => failed("delete", &error),
-    }
-}
-
 async fn update(engine: &Engine, topic: &str, id: &str, asked: Asked) -> Result<Reply, Reply> {
     check(topic, &asked.spec)?;
     let replaced = engine.replace_handler(topic, id, asked.spec.clone()).await;
-    replaced.map_err(|error| failed("update", &error))?;
-    Ok(accepted(engine, topic, asked, None))
-}
-
-/// Logs the warnings about a definition, and responds with both.
-fn accepted(
-    engine: &Engine,
-    topic: &str,
-    Asked { spec, ignored, .. }: Asked,
-    notice: Option<String>,
-) -> Reply {
-    let mut warnings = [ignored, engine.handler_warnings(&spec)].concat();
-    for warning in &warnings {
-        tracing::warn!(topic, handler = &*spec.id, warning, "a handler may not work as intended");
-    }
-    warnings.extend(notice);
-    Reply::object(show_handler(topic, &spec, warnings))
+    replaced.map_err(|cause| ApiError::Handler { action: "update", cause })?;
+    Ok(Reply::object(show_handler(topic, &asked.spec, asked.log_warnings(engine, topic))))
 }
 
 /// The topic and the handler in a path; empty when missing.
@@ -126,13 +81,4 @@ pub fn known(engine: &Engine, topic: &str, id: &str) -> Result<HandlerSpec, Repl
 
 fn check(topic: &str, spec: &HandlerSpec) -> Result<(), Reply> {
     check_names(topic, spec).map_err(|why| Reply::bad_request(&why))
-}
-
-fn failed(what: &str, error: &TaskError) -> Reply {
-    let status = match error {
-        TaskError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-        TaskError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-        _ => StatusCode::BAD_REQUEST,
-    };
-    Reply::error(status, &format!("failed to {what} handler: {error}"))
 }

@@ -2,11 +2,11 @@
 
 use super::{Refusal, Target};
 use crate::body;
-use crate::body::cpu::CpuSlice;
 use axum::body::Body;
 use bytes::Bytes;
 use flate2::write::MultiGzDecoder;
 use limits::budget::{Reservation, write_bytes};
+use limits::cpu::CpuSlice;
 use std::io::{self, Write};
 use std::time::Duration;
 

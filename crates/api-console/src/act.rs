@@ -1,0 +1,169 @@
+//! Carries out what the forms for tasks and templates ask for.
+
+use super::form::{Sent, changed_meanwhile, lines};
+use super::trial::{choices, unsaved};
+use super::{script, start, tasks};
+use api::ApiError;
+use api::json::compact;
+use api::reply::{Content, Reply};
+use api::task_request::given;
+use catalog::{Dbrp, Status, Var};
+use console::start::Draft;
+use console::task::{New, Script};
+use console::trial::Tried;
+use console::url::page;
+use engine::{Engine, NewTask, TaskChange, TaskError};
+use http::{Method, StatusCode};
+use offline::library::{TABLE, reads_table};
+use std::collections::BTreeMap;
+
+impl Sent {
+    pub async fn carry_out(&self) -> Result<Reply, Reply> {
+        let path: Vec<&str> = self.asked.path.iter().map(String::as_str).collect();
+        match path[..] {
+            ["tasks", id] => self.change_task(id).await,
+            ["templates", id] => self.change_template(id).await,
+            ["edit"] => self.create_task().await,
+            ["start"] => self.create_first().await,
+            _ => Err(Reply::not_found()),
+        }
+    }
+
+    /// Creates a task that runs. If it could not, nothing is made: the API would keep it with its error.
+    async fn create(&self, id: &str, script: &str, dbrps: &[Dbrp]) -> Result<(), ApiError> {
+        let (actor, status) = (&self.actor, Status::Enabled);
+        let task = || NewTask {
+            id: id.into(),
+            script: script.into(),
+            dbrps: dbrps.into(),
+            status,
+            ..NewTask::default()
+        };
+        actor.authorize(&Method::POST, "/tasks")?;
+        self.server.engine.check_task(task(), &BTreeMap::new()).await?;
+        actor.create_task(task()).await.map(drop)
+    }
+
+    /// Creates the library's table of thresholds if a script reads it, as `kapacitor library install` does.
+    async fn create_table_for(&self, script: &str) -> Result<(), ApiError> {
+        let exists = self.server.engine.catalog().tables().contains_key(TABLE);
+        if exists || !reads_table(script) {
+            return Ok(());
+        }
+        self.actor.merge_table(TABLE, &Default::default()).await
+    }
+
+    /// Creates the task that the rule builder has written.
+    async fn create_first(&self) -> Result<Reply, Reply> {
+        let (id, script) = (self.form.get("id").to_owned(), lines(self.form.get("script")));
+        let (mut refusal, mut tried) = (None, None);
+        if self.form.get("do") == "try" {
+            let task = unsaved(&id, Vec::new(), BTreeMap::new());
+            tried = Some(self.try_script(&task, None, &script).await);
+        } else {
+            let created = async {
+                self.create(&id, &script, &[]).await?;
+                self.create_table_for(&script).await
+            };
+            match created.await {
+                Ok(()) => {
+                    let page = self.asked.query.with("made", &id).on(&["start"]);
+                    return Ok(Reply::see_other(&page));
+                }
+                Err(error) => refusal = Some(error.to_string()),
+            }
+        }
+        let draft = Some(Draft { id, script, refusal });
+        Ok(start::start(&self.server, &self.asked, draft, tried).await?.reply(&self.asked))
+    }
+
+    async fn create_task(&self) -> Result<Reply, Reply> {
+        let (id, dbrp) = (self.form.get("id"), self.form.get("dbrp"));
+        let text = lines(self.form.get("script"));
+        let dbrps = match dbrp.split_once('.') {
+            Some((db, rp)) => Ok(vec![Dbrp { db: db.into(), rp: rp.into() }]),
+            None if dbrp.is_empty() => Ok(Vec::new()),
+            None => Err(format!("Include the retention policy of {dbrp}, such as {dbrp}.autogen.")),
+        };
+        let (vars, mut notice) = (BTreeMap::new(), String::new());
+        if self.form.get("do") == "try" {
+            let tried = match dbrps {
+                Ok(dbrps) => self.try_script(&unsaved(id, dbrps, vars.clone()), None, &text).await,
+                Err(why) => Tried { data: String::new(), outcome: Err(why) },
+            };
+            let script = script::tried(&self.server.engine, text, Some(&vars)).await?;
+            return Ok(self.new_task(script, Some(tried)));
+        }
+        if self.form.get("do") != "format" {
+            let created = async { self.create(id, &text, &dbrps.map_err(ApiError::Invalid)?).await };
+            notice = match created.await {
+                Ok(()) => return Ok(Reply::see_other(&page(&["tasks", id], &[]))),
+                Err(ApiError::Engine(TaskError::NoDbrp)) => "Specify what the task reads: enter telegraf.autogen under \"Database and retention policy\", or begin the script with dbrp \"telegraf\".\"autogen\".".to_owned(),
+                Err(error) => error.to_string(),
+            };
+        }
+        let script = script::edited(&self.server.engine, text, Some(&vars), notice).await;
+        Ok(self.new_task(script, None))
+    }
+
+    /// The editor of a new task, as it was sent.
+    fn new_task(&self, script: Script, tried: Option<Tried>) -> Reply {
+        let (id, dbrp) = (self.form.get("id").to_owned(), self.form.get("dbrp").to_owned());
+        let trials = choices(&self.server, None);
+        let may_change = self.asked.may_change;
+        tasks::new(New { id, dbrp, script, trials, tried, may_change }).reply(&self.asked)
+    }
+
+    async fn change_task(&self, id: &str) -> Result<Reply, Reply> {
+        let here = Reply::see_other(&page(&["tasks", id], &[]));
+        let saved = || Reply::see_other(&(page(&["tasks", id], &[("saved", "yes")]) + "#edit"));
+        let (action, actor) = (self.form.get("do"), &self.actor);
+        if action == "delete" {
+            actor.delete_task(id).await?;
+            return Ok(Reply::see_other("/console/tasks"));
+        }
+        if matches!(action, "enable" | "disable") {
+            let status = Some(if action == "enable" { Status::Enabled } else { Status::Disabled });
+            return match actor.update_task(id, TaskChange { status, ..TaskChange::default() }).await {
+                // The page of the task says why it does not start.
+                Ok(_) | Err(ApiError::Engine(TaskError::Start(_))) => Ok(here),
+                Err(error) => Err(error.into()),
+            };
+        }
+        let task = self.server.engine.catalog().task(id).cloned().ok_or(TaskError::NoTask)?;
+        let text = lines(self.form.get("script"));
+        if action == "try" {
+            let tried = self.try_script(&task, Some(&task.script), &text).await;
+            let sent = script::tried(&self.server.engine, text, Some(&task.vars)).await?;
+            let page = tasks::task(&self.server, &self.asked, id, Some(sent), Some(tried)).await?;
+            return Ok(page.reply(&self.asked));
+        }
+        let mut notice = String::new();
+        if action != "format" && self.form.get("modified") != task.modified.to_string() {
+            notice = changed_meanwhile("task");
+        } else if action != "format" {
+            let change = TaskChange { script: given(text.clone()), ..TaskChange::default() };
+            match actor.update_task(id, change).await {
+                Ok(_) if task.status == Status::Disabled => return Ok(saved()),
+                // As in Kapacitor, a task goes on with its old script until it is reloaded.
+                Ok(_) => match actor.reload_task(id, false).await {
+                    Ok(_) => return Ok(saved()),
+                    Err(refusal) => notice = format!("Saved, but the task is not running: {refusal}"),
+                },
+                Err(refusal) => notice = format!("Not saved: {refusal}"),
+            }
+        }
+        let edited = script::edited(&self.server.engine, text, Some(&task.vars), notice).await;
+        Ok(tasks::task(&self.server, &self.asked, id, Some(edited), None).await?.reply(&self.asked))
+    }
+}
+
+/// Checks a script for the editor. See [`script::check`].
+pub async fn check(
+    engine: &Engine,
+    vars: Option<&BTreeMap<String, Var>>,
+    text: &str,
+) -> Result<Reply, Reply> {
+    let checked = engine.check_script(|| compact(&script::check(engine, text, vars).json(text))).await?;
+    Ok(Reply::new(StatusCode::OK, Content::Json, checked))
+}

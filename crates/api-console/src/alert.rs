@@ -1,0 +1,173 @@
+//! Gathers the page of one alert.
+
+use super::alerts::ACKNOWLEDGE;
+use super::firing::{Firing, Found, distinct, plain};
+use super::{Asked, Page, history};
+use alert::{Handler, Lost, RECEIVER_PREFIX, Role};
+use alerting::plan::Reason;
+use alerting::{Hold, explain};
+use api::Server;
+use api::merged_alerts::Merged;
+use api::reply::Reply;
+use catalog::Status;
+use console::Place;
+use console::alert::{Detail, Receiver, Silence};
+use http::Method;
+use model::{Event, Name, Time};
+use serde_json::{Map, Value};
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const CHANGES_MAX: usize = 20;
+const RELATED_MAX: usize = 8;
+
+/// The member that has the chart may hang. A later update of the page then brings it.
+const CHART_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    let (topic, id) = (asked.query.get("topic"), asked.query.get("id"));
+    let permit = server.cpu.acquire().await;
+    let found = permit.run(|| {
+        let catalog = server.engine.catalog_in_turn();
+        let firing = Firing::new(server, &catalog);
+        firing.get(topic, id, asked.query.get("task")).map(|found| detail(&firing, &found))
+    });
+    // A link in an old notification can outlive its alert.
+    let Some(mut detail) = found else {
+        let search = format!("id={}", alert::labels::quoted(id));
+        return Err(Reply::see_other(&console::url::page(&["history"], &[("q", &search)])));
+    };
+    detail.chart =
+        timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
+    detail.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
+    Ok(Page::new(Place::Alerts, id, console::alert::alert(&detail)).live())
+}
+
+fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
+    let (catalog, now, merged) = (firing.catalog, firing.now, firing.merged(found));
+    let alerting::Alert { state, source, annotations, .. } = found.alert;
+    let (condition, _) = firing.cause(found);
+    let mut annotations: Map<String, Value> =
+        annotations.iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect();
+    annotations.retain(|_, text| *text != state.message && *text != state.details);
+    let silence = |id: &Name| {
+        let spec = &catalog.silences().get(id)?.spec;
+        Some(Silence {
+            id: id.to_string(),
+            author: spec.author.clone(),
+            comment: spec.comment.clone(),
+            until: spec.window(now).1,
+        })
+    };
+    Detail {
+        alert: firing.row(found),
+        since: state.begun(),
+        task: source.task.to_string(),
+        is_stopped: catalog.task(&source.task).is_some_and(|task| task.status == Status::Disabled),
+        condition,
+        details: state.description().to_owned(),
+        runbook: annotations.get(Event::RUNBOOK).map(plain).unwrap_or_default(),
+        annotations: annotations.iter().map(|(name, text)| (name.clone(), plain(text))).collect(),
+        acknowledged: merged.ack().map(|ack| (ack.author.clone(), ack.comment.clone(), ack.time)),
+        silences: merged.silences(now).iter().filter_map(silence).collect(),
+        receivers: receivers(&merged, now),
+        history: found
+            .changes()
+            .take(CHANGES_MAX)
+            .map(|(number, change)| history::row(catalog, number, change))
+            .collect(),
+        related: related(firing, found),
+        ..Detail::default()
+    }
+}
+
+/// Other alerts of the same host or instance, and then those of the same rule.
+fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console::alerts::Alert> {
+    let source =
+        ["host", "instance", "pod"].into_iter().find_map(|key| Some((key, found.alert.tags.get(key)?)));
+    let others = || {
+        firing
+            .all()
+            .filter(|other| other.rule() != found.rule() || other.alert.state.id != found.alert.state.id)
+    };
+    let of_source =
+        others().filter(|other| source.is_some_and(|(key, value)| other.alert.tags.get(key) == Some(value)));
+    let all = distinct(of_source.chain(others().filter(|other| other.rule() == found.rule())));
+    let mut rows: Vec<_> = all.take(RELATED_MAX).map(|other| firing.row(&other)).collect();
+    rows.sort_by_key(|row| Reverse(row.level));
+    rows
+}
+
+/// The handlers of the alert's topics, and the receivers of its groups in the routing tree.
+fn receivers(alert: &Merged<'_>, now: Time) -> Vec<Receiver> {
+    let (first, topics, lost) = (alert.first(), alert.topics(), alert.lost());
+    let explained = alert.alerting.explain(&first.state.id, now);
+    let own = explained
+        .iter()
+        .filter(|one| topics.contains(one.topic) && one.alert.source.task == first.source.task);
+    // The topics and the receivers that these forward to are listed instead.
+    let all = own
+        .flat_map(|one| &one.receivers)
+        .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
+    all.map(|one| receiver(one, &lost, now)).collect()
+}
+
+fn named(topic: &str, handler: &Handler) -> Receiver {
+    let spec = &handler.spec;
+    let channel = spec.options.get("channel").and_then(Value::as_str).unwrap_or_default();
+    let name = match topic.strip_prefix(RECEIVER_PREFIX) {
+        Some(receiver) => format!("{receiver}/{}", spec.id),
+        None if handler.defined => format!("{} ({}) on {topic}", spec.id, spec.kind),
+        None => format!("{} {channel}", spec.kind),
+    };
+    Receiver { name, topic: topic.to_owned(), handler: spec.id.to_string(), ..Receiver::default() }
+}
+
+fn receiver(one: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
+    let spec = &one.handler.spec;
+    let lost = lost.iter().find(|lost| lost.topic == one.topic && lost.handler == spec.id);
+    let (progress, error) = match (&one.pending, lost) {
+        (Some(pending), _) => (format!("{} is pending.", pending.level.name()), pending.error.as_str()),
+        (_, Some(lost)) => ("Dropped.".to_owned(), lost.why()),
+        _ if one.reason == Reason::Unwanted && !spec.matching.is_empty() => {
+            (format!("Accepts only alerts with {}.", spec.matching), "")
+        }
+        _ if one.is_behind => ("Not sent.".to_owned(), ""),
+        _ if one.sent.is_some() => ("Delivered.".to_owned(), ""),
+        _ => ("Nothing is pending.".to_owned(), ""),
+    };
+    let plan = match &one.hold {
+        Some(hold) => Some(format!(" Held back: {}.", describe_hold(hold))),
+        None => one.due.filter(|due| *due > now).and_then(|due| describe_next(one.reason, due - now)),
+    };
+    Receiver {
+        sent: one.sent.map(|sent| (sent.level, sent.at)),
+        status: format!("{progress}{}", plan.unwrap_or_default()),
+        error: error.to_owned(),
+        ..named(&one.topic, one.handler)
+    }
+}
+
+fn describe_next(reason: Reason, wait: i64) -> Option<String> {
+    let what = match reason {
+        Reason::Firing | Reason::Resolved => "The next notification of its group",
+        Reason::Reminder => "A reminder",
+        Reason::Escalation => "The escalation",
+        Reason::Acknowledged => "The acknowledgement",
+        Reason::UpToDate | Reason::Queued | Reason::Held | Reason::Unwanted => return None,
+    };
+    Some(format!(" {what} is due in {}.", console::text::span(wait)))
+}
+
+fn describe_hold(hold: &Hold) -> String {
+    match hold {
+        Hold::Acknowledged => "the alert is acknowledged".to_owned(),
+        Hold::Silenced(_) => "the alert is silenced".to_owned(),
+        Hold::Inhibited(_) | Hold::InhibitedByRule { .. } => "another alert inhibits it".to_owned(),
+        Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
+        Hold::Stopped(_) => "its task is stopped".to_owned(),
+        Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
+    }
+}

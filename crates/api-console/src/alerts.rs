@@ -1,0 +1,212 @@
+//! The alert list, and the actions on alerts.
+
+use super::firing::{Firing, Found, distinct};
+use super::form::{Sent, back};
+use super::search::Search;
+use super::{Asked, Page};
+use alert::labels::{Matcher, quoted, write};
+use alerting::record::Selected;
+use api::Server;
+use api::operations::SILENCES;
+use api::reply::Reply;
+use api_types::{Acknowledgement, Resolution};
+use catalog::Catalog;
+use console::Place;
+use console::alerts::{Alert, Alerts, Group, LENGTH};
+use hashbrown::HashMap;
+use http::Method;
+use model::{Level, Name, Time};
+use serde::Deserialize;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub const ACKNOWLEDGE: &str = "/kapacitor/v1/alerts/acknowledge";
+
+/// Alerts that the groups of a page share.
+const ROWS_MAX: usize = 200;
+
+/// Alerts of each group whose tags are offered for grouping.
+const TAG_SAMPLES: usize = 3;
+
+/// Unhandled alerts come first, then the worst, then those that began last.
+type Urgency = (bool, Reverse<Level>, Reverse<Time>);
+
+pub async fn alerts(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    let permit = server.cpu.acquire().await;
+    let mut alerts = permit.run(|| list(&Firing::new(server, &server.engine.catalog_in_turn()), asked));
+    alerts.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
+    Ok(Page::new(Place::Alerts, "Alerts", console::alerts::alerts(&alerts)).live())
+}
+
+fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
+    let (search, by) = (Search::of(&asked.query), asked.query.get("by"));
+    let hides = asked.query.get("handled") == "hide";
+    let mut alerts =
+        Alerts { query: asked.query.clone(), problems: search.errors.clone(), ..Alerts::default() };
+    let unhandled = firing.partly_handled();
+    let mut groups: HashMap<&str, Vec<(Urgency, Found<'_>)>> = HashMap::new();
+    for found in distinct(firing.all().filter(|found| search.matches(&found.subject()))) {
+        let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.identity());
+        let level = found.alert.state.level;
+        alerts.counts[level as usize - 1] += 1;
+        alerts.handled += usize::from(is_handled);
+        if !(hides && is_handled) {
+            let name =
+                if by.is_empty() { found.rule() } else { found.alert.tags.get(by).unwrap_or_default() };
+            groups
+                .entry(name)
+                .or_default()
+                .push(((is_handled, Reverse(level), Reverse(found.alert.state.begun())), found));
+        }
+    }
+    if alerts.counts == [0; 3] && alerts.problems.is_empty() {
+        let tasks: Vec<&str> = firing.catalog.tasks().map(|task| &*task.id).collect();
+        alerts.problems = search.unknown(|| firing.all().map(|found| found.subject()), &tasks);
+    }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_cached_key(|(name, all)| (all.iter().map(|(urgency, _)| *urgency).min(), *name));
+    // A single group is paged by its alerts. Several share a page, so that a storm in one does not hide the others.
+    let skipped = (asked.page() - 1) * LENGTH;
+    let (length, rows) = match &groups[..] {
+        [(_, only)] => (only.len(), skipped..skipped + LENGTH),
+        _ => (groups.len(), 0..ROWS_MAX / groups.len().clamp(1, LENGTH)),
+    };
+    let on_page = groups.iter_mut().skip(skipped - rows.start).take(LENGTH);
+    let mut tags: BTreeSet<&str> = [by].into_iter().filter(|by| !by.is_empty()).collect();
+    for (name, all) in on_page {
+        let total = all.len();
+        let order = |a: &(Urgency, Found<'_>), b: &(Urgency, Found<'_>)| {
+            (a.0, &a.1.alert.state.id).cmp(&(b.0, &b.1.alert.state.id))
+        };
+        if rows.end < total {
+            all.select_nth_unstable_by(rows.end, order);
+            all.truncate(rows.end);
+        }
+        all.sort_unstable_by(order);
+        tags.extend(
+            all.iter().take(TAG_SAMPLES).flat_map(|(_, found)| found.alert.tags.iter()).map(|(key, _)| key),
+        );
+        let (name, term) = match (by, *name) {
+            ("", rule) => (rule.to_owned(), format!("rule={}", quoted(rule))),
+            (by, "") => (format!("Without {by}"), format!("tag:{by}=\"\"")),
+            (by, value) => (format!("{by}={value}"), format!("tag:{by}={}", quoted(value))),
+        };
+        let row =
+            |(urgency, found): &(Urgency, Found<'_>)| Alert { is_handled: urgency.0, ..firing.row(found) };
+        let shown = all.iter().skip(rows.start).map(row).collect();
+        alerts.groups.push(Group { name, term, total, shown });
+    }
+    let tags = tags.into_iter().map(str::to_owned).collect();
+    Alerts { search: search.text, tags, page: (asked.page(), length), ..alerts }
+}
+
+/// A [`console::alerts::Alert::key`]: the ID, the level, the topics and the task. Pages of earlier releases lack the task.
+#[derive(Deserialize)]
+struct Key(Name, String, Vec<Name>, #[serde(default)] Option<Name>);
+
+/// The alerts that a form names.
+fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<Selected>, Reply> {
+    let invalid = || Reply::bad_request("The form is invalid: reload the page.");
+    let mut alerts = Vec::new();
+    for key in keys {
+        let Key(id, level, topics, task) = serde_json::from_str(key).map_err(|_| invalid())?;
+        let level = Level::parse(&level).ok_or_else(invalid)?;
+        alerts.extend(topics.into_iter().map(|topic| Selected {
+            topic,
+            id: id.clone(),
+            task: task.clone(),
+            level,
+        }));
+    }
+    if alerts.is_empty() { Err(Reply::bad_request("Select at least one alert.")) } else { Ok(alerts) }
+}
+
+/// Matches any of the values. What they have in common at either end is written once, since a matcher's length is limited.
+fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
+    let mut values: Vec<&str> = values.map(|value| &**value).collect::<BTreeSet<_>>().into_iter().collect();
+    let first = values.first().copied().unwrap_or_default();
+    if values.len() == 1 {
+        return write(label, first, false, false);
+    }
+    let mut starts = first.char_indices().map(|(at, _)| &first[..at]).rev();
+    let prefix = starts.find(|start| values.iter().all(|one| one.starts_with(start))).unwrap_or_default();
+    values.iter_mut().for_each(|one| *one = &one[prefix.len()..]);
+    let first = &first[prefix.len()..];
+    let mut ends = first.char_indices().map(|(at, _)| &first[at..]);
+    let suffix = ends.find(|end| values.iter().all(|one| one.ends_with(end))).unwrap_or_default();
+    let middles: Vec<String> =
+        values.iter().map(|one| regex::escape(&one[..one.len() - suffix.len()])).collect();
+    write(
+        label,
+        &format!("{}({}){}", regex::escape(prefix), middles.join("|"), regex::escape(suffix)),
+        true,
+        false,
+    )
+}
+
+/// Matchers for the selected alerts. If their ids do not fit into one, the tags that they share stand for them, and the
+/// form's preview shows what else those match.
+fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
+    let (mut records, mut has_namesakes) = (Vec::new(), false);
+    for Selected { topic, id, task, .. } in alerts {
+        let all = catalog.alerting().topics.with_id(topic, id);
+        has_namesakes |= all.len() > 1;
+        records.extend(all.iter().filter(|one| task.as_ref().is_none_or(|task| *task == one.source.task)));
+    }
+    let mut scope = vec![one_of("topic", alerts.iter().map(|alert| &alert.topic))];
+    // A tag of that name hides the label.
+    if has_namesakes && records.iter().all(|one| one.tags.get("task").is_none()) {
+        scope.push(one_of("task", records.iter().map(|one| &one.source.task)));
+    }
+    let ids = one_of("id", alerts.iter().map(|alert| &alert.id));
+    // The matcher goes into a URL, which proxies limit.
+    if Matcher::parse(&ids).is_ok_and(|matcher| !matcher.needs_version_4) {
+        return [vec![ids], scope].concat();
+    }
+    let tags: Vec<_> = records.iter().map(|one| &one.tags).collect();
+    let shared = tags.first().into_iter().flat_map(|first| first.iter());
+    let shared = shared.filter(|(key, value)| tags.iter().all(|one| one.get(key) == Some(value)));
+    shared.map(|(key, value)| format!("tag:{key}={}", quoted(value))).chain(scope).collect()
+}
+
+pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
+    let (actor, form) = (&sent.actor, &sent.form);
+    let (author, comment) = (sent.asked.user_name(), form.get("comment").to_owned());
+    let matchers: Vec<String> = form.all("match").map(str::to_owned).collect();
+    match sent.asked.path.first().map(String::as_str) {
+        // No page has these two forms, but earlier releases offered them.
+        Some("acknowledge") => {
+            let undo = form.get("undo") == "true";
+            actor.acknowledge(Acknowledgement { matchers, author, undo, ..Default::default() }).await?;
+        }
+        Some("resolve") => _ = actor.resolve(Resolution { matchers, author, ..Default::default() }).await?,
+        _ if !form.get("retire").is_empty() => {
+            let (tag, value) = form.get("retire").split_once('=').ok_or_else(Reply::not_found)?;
+            let matchers = vec![format!("tag:{tag}={}", quoted(value))];
+            actor.resolve(Resolution { matchers, author, comment, forget: true, undo: false }).await?;
+        }
+        _ => return act_on_selected(sent, author, comment).await,
+    }
+    Ok(Reply::see_other(back(form)))
+}
+
+async fn act_on_selected(sent: &Sent, author: String, comment: String) -> Result<Reply, Reply> {
+    let (actor, form) = (&sent.actor, &sent.form);
+    let is_row = !form.get("acknowledge").is_empty();
+    let alerts = selected(form.all(if is_row { "acknowledge" } else { "alert" }))?;
+    match if is_row { "acknowledge" } else { form.get("do") } {
+        "acknowledge" => actor.acknowledge_selected(alerts, author, comment).await?,
+        "unacknowledge" => actor.unacknowledge_selected(alerts).await?,
+        "resolve" => actor.resolve_selected(alerts, author, comment).await?,
+        "silence" => {
+            actor.authorize(&Method::POST, SILENCES)?;
+            let matchers = matchers(&sent.server.engine.catalog(), &alerts);
+            let mut query: Vec<_> = matchers.iter().map(|one| ("match", one.as_str())).collect();
+            query.push(("comment", &comment));
+            return Ok(Reply::see_other(&console::url::page(&["silences"], &query)));
+        }
+        _ => return Err(Reply::not_found()),
+    }
+    Ok(Reply::see_other(back(form)))
+}

@@ -1,0 +1,194 @@
+//! Finds firing alerts for the console's lists. There may be a hundred thousand, so only those on a page are looked at closely.
+
+use super::search::{Subject, rule};
+use alert::{Change, Labels};
+use alerting::{Alert, Alerting};
+use api::Server;
+use api::merged_alerts::{Identity, Merged, is_inhibited};
+use catalog::Catalog;
+use hashbrown::{HashMap, HashSet};
+use model::{Level, Name, Time};
+use serde_json::{Map, Value, json};
+
+pub struct Firing<'c> {
+    pub catalog: &'c Catalog,
+    pub now: Time,
+    server: &'c Server,
+    /// The topics that can have the same alert as another topic.
+    overlapping: HashSet<&'c Name>,
+}
+
+/// An alert in one topic.
+#[derive(Clone, Copy)]
+pub struct Found<'c> {
+    pub topic: &'c Name,
+    pub alert: &'c Alert,
+    alerting: &'c Alerting,
+    /// Another topic may have it too.
+    may_repeat: bool,
+}
+
+impl<'c> Found<'c> {
+    pub fn identity(&self) -> Identity<'c> {
+        Identity::of(self.alert)
+    }
+
+    pub fn labels(&self) -> Labels<'c> {
+        self.alerting.labels(self.topic, self.alert)
+    }
+
+    pub fn rule(&self) -> &'c str {
+        rule(&self.labels())
+    }
+
+    pub fn subject(&self) -> Subject<'c> {
+        Subject { labels: self.labels(), message: &self.alert.state.message }
+    }
+
+    /// Its changes with their numbers, the latest first.
+    pub fn changes(self) -> impl Iterator<Item = (u64, &'c Change)> {
+        let task = &self.alert.source.task;
+        self.alerting.history.of_alert(&self.alert.state.id).rev().filter(move |(_, change)| {
+            let is_of_other_task = change.task != *task && !change.task.is_empty() && !task.is_empty();
+            change.topics.contains(self.topic) && !is_of_other_task
+        })
+    }
+}
+
+/// Drops alerts that were seen in another topic.
+pub fn distinct<'c>(all: impl Iterator<Item = Found<'c>>) -> impl Iterator<Item = Found<'c>> {
+    let mut seen = HashSet::new();
+    all.filter(move |one| !one.may_repeat || seen.insert(one.identity()))
+}
+
+/// A JSON value as text: a string without its quotes.
+pub fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// The topics of the tasks that have firing alerts in more than one.
+fn overlapping(catalog: &Catalog) -> HashSet<&Name> {
+    let mut first_topics: HashMap<&Name, &Name> = HashMap::new();
+    let mut found = HashSet::new();
+    for (name, topic) in catalog.topics() {
+        let mut previous = None;
+        let tasks = topic.firing().map(|(_, alert)| &alert.source.task);
+        for task in tasks.filter(|task| previous.replace(*task) != Some(*task)) {
+            let first = *first_topics.entry(task).or_insert(name);
+            if first != name {
+                found.extend([first, name]);
+            }
+        }
+    }
+    found
+}
+
+impl<'c> Firing<'c> {
+    pub fn new(server: &'c Server, catalog: &'c Catalog) -> Firing<'c> {
+        Firing { catalog, now: engine::clock::wall(), server, overlapping: overlapping(catalog) }
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = Found<'_>> {
+        self.catalog.topics().flat_map(|(name, _)| self.of_topic(name))
+    }
+
+    fn of_topic<'a>(&'a self, topic: &'a Name) -> impl Iterator<Item = Found<'a>> {
+        let (alerting, may_repeat) = (self.catalog.alerting(), self.overlapping.contains(&topic));
+        let firing = self.catalog.topic(topic).into_iter().flat_map(|topic| topic.firing());
+        firing.map(move |(_, alert)| Found { topic, alert, alerting, may_repeat })
+    }
+
+    /// The alerts with an ID, at any level.
+    fn with_id<'a>(&'a self, id: &'a str) -> impl Iterator<Item = (&'a Name, &'a Alert)> {
+        self.catalog
+            .topics()
+            .flat_map(move |(name, topic)| topic.with_id(id).iter().map(move |alert| (name, alert)))
+    }
+
+    /// The worst alert with an ID. An empty topic or task stands for any.
+    pub fn get<'a>(&'a self, topic: &str, id: &'a str, task: &str) -> Option<Found<'a>> {
+        // Links in routed notifications have `alertname` here, which need not be a task.
+        let is_task = self.catalog.task(task).is_some() || self.catalog.alerting().topics.has_firing(task);
+        let task = if is_task { task } else { "" };
+        let fits = |wanted: &str, name: &str| wanted.is_empty() || wanted == name;
+        let found =
+            self.with_id(id).filter(|(name, alert)| fits(topic, name) && fits(task, &alert.source.task));
+        let (topic, alert) = found.max_by_key(|(_, alert)| alert.level())?;
+        Some(Found { topic, alert, alerting: self.catalog.alerting(), may_repeat: true })
+    }
+
+    /// Whether it is acknowledged, silenced or inhibited in its topic.
+    pub fn is_handled(&self, found: &Found<'_>) -> bool {
+        found.alert.ack.is_some()
+            || self.catalog.silences().covering(&found.labels(), self.now).is_some()
+            || is_inhibited(found.alerting, found.topic, found.alert)
+    }
+
+    /// The alerts that are handled in one topic, but still notify in another.
+    pub fn partly_handled(&self) -> HashSet<Identity<'_>> {
+        let all = || self.overlapping.iter().flat_map(|name| self.of_topic(name));
+        let handled: HashSet<_> =
+            all().filter(|one| self.is_handled(one)).map(|one| one.identity()).collect();
+        if handled.is_empty() {
+            return handled;
+        }
+        let others = all().filter(|one| handled.contains(&one.identity()) && !self.is_handled(one));
+        others.map(|one| one.identity()).collect()
+    }
+
+    /// The alert in all topics that have it.
+    pub fn merged<'a>(&'a self, found: &Found<'a>) -> Merged<'a> {
+        let Found { topic, alert, alerting, may_repeat } = *found;
+        if !may_repeat {
+            return Merged { alerting, records: vec![(topic, alert)] };
+        }
+        let records =
+            self.with_id(&alert.state.id).filter(|(_, other)| Identity::of(other) == found.identity());
+        Merged { alerting, records: records.collect() }
+    }
+
+    /// The condition of the alert's level, and the fields of the point that reached it.
+    pub fn cause(&self, found: &Found<'_>) -> (String, Map<String, Value>) {
+        let cause = found.changes().next().and_then(|(number, _)| self.catalog.history().cause(number));
+        let task = self.server.engine.running_task(&found.alert.source.task);
+        (
+            task.and_then(|task| task.condition(found.topic, found.alert.level())).unwrap_or_default(),
+            cause.and_then(|cause| serde_json::from_str(&cause.fields).ok()).unwrap_or_default(),
+        )
+    }
+
+    pub fn row(&self, found: &Found<'_>) -> console::alerts::Alert {
+        let (alert, Alert { state, source, tags, .. }) = (self.merged(found), found.alert);
+        let (condition, fields) = self.cause(found);
+        let mut values: Vec<_> = fields
+            .iter()
+            .filter_map(|(name, value)| Some((condition.find(&format!("\"{name}\""))?, name, value)))
+            .collect();
+        values.sort_by_key(|(at, ..)| *at);
+        let rounded = |(_, name, value): (usize, &String, &Value)| {
+            let number = value.as_f64().map(|number| chart::number(number, chart::unit_of(name)));
+            (name.clone(), number.unwrap_or_else(|| plain(value)))
+        };
+        let shares_id = found.alerting.topics.with_id(found.topic, &state.id).len() > 1;
+        let states = [
+            ("Acknowledged", alert.ack().is_some()),
+            ("Silenced", !alert.silences(self.now).is_empty()),
+            ("Inhibited", alert.is_inhibited()),
+        ];
+        let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
+        console::alerts::Alert {
+            topic: found.topic.to_string(),
+            id: state.id.clone(),
+            task: shares_id.then(|| source.task.to_string()),
+            key: json!([state.id, state.level.name(), alert.topics(), source.task]).to_string(),
+            level: state.level,
+            message: state.message.clone(),
+            lasts: state.duration.saturating_add(elapsed),
+            tags: tags.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            values: values.into_iter().map(rounded).collect(),
+            states: states.into_iter().filter_map(|(name, holds)| holds.then_some(name)).collect(),
+            is_handled: false,
+            has_failed_delivery: !alert.lost().is_empty() || !alert.retries().is_empty(),
+        }
+    }
+}

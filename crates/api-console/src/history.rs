@@ -1,0 +1,60 @@
+//! Gathers the level changes of alerts.
+
+use super::search::{Search, Subject};
+use super::{Asked, Page};
+use alert::Change;
+use api::Server;
+use api::merged_alerts::history_labels;
+use api::reply::Reply;
+use catalog::Catalog;
+use console::Place;
+use console::history::{History, LENGTH};
+use model::Name;
+use std::sync::Arc;
+
+pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    let search = Search::of(&asked.query);
+    let matches = |catalog: &Catalog, change: &Change| {
+        change.topics.iter().any(|topic: &Name| {
+            search.matches(&Subject {
+                labels: history_labels(catalog.alerting(), topic, change),
+                message: &change.message,
+            })
+        })
+    };
+    let permit = server.cpu.acquire().await;
+    let history = permit.run(|| {
+        let catalog = server.engine.catalog_in_turn();
+        let found: Vec<_> =
+            catalog.history().iter().filter(|(_, change)| matches(&catalog, change)).collect();
+        let shown = found.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
+        History {
+            query: asked.query.clone(),
+            search: search.text.clone(),
+            problems: search.errors.clone(),
+            total: found.len(),
+            page: asked.page(),
+            shown: shown.map(|(number, change)| row(&catalog, *number, change)).collect(),
+        }
+    });
+    Ok(Page::new(Place::History, "History", console::history::history(&history)).live())
+}
+
+pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console::history::Change {
+    let lost = catalog.history().lost(number).iter();
+    let lost =
+        lost.map(|lost| format!("delivery to {} failed: {} {}", lost.handler, lost.reason, lost.error));
+    let silenced = (!change.silence.is_empty()).then(|| "silenced".to_owned());
+    let inhibited = change.inhibited.then(|| "inhibited by another alert".to_owned());
+    console::history::Change {
+        id: change.id.to_string(),
+        topic: change.topics.last().map(ToString::to_string).unwrap_or_default(),
+        time: change.time,
+        from: change.previous_level,
+        to: change.level,
+        message: change.message.clone(),
+        task: change.task.to_string(),
+        lasted: change.duration,
+        remarks: silenced.into_iter().chain(inhibited).chain(lost).collect(),
+    }
+}

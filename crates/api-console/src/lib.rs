@@ -1,0 +1,272 @@
+//! The console's routes. They gather the data that the crate `console` renders, and carry out forms with the operations of `api`.
+
+mod act;
+mod alert;
+mod alerts;
+mod banner;
+mod cluster;
+mod complete;
+mod firing;
+mod form;
+mod history;
+mod login;
+mod notices;
+mod receivers;
+mod routing;
+mod script;
+mod search;
+mod silences;
+mod sso;
+mod start;
+mod tables;
+mod tasks;
+mod templates;
+mod trial;
+
+use api::guard::cookies;
+use api::pages::{CHECK, COMPLETE, LOGOUT};
+use api::reply::{Content, Reply};
+use api::{Call, Route, Server, query};
+use auth::Client;
+use auth::Session;
+use banner::Banner;
+use catalog::User;
+use console::url::Query;
+use console::{Frame, Markup, Place};
+use form::Sent;
+use http::header::{ACCEPT, SET_COOKIE};
+use http::{Method, StatusCode};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a page, and a request for the banner alone, wait for current notices.
+const PAGE_PATIENCE: Duration = Duration::from_millis(10);
+const BANNER_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The routes for one server.
+pub fn routes() -> Vec<Route> {
+    let banner = Arc::new(Banner::default());
+    let (for_pages, for_forms) = (banner.clone(), banner);
+    let show = move |call| show(call, for_pages.clone());
+    vec![
+        Route::new(Method::GET, "/", root),
+        Route::new(Method::GET, "/console", show.clone()),
+        Route::new(Method::GET, "/console/", show),
+        Route::new(Method::POST, "/console/", move |call| act(call, for_forms.clone())),
+        Route::new(Method::GET, "/console/login/sso", sso::start),
+        Route::new(Method::GET, "/console/login/callback", sso::finish),
+    ]
+}
+
+/// What a page is asked for.
+#[derive(Clone)]
+struct Asked {
+    /// The parts of the path below `/console`.
+    path: Vec<String>,
+    query: Query,
+    user: Option<Arc<User>>,
+    may_change: bool,
+    /// Where clients reach this server.
+    address: String,
+    /// The browser has the page already, and wants what has changed.
+    is_update: bool,
+    /// A link on another site led here, with the session's cookie.
+    is_cross_site: bool,
+    /// `None` on pages that need no login.
+    notices: Option<Vec<console::frame::Notice>>,
+}
+
+impl Asked {
+    fn of(call: &Call, banner: &Banner) -> Asked {
+        let user = call.parts.extensions.get::<Client>().and_then(Client::user).cloned();
+        let change = call.server.auth.authorize(user.as_deref(), &Method::POST, "/kapacitor/v1/tasks");
+        let path = call.path.strip_prefix("/console").unwrap_or_default();
+        let query = query::pairs(call.query()).map(|(name, value)| (name.into_owned(), value.into_owned()));
+        Asked {
+            path: path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect(),
+            query: Query(query.collect()),
+            may_change: change.is_ok(),
+            user,
+            address: call.base_url(),
+            notices: (!api::pages::is_open_page(&call.path)).then(|| banner.last()),
+            is_cross_site: call.parts.headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site"),
+            is_update: call.header(ACCEPT).contains("text/event-stream"),
+        }
+    }
+
+    /// The number of the page of a long list, from 1.
+    fn page(&self) -> usize {
+        self.query.get("page").parse().unwrap_or(1).clamp(1, 1_000_000)
+    }
+
+    /// Whether the user may make a call of the API.
+    fn may(&self, server: &Server, method: &Method, path: &str) -> bool {
+        server.auth.authorize(self.user.as_deref(), method, path).is_ok()
+    }
+
+    fn user_name(&self) -> String {
+        self.user.as_ref().map_or_else(String::new, |user| user.name.to_string())
+    }
+}
+
+/// The connection is encrypted, or that between the browser and a proxy is.
+fn is_secure(call: &Call) -> bool {
+    api::origin::is_secure(call.server.has_tls, &call.parts.headers)
+}
+
+struct Page {
+    title: String,
+    place: Place,
+    is_live: bool,
+    content: Markup,
+}
+
+impl Page {
+    fn new(place: Place, title: &str, content: Markup) -> Page {
+        Page { title: title.to_owned(), place, is_live: false, content }
+    }
+
+    /// The page is kept up to date while it is open.
+    fn live(self) -> Page {
+        Page { is_live: true, ..self }
+    }
+
+    fn reply(&self, asked: &Asked) -> Reply {
+        let user = asked.user.as_ref().map(|user| &*user.name);
+        let frame = Frame { title: &self.title, place: self.place, user, is_live: self.is_live };
+        Reply::new(
+            StatusCode::OK,
+            Content::Page,
+            console::frame::page_with_banner(&frame, asked.notices.as_deref(), &self.content),
+        )
+    }
+}
+
+/// GET /
+async fn root(_: Call) -> Reply {
+    Reply::see_other(console::url::ROOT)
+}
+
+/// GET /console and below
+async fn show(call: Call, banner: Arc<Banner>) -> Reply {
+    if let Some(file) = call.path.strip_prefix("/console/assets/") {
+        return asset(file);
+    }
+    // Polling does not renew a session.
+    if call.path == "/console/banner" {
+        let notices = banner.get(BANNER_PATIENCE, notices::find(call.server.clone())).await;
+        return Reply::new(StatusCode::OK, Content::Page, console::frame::banner(&notices).into_string());
+    }
+    if !api::pages::is_open_page(&call.path) {
+        banner.get(PAGE_PATIENCE, notices::find(call.server.clone())).await;
+    }
+    let asked = Asked::of(&call, &banner);
+    let renewed = call.parts.extensions.get::<Session>().and_then(|it| call.server.auth.renewed_token(it));
+    let cookie = renewed.map(|token| cookies::set_session(&token, is_secure(&call)));
+    let cookie = cookie.unwrap_or_default();
+    let first = page(&call.server, &asked).await;
+    // The browser learns from a page instead of events that its session is over.
+    let reply = if asked.is_update && first.as_ref().is_ok_and(|page| page.is_live) {
+        let server = call.server.clone();
+        call.server.live_pages.open(call.address(), move || {
+            let (server, asked) = (server.clone(), asked.clone());
+            async move {
+                let page = page(&server, &asked).await.ok().filter(|page| page.is_live)?;
+                Some(server.settings.prefix.added_to_page(page.content.into_string()))
+            }
+        })
+    } else {
+        first.map_or_else(|refusal| refusal, |page| page.reply(&asked))
+    };
+    reply.header(SET_COOKIE, &cookie)
+}
+
+const FORM_BYTES_MAX: usize = 4 << 20;
+
+/// POST below /console
+async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
+    let text = call.read_body(FORM_BYTES_MAX).await?;
+    let text = String::from_utf8_lossy(&text);
+    if call.path == CHECK {
+        let engine = &call.server.engine;
+        let task = engine.catalog().task(&call.param("task")).cloned();
+        let vars = task.map(|task| task.vars.clone()).unwrap_or_default();
+        return act::check(engine, Some(&vars).filter(|_| call.param("template").is_empty()), &text).await;
+    }
+    if call.path == LOGOUT {
+        return Ok(login::log_out(&call.server, &call.parts).await);
+    }
+    if call.path == COMPLETE {
+        let at = call.param("at").parse().unwrap_or(usize::MAX);
+        return Ok(complete::complete(&call.server.engine, &text, at).await);
+    }
+    let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
+    let (asked, form) = (Asked::of(&call, &banner), Query(form.collect()));
+    let is_on_call = match asked.path.first().map(String::as_str) {
+        Some("acknowledge" | "silence" | "end-silence" | "silences") => true,
+        Some("alerts") => form.get("do") != "resolve",
+        _ => false,
+    };
+    let (client, is_secure) = (call.address(), is_secure(&call));
+    if is_on_call {
+        call.server = call.server.for_on_call().await?;
+    }
+    let sent = Sent { server: call.server.clone(), actor: call.into_actor(), asked, form, client, is_secure };
+    match sent.asked.path.first().map(String::as_str) {
+        Some("login") => sent.log_in().await,
+        Some("acknowledge" | "resolve" | "alerts") => alerts::act(&sent).await,
+        Some("silence" | "end-silence" | "silences") => silences::act(&sent).await,
+        Some("receivers") => receivers::act(&sent).await,
+        Some("tables") => tables::act(&sent).await,
+        _ => sent.carry_out().await,
+    }
+}
+
+fn asset(file: &str) -> Reply {
+    use console::frame::AssetKind::{Image, Script, Style};
+    let found = file.split_once('/').and_then(|(version, name)| console::asset(version, name));
+    match found {
+        Some((asset, true)) => {
+            let kind = match asset.kind {
+                Style => "text/css; charset=utf-8",
+                Script => "text/javascript; charset=utf-8",
+                Image => "image/svg+xml",
+            };
+            Reply::new(StatusCode::OK, Content::Asset(kind), asset.content)
+        }
+        // A page of another version of this server, in a cluster that is being upgraded: loading it again helps.
+        Some((_, false)) | None => Reply::not_found(),
+    }
+}
+
+async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    // While this member is alone, what it knows of tasks and alerts is in an engine of its own.
+    let (own, server) = (server, &server.clone().for_reading());
+    let path: Vec<&str> = asked.path.iter().map(String::as_str).collect();
+    match path[..] {
+        [] if start::is_fresh(server) => start::start(server, asked, None, None).await,
+        [] => alerts::alerts(server, asked).await,
+        ["alert"] => alert::alert(server, asked).await,
+        ["history"] => history::history(server, asked).await,
+        ["silences", ..] => silences::show(server, asked).await,
+        ["receivers", ..] => receivers::show(server, asked).await,
+        ["routes"] => routing::show(server, asked).await,
+        ["tables", ..] => tables::show(server, asked).await,
+        ["tasks"] => tasks::tasks(server, asked).await,
+        ["tasks", id] => tasks::task(server, asked, id, None, None).await,
+        ["tasks", id, node] => tasks::node(server, asked, id, node).await,
+        ["edit"] => Ok(tasks::new(console::task::New {
+            id: String::new(),
+            dbrp: String::new(),
+            script: script::unchanged("stream\n    |from()\n"),
+            trials: trial::choices(server, None),
+            tried: None,
+            may_change: asked.may_change,
+        })),
+        ["templates", id] => templates::template(server, asked, id).await,
+        ["cluster"] => cluster::cluster(own).await,
+        ["start"] => start::start(server, asked, None, None).await,
+        ["login"] => Ok(login::show(server, asked)),
+        _ => Err(Reply::not_found()),
+    }
+}

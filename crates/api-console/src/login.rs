@@ -1,0 +1,79 @@
+//! Logging in and out.
+
+use super::form::{Sent, back};
+use super::{Asked, Page};
+use api::Server;
+use api::guard::{self, cookies, proxy_user};
+use api::pages::{self, LOGIN};
+use api::reply::{Content, Reply};
+use auth::AuthError;
+use console::login::Login;
+use console::{Frame, Place};
+use http::StatusCode;
+use http::header::SET_COOKIE;
+use http::request::Parts;
+
+pub fn show(server: &Server, asked: &Asked) -> Page {
+    let has_sso = server.settings.auth.oidc.is_some();
+    let login = Login { back: asked.query.get("back"), name: "", problem: None, has_sso };
+    Page::new(Place::Other, "Log in", console::login::form(&login))
+}
+
+impl Sent {
+    pub async fn log_in(&self) -> Result<Reply, Reply> {
+        let (back, name) = (back(&self.form), self.form.get("name"));
+        if !self.server.settings.auth.required {
+            return Ok(Reply::see_other(back));
+        }
+        let auth = &self.server.auth;
+        match auth.login(name, self.form.get("password"), self.client).await {
+            Ok(user) => {
+                let token = auth.first_token(&auth.begin_session(user)).await;
+                let token = token
+                    .map_err(|error| Reply::error(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()))?;
+                Ok(Reply::see_other(back).header(SET_COOKIE, &cookies::set_session(&token, self.is_secure)))
+            }
+            Err(error) => {
+                let (status, problem) = match error {
+                    // With its own status, the browser would ask for a password by itself.
+                    AuthError::Unauthenticated(_) => {
+                        (StatusCode::FORBIDDEN, "Incorrect user name or password.".to_owned())
+                    }
+                    other => {
+                        let problem = other.to_string();
+                        (Reply::from(other).status, problem)
+                    }
+                };
+                let has_sso = self.server.settings.auth.oidc.is_some();
+                Ok(pages::login(status, &Login { back, name, problem: Some(&problem), has_sso }))
+            }
+        }
+    }
+}
+
+/// Ends the session on all members. The browser forgets it whatever becomes of that.
+pub async fn log_out(server: &Server, parts: &Parts) -> Reply {
+    if matches!(proxy_user(server, parts), Ok(Some(_))) {
+        let frame = Frame { title: "Log out", place: Place::Other, user: None, is_live: false };
+        return Reply::new(
+            StatusCode::OK,
+            Content::Page,
+            console::page(&frame, &console::login::log_out_at_proxy()),
+        );
+    }
+    let ended = match guard::session(server, parts).await {
+        Ok(Some(session)) => server.auth.log_out(&session).await.map_err(|error| error.to_string()),
+        Ok(None) => Ok(()),
+        Err(error) => Err(error.to_string()),
+    };
+    let reply = ended.map_or_else(
+        |error| {
+            let text = format!(
+                "You are logged out in this browser, but the server could not record it: {error}. If someone may have a copy of your cookie, change your password: this ends all your sessions."
+            );
+            Reply::error(StatusCode::SERVICE_UNAVAILABLE, &text)
+        },
+        |()| Reply::see_other(LOGIN),
+    );
+    reply.header(SET_COOKIE, &cookies::delete_session())
+}

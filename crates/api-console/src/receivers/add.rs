@@ -1,0 +1,139 @@
+//! Adds a handler to a topic, or a service to the configuration.
+
+use super::fields::{self, Declared};
+use super::services;
+use crate::form::Sent;
+use crate::{Asked, Page};
+use alert::HandlerSpec;
+use api::reply::Reply;
+use api::{ApiError, Server, handler_request};
+use api_types::BASE;
+use catalog::Task;
+use console::Place;
+use console::receivers::{Field, Input, New, Sort};
+use console::url::Query;
+use handler::{KINDS, Kind, OptionKind};
+use http::{Method, StatusCode};
+use serde_json::{Map, Value};
+
+/// Topics that the form suggests.
+const SUGGESTIONS_MAX: usize = 200;
+
+pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
+    match sort {
+        Sort::Handler => asked.may(server, &Method::POST, &format!("{BASE}/alerts/topics/")),
+        Sort::Service => {
+            asked.may(server, &Method::POST, &format!("{BASE}/config/"))
+                && server.engine.overridden_config().is_some()
+        }
+    }
+}
+
+fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
+    KINDS.iter().copied().filter(move |kind| sort == Sort::Handler || !services::template(kind).is_empty())
+}
+
+fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {
+    let name = asked.query.get("kind");
+    let unknown = || Reply::error(StatusCode::NOT_FOUND, &format!("There is no kind {}.", tick::quote(name)));
+    kinds(sort).find(|kind| kind.name == name).ok_or_else(unknown)
+}
+
+fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
+    if sort == Sort::Service {
+        let settings =
+            services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
+        return settings.map(|(field, sample)| Declared::of_setting(field, &sample)).collect();
+    }
+    let reminds = "Sends reminders at this interval until the alert is acknowledged.";
+    let common = [
+        Declared::new(alert::REPEAT_INTERVAL, OptionKind::Duration, reminds),
+        Declared::new(alert::CATCH_UP, OptionKind::Flag, "Also sends the alerts that are already firing."),
+    ];
+    let common = common.into_iter().filter(|_| kind.method.is_some());
+    kind.options.iter().map(Declared::of_option).chain(common).collect()
+}
+
+pub fn show(server: &Server, asked: &Asked, sort: Sort) -> Result<Page, Reply> {
+    let kind = (!asked.query.get("kind").is_empty()).then(|| chosen(asked, sort)).transpose()?;
+    Ok(form(server, asked, sort, kind, &Query::default(), None))
+}
+
+fn form(
+    server: &Server,
+    asked: &Asked,
+    sort: Sort,
+    kind: Option<&'static Kind>,
+    typed: &Query,
+    refused: Option<String>,
+) -> Page {
+    let mut fields = if sort == Sort::Handler { handler_fields(server, typed) } else { Vec::new() };
+    fields.extend(kind.into_iter().flat_map(|kind| declared(sort, kind)).map(|one| one.field(typed)));
+    let lacks_service = |kind: &Kind| {
+        let config = server.engine.configuration().borrow().clone();
+        services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
+            && services::enabled(&config).iter().all(|service| service.kind.table != kind.table)
+    };
+    let content = console::receivers::new(&New {
+        sort,
+        kinds: kinds(sort).map(|kind| (kind.name, kind.about)).collect(),
+        kind: kind.map(|kind| kind.name),
+        fields,
+        lacks_service: sort == Sort::Handler && kind.is_some_and(lacks_service),
+        refused,
+        may_add: may(server, asked, sort),
+    });
+    Page::new(Place::Receivers, if sort == Sort::Handler { "New handler" } else { "New service" }, content)
+}
+
+/// The fields that handlers of all kinds have.
+fn handler_fields(server: &Server, typed: &Query) -> Vec<Field> {
+    let catalog = server.engine.catalog();
+    let named = catalog.topics().map(|(name, _)| name).filter(|name| Task::of_topic(name).is_none());
+    let topics = named.take(SUGGESTIONS_MAX).map(ToString::to_string).collect();
+    let field = |name: &str, label: &str, about: &str, suggestions| Field {
+        name: name.to_owned(),
+        label: label.to_owned(),
+        about: about.to_owned(),
+        input: Input::Text(suggestions),
+        value: typed.get(name).to_owned(),
+        is_required: name != "match",
+        is_withheld: false,
+    };
+    vec![
+        field("topic", "Topic", "The topic whose alerts it gets, as in `.topic('cpu')` of a script.", topics),
+        field("id", "Name", "Unique in the topic: letters, digits, `-`, `.` and `_`.", Vec::new()),
+        field("match", "Condition", "Optional, such as `level() == CRITICAL`.", Vec::new()),
+    ]
+}
+
+pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
+    let kind = chosen(&sent.asked, sort)?;
+    let added = match (fields::read(&declared(sort, kind), &sent.form), sort) {
+        (Err(why), _) => Err(ApiError::Invalid(why)),
+        (Ok(options), Sort::Handler) => add_handler(sent, kind, options).await,
+        (Ok(settings), Sort::Service) => {
+            services::add(sent, kind, settings).await.map(|name| services::address(kind, &name))
+        }
+    };
+    match added {
+        Ok(address) => Ok(Reply::see_other(&format!("{address}&added=yes"))),
+        Err(refusal) if refusal.is_forbidden() => Err(refusal.into()),
+        Err(refusal) => {
+            let page =
+                form(&sent.server, &sent.asked, sort, Some(kind), &sent.form, Some(refusal.to_string()));
+            Ok(page.reply(&sent.asked))
+        }
+    }
+}
+
+/// Returns the address of its page.
+async fn add_handler(sent: &Sent, kind: &Kind, options: Map<String, Value>) -> Result<String, ApiError> {
+    let [topic, id, matching] = ["topic", "id", "match"].map(|name| sent.form.get(name).trim());
+    // The operation's error would name the handler instead, as in Kapacitor.
+    alert::check_topic_name(topic).map_err(ApiError::invalid)?;
+    let spec = HandlerSpec { matching: matching.to_owned(), ..HandlerSpec::new(id, kind.name, options) };
+    let handler = handler_request::Asked { spec, topic: topic.to_owned(), ignored: Vec::new() };
+    sent.actor.create_handler(topic, &handler).await?;
+    Ok(console::receivers::handler_address(topic, id))
+}

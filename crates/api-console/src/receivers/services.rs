@@ -1,0 +1,172 @@
+//! The notification services in the configuration. The console changes them with overrides, and never shows their settings.
+
+use crate::form::Sent;
+use alert::HandlerSpec;
+use api::ApiError;
+use api_types::BASE;
+use config::{Change, Config, Shape, Shown, Table};
+use console::url::page;
+use engine::{Engine, TaskError};
+use handler::{KINDS, Kind};
+use serde_json::{Map, Value, json};
+
+pub const ENABLED: &str = "enabled";
+
+pub struct Service {
+    pub kind: &'static Kind,
+    /// The name of its element; empty unless it is listed.
+    pub name: String,
+    /// Its section is a list.
+    is_listed: bool,
+    /// Handlers that name no element use this one.
+    is_default: bool,
+    options: Vec<&'static str>,
+}
+
+/// An element without the setting is always enabled.
+fn is_enabled(element: &Shown) -> bool {
+    element.options.get(ENABLED).is_none_or(|enabled| enabled == true)
+}
+
+/// The services that an operator has configured and enabled.
+pub fn enabled(config: &Config) -> Vec<Service> {
+    let (sections, examples) = (config.shown(), Config::default().shown());
+    let mut services = Vec::new();
+    for &kind in KINDS {
+        let Some(elements) = sections.get(kind.table) else { continue };
+        let is_example = |element: &Shown| examples.get(kind.table).is_some_and(|all| all.contains(element));
+        for element in elements.iter().filter(|element| is_enabled(element) && !is_example(element)) {
+            let is_only = elements.len() == 1 && element.options.contains_key(ENABLED);
+            services.push(Service {
+                kind,
+                name: element.name.clone(),
+                is_listed: config
+                    .section(kind.table)
+                    .is_some_and(|(section, _)| section.element_key.is_some()),
+                is_default: is_only || element.options.get("default").is_some_and(|default| default == true),
+                options: element.options.keys().copied().collect(),
+            });
+        }
+    }
+    services
+}
+
+pub fn address(kind: &Kind, name: &str) -> String {
+    page(&["receivers", "service"], &[("kind", kind.name), ("name", name)])
+}
+
+/// Its section in the API.
+pub fn path(kind: &Kind) -> String {
+    format!("{BASE}/config/{}", kind.table)
+}
+
+/// Enables a service with these settings, and returns the name of its element.
+pub async fn add(sent: &Sent, kind: &Kind, mut settings: Map<String, Value>) -> Result<String, ApiError> {
+    let config = sent.server.engine.configuration().borrow().clone();
+    let key = config.section(kind.table).and_then(|(section, _)| section.element_key);
+    let name = key.and_then(|key| settings.get(key)?.as_str()).unwrap_or_default().to_owned();
+    if enabled(&config).iter().any(|service| service.kind.table == kind.table && service.name == name) {
+        let advice = key.map(|key| format!(", or enter another {key}")).unwrap_or_default();
+        return Err(ApiError::Invalid(format!(
+            "this service is already configured; delete it first{advice}"
+        )));
+    }
+    if template(kind).iter().any(|(field, _)| field.key == ENABLED) {
+        settings.insert(ENABLED.to_owned(), true.into());
+    }
+    // Of several elements one must be the default, and it stays the one that handlers use now.
+    let is_implied = |service: &Service| {
+        service.kind.table == kind.table && service.is_default && service.options.contains(&"default")
+    };
+    if let Some(first) = enabled(&config).into_iter().find(is_implied) {
+        sent.actor.change_config(kind.table, Some(&first.name), set("default", true)).await?;
+    }
+    let exists = config.shown().get(kind.table).is_some_and(|all| all.iter().any(|one| one.name == name));
+    let (element, change) = match key {
+        Some(key) if !exists => {
+            settings.insert(key.to_owned(), name.as_str().into());
+            (None, Change { add: Some(settings.into_iter().collect()), ..Change::default() })
+        }
+        _ => (Some(&*name), Change { set: Some(settings.into_iter().collect()), ..Change::default() }),
+    };
+    sent.actor.change_config(kind.table, element, change).await?;
+    Ok(name)
+}
+
+fn set(option: &str, value: bool) -> Change {
+    Change { set: Some([(option.to_owned(), value.into())].into_iter().collect()), ..Change::default() }
+}
+
+/// The settings of a kind's section that a form can have, each with a value of its type.
+pub fn template(kind: &Kind) -> Vec<(&'static config::Field, Value)> {
+    let mut config = Config::default();
+    let mut sections = config.fields().iter().zip(config.settings_mut());
+    let Some((_, section)) = sections.find(|(field, _)| field.overridable && field.key == kind.table) else {
+        return Vec::new();
+    };
+    section.add_preset_table();
+    let Some(table) = section.tables_mut().pop() else { return Vec::new() };
+    let settings = table.fields().iter().zip(table.settings());
+    let sample = |shape: Shape<'_>| match shape {
+        Shape::Plain(value) => serde_json::to_value(value).ok(),
+        Shape::Map(_) => Some(json!({})),
+        _ => None,
+    };
+    settings.filter_map(|(field, setting)| Some((field, sample(setting.shape())?))).collect()
+}
+
+impl Service {
+    pub fn title(&self) -> String {
+        if self.name.is_empty() {
+            self.kind.table.to_owned()
+        } else {
+            format!("{} {}", self.kind.table, self.name)
+        }
+    }
+
+    /// The option with which handlers and the test choose an element of a list.
+    fn selector(&self) -> Option<&'static str> {
+        self.kind.test.first().map(|(option, ..)| *option).filter(|_| self.is_listed)
+    }
+
+    pub fn serves(&self, spec: &HandlerSpec) -> bool {
+        if *spec.kind != *self.kind.name {
+            return false;
+        }
+        let chosen = self.selector().and_then(|option| spec.options.get(option));
+        match chosen.and_then(Value::as_str).unwrap_or_default() {
+            "" => self.is_default || self.name.is_empty(),
+            name => name == self.name,
+        }
+    }
+
+    /// Runs the test of `kapacitor service-tests`.
+    pub async fn test(&self, engine: &Engine) -> Result<(), String> {
+        let mut options: Map<String, Value> = self
+            .selector()
+            .map(|option| (option.to_owned(), self.name.as_str().into()))
+            .into_iter()
+            .collect();
+        if self.kind.table == "httppost" {
+            // Its defaults are examples.
+            options.extend([("url".to_owned(), json!("")), ("headers".to_owned(), json!({}))]);
+        }
+        let result = engine.test_service(self.kind.table, &options).await;
+        result.ok_or("this service has no test")?.map_err(|failure| failure.to_string())
+    }
+
+    /// Removes an element that the API has added. Any other service is disabled, and loses its overrides.
+    pub async fn delete(&self, sent: &Sent) -> Result<(), ApiError> {
+        let (actor, section) = (&sent.actor, self.kind.table);
+        if self.is_listed {
+            let removal = Change { remove: Some(vec![self.name.clone()]), ..Change::default() };
+            match actor.change_config(section, None, removal).await {
+                Err(ApiError::Engine(TaskError::Invalid(_))) if self.options.contains(&ENABLED) => {}
+                result => return result.map(drop),
+            }
+        }
+        let others = self.options.iter().filter(|option| **option != ENABLED).map(ToString::to_string);
+        let change = Change { delete: Some(others.collect()), ..set(ENABLED, false) };
+        actor.change_config(section, Some(&self.name), change).await.map(drop)
+    }
+}

@@ -1,0 +1,201 @@
+//! Lists, creates, edits and ends silences.
+
+mod preview;
+mod schedule;
+
+use super::form::Sent;
+use super::{Asked, Page};
+use alert::{Silence, SilenceSpec, SilenceState};
+use api::Server;
+use api::reply::Reply;
+use api_types::NewSilence;
+use console::Place;
+use console::silences::{Form, LENGTH, Preview, Repeat, State};
+use console::url::{Query, page};
+use http::{Method, StatusCode};
+use model::Time;
+use serde_json::json;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use tick::duration::format_influx;
+
+const API: &str = "/kapacitor/v1/alerts/silences";
+const DEFAULT_DURATION: &str = "2h";
+
+pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    let query = &asked.query;
+    match &asked.path[1..] {
+        [] if query.0.iter().any(|(name, _)| name == "match" || name == "new") => {
+            let mut fields = query.with("match", &preview::lines(query.all("match")));
+            if query.get("duration").is_empty() && query.get("end").is_empty() {
+                fields = fields.with("duration", DEFAULT_DURATION);
+            }
+            let preview = preview::of(server, fields.get("match")).await;
+            Ok(editor(server, asked, None, fields, preview, None))
+        }
+        [] => Ok(list(server, asked)),
+        [id] => {
+            let stored = find(server, id)?;
+            let fields = fields(&stored.spec);
+            let preview = preview::of(server, fields.get("match")).await;
+            Ok(editor(server, asked, Some(&stored.spec), fields, preview, None))
+        }
+        _ => Err(Reply::not_found()),
+    }
+}
+
+pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
+    match sent.asked.path.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["end-silence"] => {
+            sent.actor.end_silence(sent.form.get("id")).await?;
+            Ok(Reply::see_other(&page(&["silences"], &[("ended", "yes")])))
+        }
+        // Forms that have no preview post here.
+        ["silence"] => save(sent, None, false).await,
+        ["silences"] => save(sent, None, true).await,
+        ["silences", id] => save(sent, Some(&find(&sent.server, id)?.spec), true).await,
+        _ => Err(Reply::not_found()),
+    }
+}
+
+fn find(server: &Server, id: &str) -> Result<Arc<Silence>, Reply> {
+    let text = format!("There is no silence {}. Expired silences are removed after 5 days.", tick::quote(id));
+    server
+        .engine
+        .catalog()
+        .silences()
+        .get(id)
+        .cloned()
+        .ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &text))
+}
+
+fn list(server: &Server, asked: &Asked) -> Page {
+    let now = engine::clock::wall();
+    let mut all: Vec<Arc<Silence>> = server.engine.catalog().silences().iter().cloned().collect();
+    // What happens next comes first, and of the expired ones the latest.
+    all.sort_by_cached_key(|silence| match (silence.spec.state(now), silence.spec.window(now)) {
+        (state @ SilenceState::Active, (_, end)) => (state, end, Reverse(0)),
+        (state @ SilenceState::Pending, (start, _)) => (state, start, Reverse(0)),
+        (state @ SilenceState::Expired, _) => (state, 0, Reverse(silence.spec.over_at())),
+    });
+    let states = [SilenceState::Active, SilenceState::Pending, SilenceState::Expired];
+    let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
+    let silences = console::silences::Silences {
+        query: asked.query.clone(),
+        counts: states.map(|state| all.iter().filter(|silence| silence.spec.state(now) == state).count()),
+        page: asked.page(),
+        shown: shown.map(|silence| view(&silence.spec, now)).collect(),
+        may_change: asked.may(server, &Method::POST, API),
+    };
+    Page::new(Place::Silences, "Silences", console::silences::silences(&silences))
+}
+
+fn view(spec: &SilenceSpec, now: Time) -> console::silences::Silence {
+    let (start, end) = spec.window(now);
+    console::silences::Silence {
+        id: spec.id.to_string(),
+        state: match spec.state(now) {
+            SilenceState::Active => State::Active,
+            SilenceState::Pending => State::Scheduled,
+            SilenceState::Expired => State::Expired,
+        },
+        matchers: spec.matchers.clone(),
+        start,
+        end,
+        repeat: (spec.every > 0).then(|| Repeat {
+            every: format_influx(spec.every),
+            zone: schedule::zone_name(spec).to_owned(),
+            until: Some(spec.until).filter(|until| *until < Time::MAX),
+        }),
+        author: spec.author.clone(),
+        comment: spec.comment.clone(),
+    }
+}
+
+/// The form that would save a silence unchanged.
+fn fields(spec: &SilenceSpec) -> Query {
+    let own = [
+        ("match", preview::lines(spec.matchers.iter().map(String::as_str))),
+        ("author", spec.author.clone()),
+        ("comment", spec.comment.clone()),
+        ("version", version(spec)),
+    ];
+    Query(own.into_iter().chain(schedule::fields(spec)).map(|(name, text)| (name.to_owned(), text)).collect())
+}
+
+/// Changes whenever the silence does.
+fn version(spec: &SilenceSpec) -> String {
+    let text = json!([spec, schedule::zone_name(spec)]).to_string();
+    format!("{:x}", xxhash_rust::xxh3::xxh3_64(text.as_bytes()))
+}
+
+fn editor(
+    server: &Server,
+    asked: &Asked,
+    stored: Option<&SilenceSpec>,
+    fields: Query,
+    preview: Preview,
+    refused: Option<String>,
+) -> Page {
+    let form = Form {
+        id: stored.map(|spec| spec.id.to_string()),
+        fields,
+        preview,
+        refused,
+        asks_author: asked.user.is_none(),
+        may_change: asked.may(server, &Method::POST, API),
+    };
+    let Some(spec) = stored else {
+        return Page::new(Place::Silences, "New silence", console::silences::new(&form));
+    };
+    let is_saved = !asked.query.get("saved").is_empty();
+    let content = console::silences::silence(&view(spec, engine::clock::wall()), &form, is_saved);
+    Page::new(Place::Silences, &format!("Silence {}", spec.id), content)
+}
+
+/// Saves the form, or returns it with the reason. `stored` is the silence that it edits.
+async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> Result<Reply, Reply> {
+    let lines = sent.form.all("match").collect::<Vec<_>>().join("\n");
+    let preview = preview::of(&sent.server, &lines).await;
+    let is_expired = stored.is_some_and(|spec| spec.state(engine::clock::wall()) == SilenceState::Expired);
+    let id = stored.map_or_else(api::silence_request::new_id, |spec| spec.id.to_string());
+    let body = match &preview.matches {
+        None => Err("Enter at least one matcher.".to_owned()),
+        Some(Err(_)) => Err("Correct the matchers.".to_owned()),
+        _ if is_expired => Err("The silence has ended since you opened it. Saving creates a new one.".to_owned()),
+        _ if stored.is_some_and(|spec| version(spec) != sent.form.get("version")) => Err(
+            "Someone has changed this silence since you opened it. Their version is above; save again to replace it."
+                .to_owned(),
+        ),
+        Some(Ok(matches)) if has_preview && !preview::is_seen(sent.form.get("seen"), &lines, matches.count) => {
+            let alerts = console::text::plural(matches.count, "alert");
+            Err(format!("It now matches {alerts}. Check the list, then save again."))
+        }
+        Some(Ok(_)) => schedule::read(&sent.form, stored),
+    };
+    let why = match body {
+        Err(why) => why,
+        Ok(times) => {
+            let author = sent.asked.user.as_ref().map_or(sent.form.get("author"), |user| &*user.name);
+            let request = NewSilence {
+                id: id.clone(),
+                matchers: preview::matchers(&lines).into_iter().map(str::to_owned).collect(),
+                author: author.to_owned(),
+                comment: sent.form.get("comment").to_owned(),
+                ..times
+            };
+            let saved = async { sent.actor.put_silence(api::silence_request::spec(request)?).await };
+            match saved.await {
+                Ok(()) => return Ok(Reply::see_other(&page(&["silences", &id], &[("saved", "yes")]))),
+                Err(error) if error.is_forbidden() => return Err(error.into()),
+                Err(error) => error.to_string(),
+            }
+        }
+    };
+    let stored = stored.filter(|_| !is_expired);
+    let zone = Some(sent.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
+    let fields = sent.form.with("match", &lines).with("zone", zone);
+    let fields = fields.with("version", &stored.map(version).unwrap_or_default());
+    let refused = Some(format!("Not saved: {why}"));
+    Ok(editor(&sent.server, &sent.asked, stored, fields, preview, refused).reply(&sent.asked))
+}

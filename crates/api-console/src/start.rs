@@ -1,0 +1,97 @@
+//! Gathers what the rule builder needs: the data that arrives, the templates and the receivers.
+
+use super::{Asked, Page, script, trial};
+use api::Server;
+use api::reply::Reply;
+use catalog::{Selector, TaskKind};
+use console::Place;
+use console::start::{Draft, Measurement, Start};
+use console::trial::Tried;
+use http::Method;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Nobody has used the server yet.
+pub fn is_fresh(server: &Server) -> bool {
+    let catalog = server.engine.catalog();
+    catalog.tasks().next().is_none() && catalog.topics().next().is_none()
+}
+
+/// `draft` is a task that the reader has sent, and that was not made.
+pub async fn start(
+    server: &Arc<Server>,
+    asked: &Asked,
+    draft: Option<Draft>,
+    tried: Option<Tried>,
+) -> Result<Page, Reply> {
+    let made = server.engine.catalog().task(asked.query.get("made")).cloned();
+    let made = made.map(|task| Draft { id: task.id.to_string(), script: task.script.clone(), refusal: None });
+    let mut start = Start {
+        address: asked.address.clone(),
+        user: asked.user.as_ref().map(|user| user.name.to_string()),
+        measurements: measurements(server).await,
+        query: asked.query.clone(),
+        receivers: server.engine.ready_receivers(),
+        problems: Vec::new(),
+        templates: offline::library::GENERAL,
+        is_retained: false,
+        draft: draft.or(made),
+        trials: trial::choices(server, Some(TaskKind::Stream)),
+        tried,
+        may_change: asked.may_change,
+        may_write: server.auth.authorize(asked.user.as_deref(), &Method::POST, "/write").is_ok(),
+    };
+    start.is_retained = start.chosen().is_some_and(|Measurement { db, rp, name, .. }| {
+        let measurement = Some(name.as_str().into());
+        server.jobs.retains(&Selector { db: db.as_str().into(), rp: rp.as_str().into(), measurement })
+    });
+    if !start.is_retained {
+        start.trials.retain(|choice| trial::period(&choice.value).is_none());
+    }
+    if asked.query.get("made").is_empty()
+        && let Some(id) = start.rule().map(|rule| rule.id)
+    {
+        start.query = start.query.with("id", &free(server, id));
+    }
+    let written = start.rule().map(|rule| rule.script);
+    let sent = start.draft.as_ref().map(|draft| draft.script.clone());
+    if let Some(written) = sent.or(written) {
+        let engine = &server.engine;
+        let checked = engine
+            .check_script(|| script::check(engine, &written, Some(&BTreeMap::new())).problems(&written));
+        start.problems = checked.await?;
+    }
+    Ok(Page::new(Place::Start, "New alert", console::start::start(&start)).live())
+}
+
+/// The name for a task, with a number if there is such a task already.
+fn free(server: &Server, id: String) -> String {
+    let catalog = server.engine.catalog();
+    let numbered = (2..1000).map(|number| format!("{id}_{number}"));
+    let mut free = [id.clone()].into_iter().chain(numbered).filter(|id| catalog.task(id).is_none());
+    free.next().unwrap_or(id)
+}
+
+/// What was written to all members. A server's own statistics are left out.
+async fn measurements(server: &Server) -> Vec<Measurement> {
+    let (arrivals, ingress) = tokio::join!(server.engine.arrivals(), server.engine.ingress());
+    let mut all: BTreeMap<(String, String, String), Measurement> = BTreeMap::new();
+    let named = |db: &str, rp: &str, name: &str| Measurement {
+        db: db.to_owned(),
+        rp: rp.to_owned(),
+        name: name.to_owned(),
+        ..Measurement::default()
+    };
+    for ((db, rp, name), known) in arrivals {
+        let tags = known.tags.iter().map(|(tag, value)| (tag.to_string(), value.to_string())).collect();
+        let fields = known.fields.into_iter().map(|(field, value)| (field.to_string(), value)).collect();
+        let measurement = Measurement { tags, fields, ..named(&db, &rp, &name) };
+        all.insert((db.to_string(), rp.to_string(), name.to_string()), measurement);
+    }
+    for taken in ingress.into_iter().filter(|taken| taken.points > 0) {
+        let place = (taken.db, taken.rp, taken.measurement);
+        let new = named(&place.0, &place.1, &place.2);
+        all.entry(place).or_insert(new).points = taken.points;
+    }
+    all.into_values().filter(|one| !one.db.starts_with('_')).collect()
+}

@@ -1,0 +1,169 @@
+//! Lists, creates, edits and deletes the tables that `sideload` nodes read.
+
+mod cell;
+mod edits;
+
+use super::form::Sent;
+use super::{Asked, Page};
+use api::Server;
+use api::reply::Reply;
+use catalog::tables::Table;
+use console::Place;
+use console::tables::{Cell, LENGTH, Row, Summary};
+use console::url::page;
+use edits::Edits;
+use http::{Method, StatusCode};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+const API: &str = "/kapacitor/v1/tables";
+
+/// With up to this many keys on a page, every row has a field for each of them.
+const COLUMNS_MAX: usize = 8;
+
+/// Values that are shown of one row.
+const CELLS_MAX: usize = 100;
+
+/// Lines of the form that add a value.
+const ADDITIONS: usize = 3;
+
+pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    match &asked.path[1..] {
+        [] => Ok(list(server, asked, None)),
+        [name] => Ok(editor(server, asked, name, &*find(server, name)?, Edits::default())),
+        _ => Err(Reply::not_found()),
+    }
+}
+
+pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
+    match &sent.asked.path[1..] {
+        [] => create(sent).await,
+        [name] if sent.form.get("do") == "delete" => {
+            sent.actor.delete_table(name).await?;
+            Ok(Reply::see_other(&page(&["tables"], &[])))
+        }
+        [name] => save(sent, name).await,
+        _ => Err(Reply::not_found()),
+    }
+}
+
+fn find(server: &Server, name: &str) -> Result<Arc<Table>, Reply> {
+    let unknown =
+        || Reply::error(StatusCode::NOT_FOUND, &format!("There is no table {}.", tick::quote(name)));
+    server.engine.catalog().tables().get(name).cloned().ok_or_else(unknown)
+}
+
+/// Merges rows into a table. The inner error belongs on the page of the form.
+async fn merge(sent: &Sent, name: &str, rows: &Table) -> Result<Result<(), String>, Reply> {
+    match sent.actor.merge_table(name, rows).await {
+        Err(error) if error.is_forbidden() => Err(error.into()),
+        result => Ok(result.map_err(|error| error.to_string())),
+    }
+}
+
+async fn create(sent: &Sent) -> Result<Reply, Reply> {
+    let name = sent.form.get("name").trim();
+    let created = match find(&sent.server, name) {
+        Ok(_) => Err(format!("The table {name} already exists.")),
+        Err(_) => merge(sent, name, &Table::new()).await?,
+    };
+    Ok(match created {
+        Ok(()) => Reply::see_other(&page(&["tables", name], &[])),
+        Err(why) => list(&sent.server, &sent.asked, Some((name.to_owned(), why))).reply(&sent.asked),
+    })
+}
+
+async fn save(sent: &Sent, name: &str) -> Result<Reply, Reply> {
+    let table = find(&sent.server, name)?;
+    let permit = sent.server.cpu.acquire().await;
+    let mut edits = permit.run(|| Edits::read(&sent.form, &table))?;
+    if edits.errors.is_empty() {
+        let Err(why) = merge(sent, name, &edits.patch).await? else {
+            let query = &sent.asked.query;
+            let query = [("q", query.get("q")), ("page", query.get("page")), ("saved", "yes")];
+            return Ok(Reply::see_other(&page(&["tables", name], &query)));
+        };
+        edits.errors.push(why);
+    }
+    Ok(editor(&sent.server, &sent.asked, name, &table, edits).reply(&sent.asked))
+}
+
+/// The running tasks that read each table.
+fn readers(server: &Server) -> BTreeMap<String, Vec<String>> {
+    let ids: Vec<_> = server.engine.catalog().tasks().map(|task| task.id.clone()).collect();
+    let mut readers: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for task in ids.iter().filter_map(|id| server.engine.running_task(id)) {
+        for name in task.sideloads.iter().filter_map(|node| node.table()).collect::<BTreeSet<_>>() {
+            readers.entry(name.to_owned()).or_default().push(task.id.to_string());
+        }
+    }
+    readers
+}
+
+fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Page {
+    let (tables, mut readers) = (server.engine.catalog().tables().clone(), readers(server));
+    let summary = |(name, rows): (&model::Name, &Arc<Table>)| Summary {
+        name: name.to_string(),
+        rows: Some(rows.len()),
+        readers: readers.remove(&**name).unwrap_or_default(),
+    };
+    let mut all: Vec<Summary> = tables.iter().map(summary).collect();
+    all.extend(readers.into_iter().map(|(name, readers)| Summary { name, rows: None, readers }));
+    let may_change = asked.may(server, &Method::PATCH, &format!("{API}/"));
+    let content = console::tables::tables(&console::tables::Tables { all, refused, may_change });
+    Page::new(Place::Tables, "Tables", content)
+}
+
+/// A page of the stored rows, with the edits of a form that was not saved.
+fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edits) -> Page {
+    let filter = asked.query.get("q").to_lowercase();
+    let found: Vec<&str> =
+        table.keys().map(String::as_str).filter(|row| row.to_lowercase().contains(&filter)).collect();
+    // Deleting rows may have removed the last page.
+    let number = asked.page().min(found.len().div_ceil(LENGTH).max(1));
+    let on_page = found.iter().copied().skip((number - 1) * LENGTH).take(LENGTH);
+    let names: BTreeSet<&str> = on_page.chain(edits.typed.keys().map(String::as_str)).collect();
+    let keys = |row: &str| {
+        table.get(row).and_then(Value::as_object).into_iter().flatten().map(|(key, _)| key.as_str())
+    };
+    let columns: BTreeSet<&str> = names.iter().flat_map(|row| keys(row).take(CELLS_MAX)).collect();
+    let row = |row: &str| {
+        let typed = edits.typed.get(row);
+        let mut shown =
+            if columns.len() <= COLUMNS_MAX { columns.clone() } else { keys(row).take(CELLS_MAX).collect() };
+        shown.extend(typed.into_iter().flatten().map(|(key, _)| key.as_str()));
+        let cell = |key: &str| {
+            let (stored, typed) = (edits::stored(table, row, key), typed.and_then(|typed| typed.get(key)));
+            Cell {
+                key: key.to_owned(),
+                text: typed.map_or_else(|| cell::text(stored), |typed| typed.text.clone()),
+                token: edits::cell_token(row, key, stored),
+                is_invalid: typed.is_some_and(|typed| typed.is_invalid),
+            }
+        };
+        Row {
+            name: row.to_owned(),
+            cells: shown.into_iter().map(cell).collect(),
+            omitted: keys(row).count().saturating_sub(CELLS_MAX),
+            token: edits::row_token(table, row),
+            is_deleted: edits.deleted.contains(row),
+        }
+    };
+    let rows = names.into_iter().map(row).collect();
+    let mut additions = edits.additions;
+    additions.resize(additions.len().max(ADDITIONS), Default::default());
+    let content = console::tables::table(&console::tables::Table {
+        name: name.to_owned(),
+        readers: readers(server).remove(name).unwrap_or_default(),
+        query: asked.query.clone(),
+        total: found.len(),
+        page: number,
+        rows,
+        additions,
+        errors: edits.errors,
+        warnings: server.engine.table_warnings(name),
+        may_change: asked.may(server, &Method::PATCH, &format!("{API}/{name}")),
+    });
+    Page::new(Place::Tables, &format!("Table {name}"), content)
+}

@@ -1,0 +1,235 @@
+//! Gathers tasks and their nodes.
+
+use super::{Asked, Page, script, trial};
+use api::Server;
+use api::reply::Reply;
+use catalog::{Dbrp, Status};
+use console::Place;
+use console::graph::Node;
+use console::node::History;
+use console::task::{Detail, Reason, Script};
+use console::tasks::{Row, State, Trend};
+use console::trial::Tried;
+use engine::TaskView;
+use engine::definition::compile_script;
+use engine::trends::{INTERVAL, Trend as Samples};
+use offline::plots::thresholds_near;
+use pipeline::graph::Graph;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Reasons that the page of a task has.
+const REASONS_MAX: usize = 50;
+
+fn state(view: &TaskView) -> State {
+    match view.task.status {
+        Status::Disabled => State::Disabled,
+        Status::Enabled if view.executing() && !view.is_failing() => State::Runs,
+        Status::Enabled => State::Fails,
+    }
+}
+
+/// The ids of the enabled tasks that do not run, or that fail on every point.
+pub async fn failing(server: &Server) -> Vec<String> {
+    let views = server.engine.task_views().await;
+    views.iter().filter(|view| state(view) == State::Fails).map(|view| view.task.id.to_string()).collect()
+}
+
+fn trend(samples: Option<&Samples>) -> Trend {
+    let samples = samples.map(|trend| &trend.samples);
+    Trend {
+        points: samples.into_iter().flatten().map(|sample| sample.points).collect(),
+        errors: samples.into_iter().flatten().map(|sample| sample.errors).collect(),
+        interval: INTERVAL.as_secs(),
+        end: engine::clock::wall(),
+    }
+}
+
+pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+    let views = server.engine.task_views().await;
+    let (name, wanted, page) = (asked.query.get("q"), asked.query.get("state"), asked.page());
+    let mut found: Vec<(State, &TaskView)> = views.iter().map(|view| (state(view), view)).collect();
+    found
+        .retain(|(state, view)| view.task.id.contains(name) && (wanted.is_empty() || wanted == state.name()));
+    // Those that fail come first. The others keep the order of their names.
+    found.sort_by_key(|(state, _)| *state != State::Fails);
+    let count = |wanted: State| found.iter().filter(|(state, _)| *state == wanted).count();
+    let counts = [State::Runs, State::Fails, State::Disabled].map(count);
+    let length = console::tasks::LENGTH;
+    let shown: Vec<_> = found.into_iter().skip((page - 1) * length).take(length).collect();
+    let ids: Vec<String> = shown.iter().map(|(_, view)| view.task.id.to_string()).collect();
+    let trends = server.engine.trends(&ids).await;
+    let row = |(state, view): &(State, &TaskView)| Row {
+        id: view.task.id.to_string(),
+        state: *state,
+        error: if *state == State::Disabled { String::new() } else { view.error() },
+        trend: trend(trends.get(&*view.task.id)),
+    };
+    let shown = shown.iter().map(row).collect();
+    let catalog = server.engine.catalog();
+    let templates = catalog.templates().map(|template| template.id.to_string());
+    let templates = templates.filter(|id| id.contains(name)).take(length).collect();
+    let (query, may_change) = (asked.query.clone(), asked.may_change);
+    let tasks = console::tasks::Tasks { query, counts, page, shown, templates, may_change };
+    Ok(Page::new(Place::Tasks, "Tasks", console::tasks::tasks(&tasks)).live())
+}
+
+/// `edited` is the script that the reader has sent, if it was not saved.
+pub async fn task(
+    server: &Arc<Server>,
+    asked: &Asked,
+    id: &str,
+    edited: Option<Script>,
+    tried: Option<Tried>,
+) -> Result<Page, Reply> {
+    let view = server.engine.task(id).await.ok_or(engine::TaskError::NoTask)?;
+    let trends = server.engine.trends(&[id.to_owned()]).await;
+    // The script of a task that does not run is compiled for this.
+    let ((nodes, details), mut warnings) = server.cpu.acquire().await.run(|| {
+        let warnings = view.built().map(|task| {
+            [server.engine.task_warnings(task), server.engine.topic_handler_warnings(task)].concat()
+        });
+        let undeclared = catalog::vars::undeclared(&view.task.script, view.task.vars.keys());
+        (nodes(&view), [undeclared, warnings.unwrap_or_default()].concat())
+    });
+    warnings.extend(server.engine.diagnose(&view).await);
+    let reasons = view.reasons().into_iter().flat_map(|(node, reasons)| {
+        reasons.into_iter().map(move |reason| Reason {
+            node: node.clone(),
+            what: reason.what,
+            last: reason.last,
+            points: reason.points,
+            at: reason.at,
+        })
+    });
+    let mut reasons: Vec<Reason> = reasons.collect();
+    reasons.sort_by_key(|reason| std::cmp::Reverse(reason.at));
+    reasons.truncate(REASONS_MAX);
+    let task = &view.task;
+    let unchanged = || {
+        let notice = if asked.query.get("saved").is_empty() { "" } else { "Saved." };
+        Script { notice: notice.to_owned(), ..script::unchanged(&task.script) }
+    };
+    let shown = console::task::Task {
+        id: task.id.to_string(),
+        state: state(&view),
+        error: view.error(),
+        kind: task.kind.name(),
+        dbrps: task.dbrps.iter().map(place).collect(),
+        trend: trend(trends.get(id)),
+        nodes,
+        details,
+        reasons,
+        lost: view
+            .lost
+            .iter()
+            .map(|(change, lost)| {
+                let why = if lost.error.is_empty() { lost.reason.name() } else { &lost.error };
+                (change.id.to_string(), lost.handler.to_string(), why.to_owned())
+            })
+            .collect(),
+        warnings,
+        modified: task.modified,
+        template: task.template_id.as_ref().map(ToString::to_string),
+        vars: script::values(&task.vars),
+        script: (!asked.is_update).then(|| edited.unwrap_or_else(unchanged)),
+        trials: if asked.is_update { Vec::new() } else { trial::choices(server, Some(task.kind)) },
+        tried,
+        may_change: asked.may_change,
+        missing: view.missing.clone(),
+    };
+    Ok(Page::new(Place::Tasks, id, console::task::task(&shown)).live())
+}
+
+/// Database and retention policy; the default one has no name.
+fn place(dbrp: &Dbrp) -> String {
+    if dbrp.rp.is_empty() { dbrp.db.to_string() } else { format!("{}.{}", dbrp.db, dbrp.rp) }
+}
+
+/// The nodes of the graph. A task that does not run has no figures.
+fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
+    let node = |graph: &Graph, at: usize, sent, errors| Node {
+        name: graph.name(at),
+        parents: graph.nodes[at].parents.clone(),
+        sent,
+        errors,
+    };
+    if let Some(running) = &view.running {
+        let of = |at: usize| {
+            let stats = view.stats(running, at);
+            let detail = Detail {
+                collected: stats.collected.get(),
+                groups: stats.working_cardinality(),
+                takes: stats.avg_exec_ns(),
+            };
+            let (sent, errors) = (stats.emitted.get(), stats.errors.load(Relaxed));
+            (node(&running.graph, at, sent, errors), detail)
+        };
+        return (0..running.names.len()).map(of).unzip();
+    }
+    let none = Detail { collected: 0, groups: 0, takes: 0 };
+    match compile_script(&view.task.script, &view.task.vars, &view.functions) {
+        Ok((_, compiled)) => {
+            let graph = compiled.graph;
+            (0..graph.nodes.len()).map(|at| (node(&graph, at, 0, 0), Detail { ..none })).unzip()
+        }
+        Err(_) => (Vec::new(), Vec::new()),
+    }
+}
+
+pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> Result<Page, Reply> {
+    let running = server.engine.running_task(id);
+    let Some(running) = running else {
+        // Without a run there are no results.
+        server.engine.catalog().task(id).ok_or(engine::TaskError::NoTask)?;
+        return Err(Reply::see_other(&console::url::page(&["tasks", id], &[])));
+    };
+    // What the source has is what comes in: the nodes below it show that.
+    let at = running.names.iter().skip(1).position(|node| **node == *name).ok_or_else(Reply::not_found)? + 1;
+    let results = server.engine.recent(id, at).await;
+    let graph = &running.graph.nodes[at];
+    let names = |nodes: &[usize]| {
+        nodes.iter().filter(|&&node| node > 0).map(|&node| running.names[node].to_string()).collect()
+    };
+    let near = thresholds_near(&running.graph, Some(at)).into_iter();
+    let history = match trial::period(asked.query.get("data")).filter(|_| !asked.is_cross_site) {
+        Some(past) => Some(history(server, asked, id, name, past).await),
+        None => None,
+    };
+    let may_try = trial::may_try(server, asked).is_ok();
+    let shown = console::node::Node {
+        thresholds: near.map(|(_, compared)| (compared.title, compared.constants)).collect(),
+        query: asked.query.clone(),
+        periods: trial::periods().filter(|_| may_try).collect(),
+        history,
+        task: id.to_owned(),
+        name: name.to_owned(),
+        parents: names(&graph.parents),
+        children: names(&graph.children),
+        results: results.into_iter().filter_map(|result| Some((result.since.0, result.row?))).collect(),
+    };
+    let title = format!("{name} of {id}");
+    let page = Page::new(Place::Tasks, &title, console::node::node(&shown));
+    // A history is too expensive to compute for every update.
+    Ok(if shown.history.is_none() { page.live() } else { page })
+}
+
+async fn history(
+    server: &Server,
+    asked: &Asked,
+    id: &str,
+    node: &str,
+    past: Duration,
+) -> Result<History, String> {
+    trial::may_try(server, asked)?;
+    let task = server.engine.stored_task(id).map_err(|error| error.to_string())?;
+    // Without authentication, a page does not know who asks, so the limit of one trial at a time applies to the node.
+    let who = asked.user.as_ref().map_or_else(|| format!("{id}/{node}"), |user| user.name.to_string());
+    let tried = server.jobs.plot_node(&who, &task, node, past).await.map_err(|error| error.to_string())?;
+    Ok(History { plots: tried.plots, remark: tried.remark })
+}
+
+pub fn new(new: console::task::New) -> Page {
+    Page::new(Place::Tasks, "New task", console::task::new(&new))
+}

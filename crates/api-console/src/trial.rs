@@ -1,0 +1,116 @@
+//! Tries a script that is not saved, with the permissions of recordings and replays.
+
+use super::Asked;
+use super::form::Sent;
+use api::Server;
+use catalog::{Dbrp, JobStatus, Recording, Status, Task, TaskKind, Var};
+use console::trial::plots::GROUP;
+use console::trial::{Choice, Comparison, Tried};
+use http::Method;
+use jiff::tz::TimeZone;
+use jobs::TrialData;
+use limits::fair_queue::network;
+use model::Value;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const LAST: &str = "last:";
+const RECORDING: &str = "recording:";
+
+/// Minutes until now that can be chosen.
+const PAST: [(u64, &str); 2] = [(10, "the last 10 minutes"), (60, "the last hour")];
+
+/// The data that a script can be tried over. `kind` is unknown as long as the script is not written.
+pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
+    let catalog = server.engine.catalog();
+    let fits = |recording: &&Recording| {
+        kind.is_none_or(|kind| recording.kind == kind) && recording.status == JobStatus::Finished
+    };
+    let mut recordings: Vec<&Recording> =
+        catalog.recordings().map(|recording| &**recording).filter(fits).collect();
+    recordings.sort_by_key(|recording| Reverse(recording.date));
+    let of_recording = |recording: &Recording| {
+        let seconds = recording.date / 1_000_000_000 * 1_000_000_000;
+        let date = console::text::value(&Value::Time(seconds));
+        Choice {
+            value: format!("{RECORDING}{}", recording.id),
+            name: format!("recording {} of {date}", recording.id),
+        }
+    };
+    // The server keeps the points that running tasks read.
+    let has_past = kind != Some(TaskKind::Stream) || catalog.runs().next().is_some();
+    periods().filter(|_| has_past).chain(recordings.into_iter().map(of_recording)).collect()
+}
+
+/// The choices of recent data.
+pub fn periods() -> impl Iterator<Item = Choice> {
+    PAST.iter().map(|(minutes, name)| Choice { value: format!("{LAST}{minutes}"), name: (*name).to_owned() })
+}
+
+/// The length of the period with this [`Choice::value`].
+pub fn period(value: &str) -> Option<Duration> {
+    let minutes: u64 = value.strip_prefix(LAST)?.parse().ok()?;
+    PAST.iter().any(|(known, _)| *known == minutes).then(|| Duration::from_secs(minutes * 60))
+}
+
+/// A trial needs the permissions of recordings and replays.
+pub fn may_try(server: &Server, asked: &Asked) -> Result<(), String> {
+    let may = |path: &&str| server.auth.authorize(asked.user.as_deref(), &Method::POST, path);
+    let paths = ["/kapacitor/v1/recordings/stream", "/kapacitor/v1/replays"];
+    paths.iter().try_for_each(may).map_err(|refusal| refusal.to_string())
+}
+
+/// A task without a script that is not stored. It may have no name yet.
+pub fn unsaved(id: &str, dbrps: Vec<Dbrp>, vars: BTreeMap<String, Var>) -> Task {
+    let id = if id.is_empty() { "new" } else { id };
+    Task {
+        id: id.into(),
+        kind: TaskKind::Stream,
+        dbrps,
+        script: String::new(),
+        vars,
+        template_id: None,
+        status: Status::Disabled,
+        error: String::new(),
+        created: 0,
+        modified: 0,
+        last_enabled: None,
+    }
+}
+
+impl Sent {
+    /// Runs a script over the data that the form names, and the saved one if there is one. `task` has the variables and the
+    /// databases of both.
+    pub async fn try_script(&self, task: &Task, saved: Option<&str>, script: &str) -> Tried {
+        let (server, user) = (&self.server, self.asked.user.as_deref());
+        let chosen = choices(server, None).into_iter().find(|one| one.value == self.form.get("data"));
+        let Some(Choice { value, name }) = chosen else {
+            let why = "The data is no longer available. Reload the page and choose other data.".to_owned();
+            return Tried { data: String::new(), outcome: Err(why) };
+        };
+        let data = match period(&value) {
+            Some(past) => TrialData::Last(past),
+            None => TrialData::Recording(value.replacen(RECORDING, "", 1)),
+        };
+        let who = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
+        let outcome = match may_try(server, &self.asked) {
+            Ok(()) => {
+                let tried = server.jobs.try_script(&who, task, saved, script, &data).await;
+                tried.map_err(|error| error.to_string())
+            }
+            Err(why) => Err(why),
+        };
+        let shown = |compared: jobs::Comparison| Comparison {
+            is_new: saved.is_none(),
+            is_without_data: compared.is_without_data(),
+            counts: compared.counts,
+            alerts: compared.alerts,
+            remark: compared.remark,
+            plots: compared.plots,
+            groups: self.form.all(GROUP).map(str::to_owned).collect(),
+            zone: TimeZone::get(self.form.get("zone")).unwrap_or(TimeZone::UTC),
+        };
+        Tried { data: name, outcome: outcome.map(shown) }
+    }
+}

@@ -1,0 +1,157 @@
+//! An alert as lists show it: once, however many topics have a record of it.
+
+use crate::error::ApiError;
+use alert::labels::Matcher;
+use alert::silence::MATCHERS_MAX;
+use alert::{Ack, Change, Labels, Lost};
+use alerting::groups::{Group, GroupName};
+use alerting::log::MemberKey;
+use alerting::received::RECEIVED;
+use alerting::{Alert, Alerting};
+use catalog::Catalog;
+use model::{Level, Name, Time};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// The same for an alert in all of its topics. It sorts the worst first, then by ID.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Identity<'c> {
+    level: Reverse<Level>,
+    id: &'c str,
+    time: Time,
+    task: &'c str,
+    /// Distinguishes the nodes of one task, and alerts whose tasks are unknown.
+    message: &'c str,
+}
+
+impl<'c> Identity<'c> {
+    pub fn of(Alert { state, source, .. }: &'c Alert) -> Identity<'c> {
+        Identity {
+            level: Reverse(state.level),
+            id: &state.id,
+            time: state.time,
+            task: &source.task,
+            message: &state.message,
+        }
+    }
+}
+
+pub struct Merged<'c> {
+    pub alerting: &'c Alerting,
+    /// Each with its topic. There is at least one.
+    pub records: Vec<(&'c Name, &'c Alert)>,
+}
+
+/// Notifications to one receiver that are being retried.
+pub struct Retry<'c> {
+    pub topic: Name,
+    pub handler: &'c Name,
+    pub count: u64,
+    pub error: &'c str,
+}
+
+/// The alerts of the open topics, the worst first, then by ID.
+pub fn find(
+    catalog: &Catalog,
+    min_level: Level,
+    matches: impl Fn(&Labels<'_>, &Alert) -> bool,
+) -> Vec<Merged<'_>> {
+    let alerting = catalog.alerting();
+    let mut found: BTreeMap<Identity<'_>, Vec<_>> = BTreeMap::new();
+    for (name, topic) in catalog.topics() {
+        for (_, alert) in topic.alerts() {
+            if alert.level() >= min_level && matches(&alerting.labels(name, alert), alert) {
+                found.entry(Identity::of(alert)).or_default().push((name, alert));
+            }
+        }
+    }
+    found.into_values().map(|records| Merged { alerting, records }).collect()
+}
+
+/// Whether an alert node or a rule of the routing tree inhibits a firing alert.
+pub fn is_inhibited(alerting: &Alerting, topic: &str, alert: &Alert) -> bool {
+    alert.is_firing()
+        && (alerting.holds.inhibitors.holding(&alert.source.category, &alert.tags).is_some()
+            || alerting.inhibiting_rule(topic, alert).is_some())
+}
+
+/// The groups of an alert in the routing tree.
+pub fn groups_of(alerting: &Alerting, topic: &str, alert: &Alert) -> Vec<(GroupName, Group)> {
+    alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default()
+}
+
+impl<'c> Merged<'c> {
+    pub fn first(&self) -> &'c Alert {
+        self.records[0].1
+    }
+
+    pub fn topics(&self) -> Vec<Name> {
+        self.records.iter().map(|(topic, _)| Name::clone(topic)).collect()
+    }
+
+    pub fn ack(&self) -> Option<&'c Ack> {
+        self.records.iter().find_map(|&(_, alert)| alert.ack.as_deref())
+    }
+
+    /// The IDs of the silences that cover it in any topic.
+    pub fn silences(&self, now: Time) -> Vec<Name> {
+        let covering = self.records.iter().filter_map(|(topic, alert)| {
+            self.alerting.holds.silences.covering(&self.alerting.labels(topic, alert), now)
+        });
+        let mut silences: Vec<Name> = covering.map(|(id, _)| id.clone()).collect();
+        silences.dedup();
+        silences
+    }
+
+    pub fn is_inhibited(&self) -> bool {
+        self.records.iter().any(|(topic, alert)| is_inhibited(self.alerting, topic, alert))
+    }
+
+    /// An alert that inhibits it by a rule of the routing tree.
+    pub fn inhibited_by(&self) -> Option<&'c Alert> {
+        let (_, MemberKey { topic, id, task }) =
+            self.records.iter().find_map(|(topic, alert)| self.alerting.inhibiting_rule(topic, alert))?;
+        self.alerting.topics.alert(topic, id, task)
+    }
+
+    /// Its record in a topic that passes it to the routing tree.
+    pub fn routed(&self) -> Option<(&'c Name, &'c Alert)> {
+        self.records.iter().copied().find(|(topic, alert)| self.alerting.tree_of(topic, alert).is_some())
+    }
+
+    pub fn groups(&self) -> Vec<(GroupName, Group)> {
+        self.routed().map(|(topic, alert)| groups_of(self.alerting, topic, alert)).unwrap_or_default()
+    }
+
+    pub fn lost(&self) -> Vec<&'c Lost> {
+        self.records.iter().flat_map(|&(topic, alert)| self.alerting.lost(topic, &alert.state.id)).collect()
+    }
+
+    /// Those of its topics' handlers, and those of its groups.
+    pub fn retries(&self) -> Vec<Retry<'c>> {
+        let id = Name::from(self.first().state.id.as_str());
+        let own = self.topics().into_iter().map(|topic| (topic, id.clone()));
+        let mut retries = Vec::new();
+        for (topic, group) in own.chain(self.groups().into_iter().map(|(name, _)| name)) {
+            for (handler, count, error) in self.alerting.retrying(&topic, &group) {
+                retries.push(Retry { topic: topic.clone(), handler, count, error });
+            }
+        }
+        retries
+    }
+}
+
+pub fn matchers(texts: &[String]) -> Result<Vec<Matcher>, ApiError> {
+    if texts.len() > MATCHERS_MAX {
+        return Err(ApiError::Invalid(format!("give at most {MATCHERS_MAX} matchers")));
+    }
+    let matchers = texts.iter().map(|text| Matcher::parse(text));
+    matchers.collect::<Result<_, _>>().map_err(ApiError::invalid)
+}
+
+/// The labels that the alert had after a change.
+pub fn history_labels<'a>(alerting: &'a Alerting, topic: &'a str, change: &'a Change) -> Labels<'a> {
+    let is_received = change.task.is_empty() && change.topics.iter().any(|topic| **topic == *RECEIVED);
+    let severity = if is_received { "" } else { alerting.severities().label(change.level) };
+    Labels { task: &change.task, severity, ..Labels::new(topic, &change.id, change.level, &change.tags) }
+}

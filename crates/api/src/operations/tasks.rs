@@ -1,0 +1,90 @@
+//! Changes of tasks and templates.
+
+use super::Actor;
+use crate::error::ApiError;
+use crate::task_request::given;
+use api_types::NewTemplate;
+use catalog::{Task, Template};
+use engine::{Engine, NewTask, Reloaded, TaskChange, TaskError};
+use http::Method;
+use model::Name;
+use std::sync::Arc;
+
+impl Actor {
+    pub async fn create_task(&self, new: NewTask) -> Result<Arc<Task>, ApiError> {
+        self.authorize(&Method::POST, "/tasks")?;
+        let actor = self.clone();
+        self.detached(async move { actor.engine().create_task(new).await }).await
+    }
+
+    pub async fn update_task(&self, id: &str, change: TaskChange) -> Result<Arc<Task>, ApiError> {
+        self.authorize(&Method::PATCH, &format!("/tasks/{id}"))?;
+        let exists = |id: &str| self.engine().catalog().task(id).is_some();
+        if !exists(id) {
+            return Err(ApiError::NotFound("task does not exist, cannot update".to_owned()));
+        }
+        if change.id.as_deref().is_some_and(|new| new != id && exists(new)) {
+            return Err(ApiError::invalid(
+                "failed to create new task during ID change: object already exists",
+            ));
+        }
+        let (actor, id) = (self.clone(), id.to_owned());
+        self.detached(async move { actor.engine().update_task(&id, change).await }).await
+    }
+
+    /// Has a task run as it is now defined. Without `reset`, unchanged nodes keep their state.
+    pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, ApiError> {
+        self.authorize(&Method::POST, &format!("/tasks/{id}/reload"))?;
+        let (actor, id) = (self.clone(), id.to_owned());
+        self.detached(async move { actor.engine().reload_task(&id, reset).await }).await
+    }
+
+    pub async fn delete_task(&self, id: &str) -> Result<(), ApiError> {
+        self.authorize(&Method::DELETE, &format!("/tasks/{id}"))?;
+        let (actor, id) = (self.clone(), id.to_owned());
+        self.detached(async move { actor.engine().delete_task(&id).await }).await
+    }
+
+    /// Also returns the tasks that were reloaded.
+    pub async fn update_template(
+        &self,
+        id: &str,
+        change: NewTemplate,
+    ) -> Result<(Arc<Template>, Vec<(Name, Reloaded)>), ApiError> {
+        self.authorize(&Method::PATCH, &format!("/templates/{id}"))?;
+        let exists = |id: &str| self.engine().catalog().template(id).is_some();
+        if !exists(id) {
+            return Err(ApiError::NotFound("template does not exist, cannot update".to_owned()));
+        }
+        if change.id != id && exists(&change.id) {
+            return Err(ApiError::invalid(
+                "failed to create new template for ID change: template already exists",
+            ));
+        }
+        let (actor, id) = (self.clone(), id.to_owned());
+        let (new_id, script) = (given(change.id), given(change.script));
+        self.detached(async move { actor.engine().update_template(&id, new_id, script).await }).await
+    }
+
+    async fn detached<T: Send + 'static>(
+        &self,
+        change: impl Future<Output = Result<T, TaskError>> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        Ok(detached(self.engine(), change).await?)
+    }
+}
+
+/// Carries out a change when it is the client's turn, and to its end even when the client does not wait for it.
+pub(crate) async fn detached<T: Send + 'static>(
+    engine: &Engine,
+    change: impl Future<Output = Result<T, TaskError>> + Send + 'static,
+) -> Result<T, TaskError> {
+    let permit = engine.begin_change().await?;
+    let change = async move {
+        let _permit = permit;
+        change.await
+    };
+    let panicked =
+        |_| Err(TaskError::Unavailable("the change failed: the server's log has the details".into()));
+    tokio::spawn(change).await.unwrap_or_else(panicked)
+}

@@ -1,0 +1,87 @@
+//! Limits for the clients of one address.
+
+use super::fixture::{Fixture, read_all, read_one};
+use api::{ClientLimits, Settings};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use serde_json::json;
+use std::pin::pin;
+use test_support::until_async;
+use tokio::io::AsyncWriteExt;
+
+async fn start(connections: usize, requests: u64) -> Fixture {
+    let client_limits = ClientLimits { connections, requests };
+    Fixture::start_as(|settings| Settings { client_limits, ..settings }, None).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_too_many_is_refused() {
+    let server = start(2, 0).await;
+    let ping = b"GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\n\r\n";
+    let mut open = [server.connect().await, server.connect().await];
+    for stream in &mut open {
+        stream.write_all(ping).await.expect("sent");
+        assert_eq!(read_one(stream).await.status, 204);
+    }
+    let refused = read_all(server.connect().await).await;
+    assert_eq!((refused.status, refused.header("Retry-After")), (429, Some("1")));
+    assert_eq!(refused.header("Content-Length"), Some(&*refused.body.len().to_string()));
+    drop(open);
+    until_async("closed connections not to count", async || {
+        server.get("/kapacitor/v1/ping").await.status != 429
+    })
+    .await;
+    let metrics = server.get("/metrics").await;
+    assert!(!metrics.text().contains("farad_http_refused_total{what=\"connections\"} 0"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_too_many_are_refused() {
+    let server = start(0, 5).await;
+    let mut stream = server.connect().await;
+    let write = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nm v=1";
+    let mut refused = 0;
+    while refused < 3 {
+        stream.write_all(write).await.expect("sent");
+        let answer = read_one(&mut stream).await;
+        if answer.status != 204 {
+            assert_eq!((answer.status, answer.header("Retry-After")), (429, Some("1")));
+            assert!(answer.text().contains("max-requests-per-client"), "{}", answer.text());
+            refused += 1;
+        }
+    }
+    assert!(server.points() >= 5);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_scripts_of_one_client_do_not_hold_up_another() {
+    const SCRIPTS: usize = 60;
+    let server = start(0, 0).await;
+    let define = |id: &str, script: &str| {
+        let dbrps = json!([{"db": "d", "rp": "r"}]);
+        json!({"id": id, "script": script, "dbrps": dbrps, "status": "enabled"}).to_string()
+    };
+    let sums: String = (0..390).map(|row| format!("var b{row} = {}\n", ["1"; 250].join("+"))).collect();
+    let wrong = define("wrong", &format!("{sums}stream|nothing()"));
+    let mut flood: FuturesUnordered<_> =
+        (0..SCRIPTS).map(|_| server.post("/kapacitor/v1/tasks", &wrong)).collect();
+    assert_eq!(flood.next().await.map(|answer| answer.status), Some(400));
+
+    let good = define("good", "stream|from()|log()");
+    let request = format!(
+        "POST /kapacitor/v1/tasks HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n{good}",
+        good.len()
+    );
+    let mut stream = server.connect_elsewhere().await;
+    stream.write_all(request.as_bytes()).await.expect("sent");
+    let (mut defined, mut answered) = (pin!(read_one(&mut stream)), 1);
+    let status = loop {
+        tokio::select! {
+            biased;
+            answer = &mut defined => break answer.status,
+            Some(_) = flood.next() => answered += 1,
+        }
+    };
+    assert_eq!(status, 200);
+    assert!(answered < SCRIPTS / 2, "the definition waited for {answered} others");
+}

@@ -1,0 +1,93 @@
+//! HTTPS, with a client that trusts one certificate.
+
+use super::fixture::{Fixture, Response, read_all};
+use api::{Tls, TlsSettings};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
+use std::path::Path;
+use std::sync::Arc;
+use tokio::io::AsyncWriteExt;
+use tokio_rustls::TlsConnector;
+
+const PING: &[u8] = b"GET /kapacitor/v1/ping HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+
+/// Writes a new certificate and its key. With an empty name for the key, both are in one file.
+fn write(folder: &Path, certificate: &str, key: &str) -> CertificateDer<'static> {
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
+    let (pem, secret) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let mut texts = vec![(certificate, format!("{pem}{secret}"))];
+    if !key.is_empty() {
+        texts = vec![(certificate, pem.clone()), (key, secret)];
+    }
+    for (name, text) in texts {
+        std::fs::write(folder.join(name), text).expect("written");
+    }
+    CertificateDer::from_pem_slice(pem.as_bytes()).expect("a certificate")
+}
+
+async fn ping(server: &Fixture, trusted: &CertificateDer<'static>) -> std::io::Result<Response> {
+    let mut roots = RootCertStore::empty();
+    roots.add(trusted.clone()).expect("a certificate");
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let config = config.expect("versions").with_root_certificates(roots).with_no_client_auth();
+    let name = ServerName::try_from("localhost").expect("a name");
+    let mut stream = TlsConnector::from(Arc::new(config)).connect(name, server.connect().await).await?;
+    stream.write_all(PING).await?;
+    Ok(read_all(stream).await)
+}
+
+fn load(folder: &Path, certificate: &str, key: &str) -> Result<Arc<Tls>, String> {
+    let path = |name: &str| if name.is_empty() { name.into() } else { folder.join(name) };
+    let names = ["[http] https-certificate", "[http] https-private-key"];
+    let (certificate, key) = (path(certificate), path(key));
+    let settings = TlsSettings { names, certificate, key, ..TlsSettings::default() };
+    settings.load().map(Arc::new)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn certificates_are_replaced_while_the_server_runs() {
+    for key in ["", "key.pem"] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let first = write(folder.path(), "cert.pem", key);
+        let tls = load(folder.path(), "cert.pem", key).expect("a certificate");
+        let server = Fixture::start_as(|settings| settings, Some(tls.clone())).await;
+        assert_eq!(ping(&server, &first).await.expect("an answer").status, 204);
+
+        let second = write(folder.path(), "cert.pem", key);
+        tls.reload().expect("a certificate");
+        assert!(ping(&server, &first).await.is_err(), "the old one is gone");
+        assert_eq!(ping(&server, &second).await.expect("an answer").status, 204);
+
+        std::fs::write(folder.path().join("cert.pem"), "half a certif").expect("written");
+        assert!(tls.reload().is_err_and(|error| error.contains("https-certificate")));
+        assert_eq!(ping(&server, &second).await.expect("an answer").status, 204, "the last good one stays");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn http_on_the_port_of_https_is_told() {
+    let folder = tempfile::tempdir().expect("a folder");
+    write(folder.path(), "cert.pem", "");
+    let tls = load(folder.path(), "cert.pem", "").expect("a certificate");
+    let server = Fixture::start_as(|settings| settings, Some(tls)).await;
+    let answer = server.raw(PING).await;
+    assert_eq!((answer.status, answer.text()), (400, "Client sent an HTTP request to an HTTPS server.\n"));
+}
+
+#[test]
+fn what_is_wrong_with_the_files_is_said() {
+    let folder = tempfile::tempdir().expect("a folder");
+    write(folder.path(), "cert.pem", "key.pem");
+    write(folder.path(), "other.pem", "other.key");
+    for (certificate, key, said) in [
+        ("missing.pem", "", "check [http] https-certificate"),
+        ("cert.pem", "", "check [http] https-private-key"),
+        ("cert.pem", "other.key", "check [http] https-certificate"),
+        ("key.pem", "key.pem", "it holds no certificate"),
+    ] {
+        let error = load(folder.path(), certificate, key).expect_err("wrong");
+        assert!(error.contains(said), "{certificate} {key}: {error}");
+    }
+}

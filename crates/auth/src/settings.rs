@@ -1,0 +1,54 @@
+//! How users are authenticated.
+
+use crate::enterprise::Enterprise;
+use crate::groups::Groups;
+use crate::oidc::Oidc;
+use crate::proxy::TrustedProxy;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// `[auth]` and `[http] auth-enabled` of the configuration.
+#[derive(Clone, Debug, Default)]
+pub struct AuthSettings {
+    /// Requests need credentials.
+    pub required: bool,
+    /// There are routes for users.
+    pub users: bool,
+    /// 4 to 31.
+    pub bcrypt_cost: u32,
+    /// Time for which a password that was right needs no new check by bcrypt.
+    pub cache_expiration: Duration,
+    /// Signs bearer tokens; empty to take none.
+    pub shared_secret: String,
+    /// Of the first administrator; empty to make none.
+    pub admin_password: String,
+    /// Profiles need no credentials.
+    pub pprof_is_open: bool,
+    /// Its users take the place of this server's own.
+    pub enterprise: Option<Arc<Enterprise>>,
+    pub proxy: Option<TrustedProxy>,
+    pub oidc: Option<Arc<Oidc>>,
+    /// The permissions of the users of `proxy` and `oidc`.
+    pub groups: Groups,
+    pub sessions: SessionLimits,
+}
+
+/// How long a login to the console lasts.
+#[derive(Clone, Copy, Debug)]
+pub struct SessionLimits {
+    /// After the last page.
+    pub idle: Duration,
+    /// In total.
+    pub lifetime: Duration,
+}
+
+impl SessionLimits {
+    /// Logouts are remembered for this long, because members can have different lifetimes.
+    pub const LIFETIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+}
+
+impl Default for SessionLimits {
+    fn default() -> SessionLimits {
+        SessionLimits { idle: Duration::from_secs(3600), lifetime: Duration::from_secs(12 * 3600) }
+    }
+}

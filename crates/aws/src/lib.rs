@@ -1,0 +1,147 @@
+//! Requests to the query APIs of AWS, such as that of EC2. They are signed with the keys that AWS' own tools would use.
+
+mod credentials;
+mod profile;
+mod signature;
+
+use credentials::{Cache, Credentials, Keys, OfRole, STS};
+use http_client::{Fetched, Tls, fetch};
+use jiff::Timestamp;
+use limits::Failure;
+use reqwest::{Client, Url};
+
+/// The value of an environment variable.
+pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
+
+/// Errors with status 400 that pass.
+const PASSING: [&str; 3] = ["Throttling", "ScalingActivityInProgress", "ResourceContention"];
+
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    pub region: String,
+    /// Without keys they are looked for where the tools of AWS look.
+    pub access_key: String,
+    pub secret_key: String,
+    pub profile: String,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Api {
+    /// Its name in hosts and signatures.
+    pub service: &'static str,
+    pub version: &'static str,
+    /// The variable that replaces its URL.
+    pub url_variable: &'static str,
+}
+
+impl Api {
+    fn url(&self, region: &str, environment: &Environment) -> Result<Url, String> {
+        let suffix = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+        let url = [self.url_variable, "AWS_ENDPOINT_URL"].iter().find_map(|name| environment(name));
+        let url = url.unwrap_or_else(|| format!("https://{}.{region}.{suffix}/", self.service));
+        Url::parse(&url).map_err(|error| format!("{url:?} is not a URL: {error}"))
+    }
+
+    /// The body of a request to `url`.
+    fn form(&self, url: &Url, action: &str, parameters: &[(&str, &str)]) -> String {
+        let mut form = url.clone();
+        form.query_pairs_mut().clear().append_pair("Action", action).append_pair("Version", self.version);
+        form.query_pairs_mut().extend_pairs(parameters);
+        form.query().unwrap_or_default().to_owned()
+    }
+}
+
+/// A role that is assumed with the credentials of [`Settings`].
+#[derive(Clone, Debug)]
+pub struct Role {
+    pub arn: String,
+    /// Empty if the role requires none.
+    pub external_id: String,
+}
+
+/// An API in one region.
+pub struct Aws {
+    api: Api,
+    pub region: String,
+    url: Url,
+    client: Client,
+    credentials: Credentials,
+    role: Option<(Role, Cache)>,
+}
+
+impl Aws {
+    pub fn new(api: Api, settings: Settings, environment: Box<Environment>) -> Result<Aws, String> {
+        let region = settings.region.clone();
+        Ok(Aws {
+            api,
+            url: api.url(&region, &*environment)?,
+            region,
+            client: http_client::client(&Tls::default(), None)?,
+            credentials: Credentials::new(settings, environment),
+            role: None,
+        })
+    }
+
+    #[must_use]
+    pub fn with_client(self, client: Client) -> Aws {
+        Aws { client, ..self }
+    }
+
+    #[must_use]
+    pub fn with_role(self, role: Option<Role>) -> Aws {
+        Aws { role: role.map(|role| (role, Cache::default())), ..self }
+    }
+
+    /// The XML of the answer.
+    pub async fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
+        let mut keys = self.credentials.get(&self.client).await.map_err(Failure::Permanent)?;
+        if let Some((role, cache)) = &self.role {
+            keys = cache.get(self.assume(role, &keys)).await.map_err(Failure::Permanent)?;
+        }
+        self.post((self.api, &self.url), &keys, action, parameters).await
+    }
+
+    async fn assume(&self, role: &Role, keys: &Keys) -> Result<OfRole, String> {
+        let mut parameters = vec![("RoleArn", &*role.arn), ("RoleSessionName", "farad")];
+        parameters.extend((!role.external_id.is_empty()).then_some(("ExternalId", &*role.external_id)));
+        let response = self.post((STS, &self.credentials.sts_url()?), keys, "AssumeRole", &parameters).await;
+        OfRole::from_sts(response).map_err(|why| format!("cannot assume the role {}: {why}", role.arn))
+    }
+
+    async fn post(
+        &self,
+        (api, url): (Api, &Url),
+        keys: &Keys,
+        action: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<String, Failure> {
+        let body = api.form(url, action, parameters);
+        let mut request = self.client.post(url.clone());
+        let to = signature::Scope { region: &self.region, service: api.service };
+        for (name, value) in signature::headers(url, &body, keys, to, Timestamp::now()) {
+            request = request.header(name, value);
+        }
+        let answer = fetch(request.body(body)).await;
+        let answer = answer.map_err(|why| Failure::Transient(format!("{url}: {why}")))?;
+        text(&answer)
+    }
+}
+
+fn text(answer: &Fetched) -> Result<String, Failure> {
+    let text = String::from_utf8_lossy(&answer.body).into_owned();
+    if answer.status == 200 {
+        return Ok(text);
+    }
+    let code = element(&text, "Code").unwrap_or_default();
+    let message = format!("{code}: {}", element(&text, "Message").unwrap_or(&text));
+    match PASSING.contains(&code) {
+        true => Err(Failure::Transient(message)),
+        false => Err(answer.failure(&message)),
+    }
+}
+
+/// The text of the first element with that name. The answers of this API are plain enough for it.
+pub fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+    rest.split_once(&format!("</{name}>")).map(|(text, _)| text)
+}
