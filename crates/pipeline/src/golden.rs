@@ -231,6 +231,8 @@ fn shared_types(samples: &mut Samples) {
     samples.postcard::<Functions>("UDF options");
     samples.postcard::<deadman::Settings>("deadman settings");
     samples.postcard::<crate::shard::GroupSelector>("group selector");
+    samples.postcard::<crate::node::ExpiringAlert>("expiring alert");
+    samples.postcard::<crate::node::LiveSearch>("live search");
     samples.postcard::<Placement>("placement");
     samples.postcard::<crate::endpoint::Shown>("endpoint rows");
     samples.postcard::<crate::reasons::Reasons>("error reasons");
