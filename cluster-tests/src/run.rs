@@ -240,6 +240,7 @@ impl Run {
         let asked = cluster.running_members().find_map(|member| Totals::ask(member).ok());
         let totals = counted.as_ref().ok().cloned().or(asked).unwrap_or_default();
         let strict = cluster.running_members().count() > 1;
+        log_deliveries(&stage, &receiver)?;
         let deliveries = oracle::without_corrections(receiver.deliveries(), &crashes);
         let verdict = oracle::compare(&reference, &deliveries, &totals, &journal, strict);
         let marks = measure(&marks, ended, &journal);
@@ -254,6 +255,16 @@ impl Run {
         stage.timeline.step("all members' catalogs are equal");
         Ok(())
     }
+}
+
+/// A failed scenario keeps this file with the members' logs.
+fn log_deliveries(stage: &Stage, receiver: &Receiver) -> Outcome {
+    let lines = receiver.deliveries().into_iter().map(|one| {
+        let what = format!("{} {} from {:?}\n", one.event["id"], one.key, one.from);
+        stage.timeline.line(one.arrived, &what)
+    });
+    std::fs::write(stage.folder.join("deliveries.log"), lines.collect::<String>())
+        .trying("log the deliveries")
 }
 
 /// Waits until everything that is expected has come, and then until nothing comes any more.

@@ -15,7 +15,11 @@ impl Timeline {
     }
 
     pub fn step(&self, what: &str) {
-        say(&format!("  {:>7.2} s  {what}", self.begun.elapsed().as_secs_f64()));
+        say(&self.line(Instant::now(), what));
+    }
+
+    pub fn line(&self, at: Instant, what: &str) -> String {
+        format!("  {:>7.2} s  {what}", at.duration_since(self.begun).as_secs_f64())
     }
 }
 
