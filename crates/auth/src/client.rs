@@ -1,4 +1,4 @@
-//! Who has sent a request.
+//! The address and the user of a request.
 
 use catalog::User;
 use std::net::{IpAddr, SocketAddr};
