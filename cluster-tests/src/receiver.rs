@@ -27,6 +27,8 @@ pub struct Delivery {
     pub key: String,
     /// The event; null when it was no JSON.
     pub event: Value,
+    /// Whether an isolated member sent it.
+    pub is_provisional: bool,
     /// Number of the member that sent it, when that could be found out.
     pub from: Option<usize>,
     pub arrived: Instant,
@@ -107,12 +109,13 @@ fn serve(stream: &TcpStream, shared: &Shared) -> std::io::Result<()> {
         let from = *from.get_or_insert_with(|| sender(peer, &shared.processes));
         let mut event = serde_json::from_slice(&request.body).unwrap_or(Value::Null);
         // A member alone tells the same as the cluster, and only marks it.
-        event.as_object_mut().map(|event| event.remove("provisional"));
+        let is_provisional = event.as_object_mut().and_then(|event| event.remove("provisional")).is_some();
         let task = request.path.rsplit('/').next().unwrap_or_default().to_owned();
         lock(&shared.deliveries).push(Delivery {
             task,
             key: request.key,
             event,
+            is_provisional,
             from,
             arrived: Instant::now(),
         });

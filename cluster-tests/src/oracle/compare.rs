@@ -235,6 +235,7 @@ mod tests {
             task: "alerts".to_owned(),
             key: key.to_owned(),
             event,
+            is_provisional: false,
             from: None,
             arrived: std::time::Instant::now(),
         }

@@ -1,4 +1,4 @@
-//! The corrections that follow a sender's failure ("What can be duplicated" in `docs/manual/operate/guarantees.md`).
+//! The corrections that follow a sender's failure or a rejoin ("What can be duplicated" in `docs/manual/operate/guarantees.md`).
 
 use super::compare::repeats;
 use crate::receiver::Delivery;
@@ -13,23 +13,36 @@ const TAKEOVER_MAX: Duration = Duration::from_secs(20);
 pub fn without_corrections(deliveries: Vec<Delivery>, crashes: &[Instant]) -> Vec<Delivery> {
     let mut kept = Vec::new();
     for delivery in deliveries {
-        if !crashes.iter().any(|crash| is_correction(&delivery, &kept, *crash)) {
+        if !is_correction(&delivery, &kept, crashes) {
             kept.push(delivery);
         }
     }
     kept
 }
 
-/// Whether it repeats its alert's latest event under an extended key, and another level was pending at the crash.
-fn is_correction(delivery: &Delivery, earlier: &[Delivery], crash: Instant) -> bool {
+/// Whether it repeats its alert's latest event under an extended key, in a situation that needs that.
+fn is_correction(delivery: &Delivery, earlier: &[Delivery], crashes: &[Instant]) -> bool {
     let is_of_alert = |one: &&Delivery| one.task == delivery.task && one.event["id"] == delivery.event["id"];
-    let mut of_alert = earlier.iter().filter(is_of_alert);
-    let Some(latest) = of_alert.next_back() else { return false };
+    let of_alert: Vec<&Delivery> = earlier.iter().filter(is_of_alert).collect();
+    let Some((latest, older)) = of_alert.split_last() else { return false };
+    let is_repeat = delivery.key.rsplit_once('-').is_some_and(|(key, _)| key == latest.key)
+        && repeats(&latest.event, &delivery.event);
+    let follows_crash =
+        |crash: &Instant| delivery.arrived >= *crash + CORRECTION_DELAY && was_pending(older, latest, *crash);
+    is_repeat && (crashes.iter().any(follows_crash) || have_both_sides_notified(older, latest))
+}
+
+/// Whether another level than the latest was pending at the crash.
+fn was_pending(older: &[&Delivery], latest: &Delivery, crash: Instant) -> bool {
     let takeover = crash..crash + TAKEOVER_MAX;
-    delivery.arrived >= crash + CORRECTION_DELAY
-        && delivery.key.rsplit_once('-').is_some_and(|(key, _)| key == latest.key)
-        && repeats(&latest.event, &delivery.event)
-        && of_alert.any(|one| takeover.contains(&one.arrived) && one.event["level"] != latest.event["level"])
+    older.iter().any(|one| takeover.contains(&one.arrived) && one.event["level"] != latest.event["level"])
+}
+
+/// Whether the cluster and an isolated member both sent an event, and the member then sent further ones, up to the latest.
+fn have_both_sides_notified(older: &[&Delivery], latest: &Delivery) -> bool {
+    let mut in_isolation = older.iter().rev().take_while(|one| one.is_provisional);
+    let is_from_cluster = |key: &str| older.iter().any(|one| !one.is_provisional && one.key == key);
+    latest.is_provisional && in_isolation.any(|one| one.key != latest.key && is_from_cluster(&one.key))
 }
 
 #[cfg(test)]
@@ -45,6 +58,7 @@ mod tests {
             task: "alerts".to_owned(),
             key: key.to_owned(),
             event: json!({"id": "h1", "level": level}),
+            is_provisional: false,
             from: None,
             arrived: at(second),
         };
@@ -62,6 +76,29 @@ mod tests {
             let all = vec![delivery("a", "CRITICAL", 32), delivery("b", "OK", 40), last.clone()];
             let times: Vec<Instant> = crashes.iter().copied().map(at).collect();
             assert_eq!(without_corrections(all, &times).len() == 3, is_kept, "{last:?} {crashes:?}");
+        }
+    }
+
+    #[test]
+    fn a_rejoin_corrects_only_what_both_sides_have_notified() {
+        let delivery = |(key, is_provisional): (&str, bool)| Delivery {
+            task: "alerts".to_owned(),
+            key: key.to_owned(),
+            event: json!({"id": "h1", "level": &key[..1]}),
+            is_provisional,
+            from: None,
+            arrived: Instant::now(),
+        };
+        for (earlier, is_kept) in [
+            (&[("a", false), ("a", true), ("b", true)][..], false),
+            (&[("a", false), ("b", true)], true),
+            (&[("a", false), ("a", false), ("b", true)], true),
+            (&[("a", false), ("a", true), ("b", false)], true),
+            (&[("b", false), ("b", true)], true),
+            (&[("a", false), ("a", true), ("c", false), ("b", true)], true),
+        ] {
+            let all: Vec<Delivery> = earlier.iter().copied().chain([("b-7", false)]).map(delivery).collect();
+            assert_eq!(without_corrections(all, &[]).len() > earlier.len(), is_kept, "{earlier:?}");
         }
     }
 }

@@ -7,7 +7,7 @@ from .model import Job, Result
 
 # Seconds for one test, by the start of its program's name, until a run has been timed.
 ESTIMATES = {
-    "cluster-tests/scenarios": 20.0,
+    "cluster-tests/scenarios": 60.0,
     "deploy/tests/test_helm.py": 60.0,
     "deploy/": 5.0,
     "tools/upgrade/": 20.0,
