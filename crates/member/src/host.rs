@@ -66,6 +66,8 @@ pub struct Host {
     pub throughput: Throughput,
     pub trends: Trends,
     pub cardinality: Cardinality,
+    /// When `group-memory-max` last evicted groups from a shard that runs here.
+    pub(crate) evicted_at: Mutex<Option<std::time::Instant>>,
     /// Set when the server must restart.
     pub restart: watch::Sender<bool>,
     /// The nodes whose results a user is watching.

@@ -161,6 +161,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         throughput: Throughput::default(),
         trends: Trends::default(),
         cardinality: Cardinality::default(),
+        evicted_at: Mutex::default(),
         watched: Watched::default(),
         arrivals: Arrivals::default(),
         calls: Calls::default(),

@@ -136,7 +136,7 @@ impl Timers {
             return None;
         }
         self.next = self.follow_up.filter(|at| *at > now);
-        let ttls = expiry::ttls(host, &tasks);
+        let ttls = host.expiry_ttls(&tasks);
         let Found { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
         if has_detached_copies || !ttls.is_empty() {
@@ -157,8 +157,12 @@ impl Timers {
             }
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
-            let period = self.periods.get(&orphan.key.task).copied().unwrap_or_default();
-            let due = since.checked_add(grace.saturating_add(period).saturating_add(delay));
+            // A series that reports has a group from its first point, so an expiry need not wait for the rule to fire again.
+            let wait = match expiry {
+                Some(expiry) => expiry.ttl,
+                None => self.periods.get(&orphan.key.task).copied().unwrap_or_default(),
+            };
+            let due = since.checked_add(grace.saturating_add(wait));
             self.next = self.next.into_iter().chain(due).min();
             due.is_some_and(|due| due <= now)
         });

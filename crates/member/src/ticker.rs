@@ -96,6 +96,7 @@ async fn evict_idle_groups(host: &Host) -> bool {
         let (reply, oldest) = tokio::sync::oneshot::channel();
         host.worker(shard).push(Job::Oldest { shard, part, reply });
         if let Ok(Some(idle)) = oldest.await {
+            *host.evicted_at.lock() = Some(Instant::now());
             log_tick(host, shard, Some(idle)).await;
         }
     }

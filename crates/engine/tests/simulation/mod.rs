@@ -55,6 +55,7 @@ mod damage;
 mod deadman;
 mod egress;
 mod ending;
+mod eviction;
 mod excuses;
 mod freshness;
 mod hardware;

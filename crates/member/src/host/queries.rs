@@ -8,11 +8,14 @@ use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
 use cluster::carrier::kind;
 use futures::future::join_all;
+use model::Name;
+use pipeline::Task;
 use pipeline::endpoint::Shown;
 use pipeline::node::LiveSearch;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
 use serde::{Deserialize, Serialize};
+use shard::definition::Run;
 use shard::queue::Job;
 use shard::worker::Worker;
 use status::Problem;
@@ -126,7 +129,33 @@ impl Host {
 
     pub(crate) async fn live(&self, GetLive(alerts, search): &GetLive) -> Vec<(u32, AlertIds)> {
         let job = |reply| Job::Live { alerts: alerts.clone(), search: *search, reply };
-        self.ask_workers(LIVE_TIMEOUT, job).await.into_iter().flatten().collect()
+        let mut shards: Vec<_> = self.ask_workers(LIVE_TIMEOUT, job).await.into_iter().flatten().collect();
+        if let Some((_, live)) = shards.first_mut() {
+            live.extend(self.possibly_evicted(alerts));
+        }
+        shards
+    }
+
+    /// The alerts of the tasks whose TTL has not passed since the last eviction. Their series may still report.
+    fn possibly_evicted(&self, alerts: &ExpiringAlerts) -> AlertIds {
+        let Some(evicted_at) = *self.evicted_at.lock() else { return AlertIds::new() };
+        let ttls = self.expiry_ttls(&self.runs.known.lock().tasks);
+        let recent =
+            alerts.iter().filter(|(task, _)| ttls.get(*task).is_some_and(|ttl| evicted_at.elapsed() < *ttl));
+        recent.map(|(task, alerts)| (task.clone(), alerts.keys().cloned().collect())).collect()
+    }
+
+    /// The TTLs of the tasks that end alerts with their groups.
+    pub(crate) fn expiry_ttls(
+        &self,
+        tasks: &BTreeMap<Name, (Arc<Run>, Arc<Task>)>,
+    ) -> BTreeMap<Name, Duration> {
+        let expiring = tasks.iter().filter(|(_, (_, task))| task.graph.resolves_on_expiry());
+        let ttls =
+            expiring.map(|(id, (_, task))| (id, self.recovery.settings.lifetimes.ttl_of(task.group_ttl)));
+        ttls.filter(|(_, ttl)| *ttl > 0)
+            .map(|(id, ttl)| (id.clone(), Duration::from_nanos(ttl.unsigned_abs())))
+            .collect()
     }
 
     /// The trace of an alert in the shards that run here.

@@ -5,23 +5,10 @@ use crate::host::Host;
 use crate::host::queries::GetLive;
 use crate::membership::Membership;
 use futures::future::join;
-use model::Name;
-use pipeline::Task;
 use pipeline::node::LiveSearch;
 use pipeline::shard::ExpiringAlerts;
-use shard::definition::Run;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// The TTLs of the tasks that end alerts with their groups.
-pub fn ttls(host: &Host, tasks: &BTreeMap<Name, (Arc<Run>, Arc<Task>)>) -> BTreeMap<Name, Duration> {
-    let expiring = tasks.iter().filter(|(_, (_, task))| task.graph.resolves_on_expiry());
-    let ttls = expiring.map(|(id, (_, task))| (id, host.recovery.settings.lifetimes.ttl_of(task.group_ttl)));
-    ttls.filter(|(_, ttl)| *ttl > 0)
-        .map(|(id, ttl)| (id.clone(), Duration::from_nanos(ttl.unsigned_abs())))
-        .collect()
-}
 
 /// Removes the candidates that still have a group. Returns false if a shard has not responded, which may have the others.
 pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &mut Vec<Candidate>) -> bool {

@@ -44,10 +44,13 @@ impl Running {
 
 impl Shard {
     /// The time in nanoseconds that the longest idle `part` of all groups has been idle. [`Self::tick`] ends
-    /// these groups if it gets this as `idle`. `None` if idle times are not recorded.
+    /// these groups if it gets this as `idle`. `None` without groups, or if idle times are not recorded.
     pub fn oldest(&self, now: Time, part: f64) -> Option<i64> {
-        let tables = self.spaces.iter().filter_map(|space| space.idle.as_ref());
-        let mut seen: Vec<Time> = tables.flat_map(|idle| idle.times()).collect();
+        let mut seen: Vec<Time> = Vec::new();
+        for space in &self.spaces {
+            let times = (0..).zip(space.idle.iter().flat_map(|idle| idle.times()));
+            seen.extend(times.filter(|(group, _)| space.contains(*group)).map(|(_, time)| time));
+        }
         let last = seen.len().checked_sub(1)?;
         let at = ((seen.len() as f64 * part) as usize).min(last);
         let (_, &mut time, _) = seen.select_nth_unstable(at);

@@ -1,0 +1,38 @@
+//! A group that `group-memory-max` has evicted is not taken for a series that has disappeared.
+
+use super::scenes::cluster;
+use super::stage::Scene;
+use super::story::Story;
+use crate::support::receivers::{CRITICAL, OK, alert_script};
+use std::time::Duration;
+use store::Sync;
+use test_support::chance::Chance;
+use tokio::time::sleep;
+
+const TTL: Duration = Duration::from_secs(40);
+
+#[test]
+fn an_alert_does_not_expire_while_groups_are_evicted() {
+    super::scene(async || {
+        let mut cluster = cluster(1, Sync::Always, None);
+        cluster.checkpoint_interval = TTL;
+        // Every process is above this limit, so each eviction removes all groups.
+        cluster.tune = |options| (options.group_memory_max, options.orphan_grace) = (1, TTL / 8);
+        let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
+        let alert = alert_script("jobs", &format!(".groupTTL({TTL:?})"));
+        let script = format!("{alert}.resolveOnExpiry().post('{}')", scene.story.receivers.url("expiring"));
+        scene.story.define_task("expiring", &script).await.unwrap();
+
+        scene.write_to(1, "jobs", &["evicted"], CRITICAL).await;
+        for _ in 0..16 {
+            sleep(TTL / 4).await;
+            scene.write_to(1, "jobs", &["other"], OK).await;
+        }
+        assert_eq!(scene.story.receivers.levels("expiring", "evicted"), [CRITICAL]);
+
+        // Without further points, there is nothing left to evict.
+        sleep(TTL * 3).await;
+        assert_eq!(scene.story.receivers.levels("expiring", "evicted"), [CRITICAL, OK]);
+        scene.story.close().await;
+    });
+}
