@@ -17,6 +17,7 @@ mod level;
 mod library;
 mod list;
 mod lsp;
+mod noisy;
 mod record;
 mod replay;
 mod replay_live;
@@ -38,6 +39,7 @@ pub(crate) mod version;
 mod vet;
 mod watch;
 mod what_if;
+mod why;
 
 use std::io::{self, Write};
 
@@ -79,6 +81,8 @@ pub const COMMANDS: &[Command] = &[
     show_topic_handler::SHOW_TOPIC_HANDLER,
     show_topic::SHOW_TOPIC,
     alerts::ALERTS,
+    why::WHY,
+    noisy::NOISY,
     silence::SILENCE,
     ack::ACK,
     resolve::RESOLVE,

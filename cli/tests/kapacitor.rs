@@ -271,6 +271,12 @@ fn completion() {
         ("kapacitor list topic-handlers main:", topics, "main:cpu:alert2\n"),
         ("kapacitor show-topic-handler cpu c", r#"{"handlers": [{"id": "chat"}]}"#, "chat\n"),
         ("kapacitor delete topic-handlers cpu ", r#"{"handlers": [{"id": "chat"}]}"#, "chat\n"),
+        ("kapacitor silence ", "", "list\nend\n"),
+        ("kapacitor silence end ", r#"{"silences": [{"id": "night"}]}"#, "night\n"),
+        ("kapacitor table show ", r#"{"tables": ["thresholds"]}"#, "thresholds\n"),
+        ("kapacitor library install teleg", "", "telegraf\n"),
+        ("kapacitor why ", r#"{"tasks": [{"id": "cpu"}]}"#, "cpu\n"),
+        ("kapacitor why cpu h", r#"{"alerts": [{"tags": {"dc": "eu", "host": "db1"}}]}"#, "host=db1\n"),
         ("kapacitor service-tests s", r#"{"services": [{"name": "slack"}]}"#, "slack\n"),
     ] {
         let fake =

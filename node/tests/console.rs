@@ -2,6 +2,7 @@
 //! `FARAD_PICTURES=1`, the pictures of the manual are taken again.
 
 mod alerts;
+mod first_run;
 mod login;
 mod notifications;
 mod tasks;
@@ -15,6 +16,9 @@ use test_support::until_async;
 use thirtyfour::common::command::FormatRequestData;
 use thirtyfour::prelude::*;
 use thirtyfour::{RequestData, SessionId};
+
+const PHONE: (u32, u32) = (375, 667);
+const LAPTOP: (u32, u32) = (1366, 768);
 
 /// Calls the API, which must accept the request.
 fn call(server: &Server, method: &str, path: &str, body: Value) -> Value {
@@ -125,6 +129,23 @@ impl Browser {
 
     async fn type_in(&self, css: &str, text: &str) -> Result {
         self.driver.find(By::Css(css)).await?.send_keys(text).await
+    }
+
+    async fn resize(&self, (width, height): (u32, u32)) -> Result {
+        let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+        self.emulate("setDeviceMetricsOverride", size).await
+    }
+
+    async fn evaluate(&self, expression: &str) -> Result<Value> {
+        Ok(self.driver.execute(format!("return {expression}"), Vec::new()).await?.json().clone())
+    }
+
+    /// The number of elements that are visible without scrolling.
+    async fn on_screen(&self, css: &str) -> Result<u64> {
+        let is_visible = "box => box.height > 0 && box.bottom <= innerHeight && box.right <= innerWidth";
+        let boxes =
+            format!("[...document.querySelectorAll({css:?})].map(one => one.getBoundingClientRect())");
+        Ok(self.evaluate(&format!("{boxes}.filter({is_visible}).length")).await?.as_u64().unwrap_or_default())
     }
 
     /// Takes a picture for the manual, if it is wanted.

@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
 /// whose flags it shares.
-const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files certificates http-client influx aws scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog console api-types auth api api-console testkit kapacitor-db cli node";
+const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files certificates http-client influx aws scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console auth api api-console testkit kapacitor-db cli node";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 9] = [
@@ -93,7 +93,8 @@ fn every_package_uses_only_what_stands_upstream() {
         for (table, name) in dependencies(&read(&folder(package).join("Cargo.toml"))) {
             let own = name.strip_prefix("farad-").map(|own| packages.iter().position(|other| *other == own));
             // Any test may use the kits for cases and for clusters. The tests of `engine` cover the whole server below the API.
-            let is_backend = *package == "engine" && ["farad-jobs", "farad-listeners"].contains(&&*name);
+            let is_backend =
+                *package == "engine" && ["farad-insight", "farad-jobs", "farad-listeners"].contains(&&*name);
             // The specification of notifications also covers the upgrade from a frozen version.
             let is_upgrade = *package == "catalog" && name == "farad-frozen";
             // The tests of `api` cover the console too.

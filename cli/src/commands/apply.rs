@@ -9,9 +9,9 @@ use reqwest::StatusCode;
 use serde_json::json;
 
 use self::change::Change;
-use super::Command;
 use super::define::excerpt;
 use super::switch::{tell_new, tell_warnings};
+use super::{Command, JSON};
 use crate::client::ClientError;
 use crate::definition::{Definition, files, server, silence};
 use crate::flags::{self, Flag, Kind, Parsed};
@@ -62,7 +62,7 @@ pub(super) const DIFF: Command = Command {
 
 	Exit codes: 0 no differences, 1 differences found, above 1 the comparison failed.
 ",
-    flags: &[FILES, PRUNE],
+    flags: &[FILES, PRUNE, JSON],
     run: |session, args| run(session, &flags::parse_anywhere(DIFF.flags, args)?, Mode::Diff),
 };
 
@@ -91,6 +91,11 @@ pub(super) fn apply(
 ) -> Result<(), Failure> {
     let definitions = read(session, files)?;
     let changes = compare(session, definitions, given)?;
+    if mode == Mode::Diff && session.json {
+        session.print(&changes.iter().map(Change::json).collect())?;
+        check(session, &changes)?;
+        return if changes.is_empty() { Ok(()) } else { Err(Failure::Differs) };
+    }
     if changes.is_empty() {
         if mode != Mode::Diff {
             writeln!(session.out, "nothing to change")?;

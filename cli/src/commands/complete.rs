@@ -3,8 +3,11 @@
 use super::{COMMANDS, Command, DEFAULT_URL, MAIN_FLAGS, find, flux};
 use crate::client::{BASE, Client, ClientError, FLUX_TASKS, tls, topic_handlers_path};
 use crate::complete::{Line, awaited};
-use crate::flags::Flag;
+use crate::flags::{self, Flag};
 use crate::surroundings::Surroundings;
+use api_types::Tables;
+use offline::library::{self, SETS};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -32,7 +35,16 @@ pub(super) fn complete(
         return line.offer(out, flux::words(args).iter().map(|word| (*word).to_owned()));
     }
     let described = flag.map_or_else(|| command.argument(), |flag| flag.doc);
+    let words = flags::parse_anywhere(command.flags, args).map(|given| given.rest).unwrap_or_default();
+    let subcommands = command.subcommands();
+    if flag.is_none() && words.is_empty() && !subcommands.is_empty() {
+        return line.offer(out, subcommands.into_iter().map(str::to_owned));
+    }
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let own = flag.is_none().then(|| subject_of(command.name, &words)).flatten();
     let subject = match (flag, choices(described), args.first()) {
+        _ if own == Some("library") => return line.offer(out, library_names(words[0] == "install")),
+        _ if own.is_some() => own.unwrap_or_default(),
         (None, Some(_), Some(chosen)) => chosen,
         (_, Some(choices), _) => return line.offer(out, choices.split('|').map(str::to_owned)),
         (Some(Flag { name: "id" | "i" | "task-id", .. }), ..) if name == flux::FLUX.name => "flux task",
@@ -55,6 +67,22 @@ pub(super) fn complete(
     });
     // Without an answer, there is nothing to offer.
     line.offer(out, ids.unwrap_or_default())
+}
+
+/// What follows these arguments, where the first line of the command's usage does not say it.
+fn subject_of(command: &str, words: &[&str]) -> Option<&'static str> {
+    match (command, words) {
+        ("silence", ["end", ..]) => Some("silence"),
+        ("table", [verb]) if *verb != "list" => Some("table"),
+        ("library", ["show"] | ["install", ..]) => Some("library"),
+        ("alerts" | "ack" | "resolve" | "noisy", _) | ("why", [_, ..]) => Some("label"),
+        _ => None,
+    }
+}
+
+fn library_names(with_sets: bool) -> impl Iterator<Item = String> {
+    let sets = SETS.iter().filter(move |_| with_sets).map(|set| set.name);
+    sets.chain(library::templates().into_iter().map(|(name, _)| name)).map(str::to_owned)
 }
 
 /// The topic whose handlers come next.
@@ -82,6 +110,15 @@ fn ids(client: &Client, subject: &str) -> Result<Vec<String>, ClientError> {
         client.replays("", &["link"])?.into_iter().map(|replay| replay.id).collect()
     } else if is("topic") {
         client.topics("")?.into_iter().map(|topic| topic.id).collect()
+    } else if is("silence") {
+        client.silences()?.silences.into_iter().map(|silence| silence.id).collect()
+    } else if is("table") {
+        client.get::<Tables>(&format!("{BASE}/tables"), &[])?.tables
+    } else if is("explain") {
+        client.alerts(&[])?.alerts.into_iter().map(|alert| alert.id).collect()
+    } else if is("label") {
+        let tags = client.alerts(&[])?.alerts.into_iter().flat_map(|alert| alert.tags);
+        BTreeSet::from_iter(tags.map(|(name, value)| format!("{name}={value}"))).into_iter().collect()
     } else if is("service") {
         client.service_tests("")?.into_iter().map(|test| test.name).collect()
     } else {
@@ -95,6 +132,16 @@ fn choices(text: &str) -> Option<&str> {
 }
 
 impl Command {
+    /// The words that follow the command's name in the lines of its usage: `list` of `kapacitor table list`.
+    fn subcommands(&self) -> Vec<&'static str> {
+        let lines = self.usage.lines().take_while(|line| !line.is_empty());
+        let words = lines.filter_map(|line| line.trim_start_matches("Usage:").split_whitespace().nth(2));
+        let mut words: Vec<&str> =
+            words.filter(|word| word.bytes().all(|byte| byte.is_ascii_lowercase())).collect();
+        words.dedup();
+        if words.len() > 1 { words } else { Vec::new() }
+    }
+
     /// The first argument that is no option, as the usage describes it: `task ID` of `<task ID> [options]`.
     fn argument(&self) -> &'static str {
         let line = self.usage.lines().next().unwrap_or_default();

@@ -2,8 +2,8 @@
 
 mod sets;
 
-use super::Command;
 use super::apply::{self, DRY_RUN, Mode, YES};
+use super::{Command, JSON};
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use config::load_dir::File;
@@ -38,19 +38,27 @@ const FLAGS: &[Flag] = &[
     },
     DRY_RUN,
     YES,
+    Flag { doc: "With list, print JSON instead of text.", ..JSON },
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     match &given.rest.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["list"] => library::templates().into_iter().try_for_each(|(name, script)| {
-            let about = script.lines().next().unwrap_or_default().trim_start_matches("// ");
-            Ok(writeln!(session.out, "{name:<16}{about}")?)
-        }),
+        ["list"] => list(session),
         ["show", name] => Ok(session.out.write_all(template(name)?.text.as_bytes())?),
         ["install", names @ ..] if !names.is_empty() => install(session, &given, names),
         _ => Err(Failure::Arguments("Must specify list, show or install with its arguments".to_owned())),
     }
+}
+
+fn list(session: &mut Session<'_>) -> Result<(), Failure> {
+    let about = |script: &'static str| script.lines().next().unwrap_or_default().trim_start_matches("// ");
+    let mut templates = library::templates().into_iter().map(|(name, script)| (name, about(script)));
+    if session.json {
+        return session
+            .print(&templates.map(|(name, about)| json!({"name": name, "description": about})).collect());
+    }
+    templates.try_for_each(|(name, about)| Ok(writeln!(session.out, "{name:<16}{about}")?))
 }
 
 fn template(name: &str) -> Result<File, Failure> {
@@ -65,8 +73,7 @@ fn install(session: &mut Session<'_>, given: &Parsed, names: &[&str]) -> Result<
     let (mut files, mut templates) = (Vec::new(), BTreeSet::from_iter(names.iter().copied()));
     for set in SETS {
         if templates.remove(set.name) {
-            let lines = set.tasks.iter().flat_map(|(_, text)| text.lines());
-            templates.extend(lines.filter_map(|line| line.strip_prefix("template-id: ")));
+            templates.extend(set.templates());
             files.extend(sets::tasks(session, set, given.text("dbrp"))?);
         }
     }

@@ -1,7 +1,7 @@
 //! `kapacitor routes`: applies, shows, tests and deletes the routing tree.
 
-use super::Command;
 use super::switch::tell_warnings;
+use super::{Command, JSON};
 use crate::client::routes_path;
 use crate::definition::{Definition, server};
 use crate::flags::{self, Flag, Kind, Parsed};
@@ -36,6 +36,7 @@ pub(super) const ROUTES: Command = Command {
 const FLAGS: &[Flag] = &[
     Flag { name: "dry-run", kind: Kind::Switch, doc: "With apply, only check the file." },
     Flag { name: "file", kind: Kind::Text, doc: "With test, use this file instead of the server's tree." },
+    Flag { doc: "With show or test, print JSON instead of text.", ..JSON },
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
@@ -46,7 +47,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         ["apply", path] if !has_file => apply(session, path, is_dry_run),
         ["test", ref labels @ ..] if !is_dry_run => test(session, &given, labels),
         ["show"] if !has_file && !is_dry_run => {
-            let text = stored(session)?.text;
+            let Definition { text, request, .. } = stored(session)?;
+            if session.json {
+                return session.print(&request.into());
+            }
             Ok(session.out.write_all(escape(&text, Lines::Many).as_bytes())?)
         }
         ["delete"] if !has_file && !is_dry_run => Ok(session.client.delete(&routes_path())?),
@@ -90,5 +94,9 @@ fn test(session: &mut Session<'_>, given: &Parsed, labels: &[&str]) -> Result<()
         "" => routing::Routes::read(stored(session)?.request.into()).0,
         path => handler::receivers::parse(&read(path)?).map_err(|why| unusable(path, &why))?,
     };
-    Ok(writeln!(session.out, "{}", escape(&routes.receivers_of(&labels).join(","), Lines::One))?)
+    let receivers = routes.receivers_of(&labels);
+    if session.json {
+        return session.print(&receivers.iter().map(ToString::to_string).collect());
+    }
+    Ok(writeln!(session.out, "{}", escape(&receivers.join(","), Lines::One))?)
 }

@@ -1,7 +1,8 @@
 //! `kapacitor service-tests`: sends a test alert to services.
 
-use super::Command;
+use super::{Command, JSON};
 use crate::session::{Failure, Session};
+use serde_json::json;
 
 pub(super) const SERVICE_TESTS: Command = Command {
     name: "service-tests",
@@ -15,7 +16,7 @@ pub(super) const SERVICE_TESTS: Command = Command {
 		$ kapacitor service-tests slack
 		$ kapacitor service-tests 'pagerduty*'
 ",
-    flags: &[],
+    flags: &[JSON],
     run,
 };
 
@@ -37,9 +38,16 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     }
     let (all, failed) = (results.len(), results.iter().filter(|(_, result)| !result.success).count());
-    writeln!(session.out, "{:<20}{:<10}Message", "Service", "Success")?;
-    for (name, result) in results {
-        writeln!(session.out, "{name:<20}{:<10}{}", result.success, result.message)?;
+    if session.json {
+        let rows = results
+            .iter()
+            .map(|(name, one)| json!({"service": name, "success": one.success, "message": one.message}));
+        session.print(&rows.collect())?;
+    } else {
+        writeln!(session.out, "{:<20}{:<10}Message", "Service", "Success")?;
+        for (name, result) in results {
+            writeln!(session.out, "{name:<20}{:<10}{}", result.success, result.message)?;
+        }
     }
     match failed {
         0 if all == 0 => Err(Failure::Failed("no service was tested".to_owned())),

@@ -1,7 +1,7 @@
 //! `kapacitor silence`: keeps alerts from handlers for some time.
 
-use super::Command;
 use super::list::widest;
+use super::{Command, JSON};
 use crate::client::BASE;
 use crate::flags::{self, Flag, Kind};
 use crate::go;
@@ -49,7 +49,7 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Text,
         doc: "The ID of the silence. An existing silence with this ID is replaced.",
     },
-    Flag { name: "json", kind: Kind::Switch, doc: "With list, print JSON instead of text." },
+    JSON,
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
@@ -73,6 +73,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     silence.entry("author").or_insert(json!(session.author()));
     silence.insert("matchers".to_owned(), json!(given.rest));
     let made = session.client.put_silence(&Value::Object(silence))?;
+    if session.json {
+        return session.print(&json!(made));
+    }
     let zone = &session.surroundings.zone;
     let (start, end) = (go::rfc822_in(&made.start, zone), go::rfc822_in(&made.end, zone));
     let when = if made.state == "active" { format!("until {end}") } else { format!("from {start} to {end}") };

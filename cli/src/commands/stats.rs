@@ -1,9 +1,10 @@
 //! `kapacitor stats`: the server in numbers.
 
-use super::Command;
 use super::list::widest;
+use super::{Command, JSON};
 use crate::session::{Failure, Session};
 use crate::shapes::DebugVars;
+use serde_json::json;
 
 pub(super) const STATS: Command = Command {
     name: "stats",
@@ -15,7 +16,7 @@ pub(super) const STATS: Command = Command {
 	general - The server, its tasks and its subscriptions.
 	ingress - Points received, by database, retention policy and measurement.
 ",
-    flags: &[],
+    flags: &[JSON],
     run,
 };
 
@@ -34,6 +35,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 }
 
 fn general(session: &mut Session<'_>, vars: &DebugVars) -> Result<(), Failure> {
+    if session.json {
+        return session.print(&json!({
+            "cluster-id": vars.cluster_id,
+            "server-id": vars.server_id,
+            "host": vars.host,
+            "tasks": vars.num_tasks,
+            "enabled-tasks": vars.num_enabled_tasks,
+            "subscriptions": vars.num_subscriptions,
+            "platform": vars.platform,
+            "version": vars.version,
+        }));
+    }
     let rows: [(&str, &dyn std::fmt::Display); 8] = [
         ("ClusterID:", &vars.cluster_id),
         ("ServerID:", &vars.server_id),
@@ -72,6 +85,12 @@ fn ingress(session: &mut Session<'_>, vars: &DebugVars) -> Result<(), Failure> {
         })
         .collect();
     rows.sort();
+    if session.json {
+        let rows = rows
+            .iter()
+            .map(|(db, rp, name, points)| json!({"db": db, "rp": rp, "measurement": name, "points": points}));
+        return session.print(&rows.collect());
+    }
     let database = 1 + widest(8, rows.iter().map(|row| row.0.as_str()));
     let policy = 1 + widest(16, rows.iter().map(|row| row.1.as_str()));
     let measurement = 1 + widest(11, rows.iter().map(|row| row.2.as_str()));

@@ -78,6 +78,9 @@ pub struct Cause {
     pub fields: String,
     /// Topic and id of each handler that got the event, or a later one with the same level.
     pub notified: Vec<(Name, Name)>,
+    /// Someone acknowledged the alert at this level. Only cluster version 4 stores it, beside the cause.
+    #[serde(skip)]
+    pub is_acknowledged: bool,
 }
 
 /// Bytes of the fields that are kept with a change.
@@ -102,7 +105,7 @@ impl Cause {
             json.pop();
         }
         json.push(b'}');
-        Cause { fields: String::from_utf8_lossy(&json).into_owned(), notified }
+        Cause { fields: String::from_utf8_lossy(&json).into_owned(), notified, is_acknowledged: false }
     }
 
     fn bytes(&self) -> usize {
@@ -203,6 +206,18 @@ impl History {
         let added = &notified[before..];
         self.bytes += size_of_val(added);
         Some(number)
+    }
+
+    /// Notes that the current level of a task's alert was acknowledged.
+    pub fn acknowledge(&mut self, id: &str, topic: &Name, task: &Name, level: Level) {
+        let latest = self.of_alert.get(id).into_iter().flat_map(|numbers| numbers.iter().rev());
+        let last = latest
+            .filter_map(|number| Some((number, self.changes.get(number)?)))
+            .find(|(_, change)| change.task == *task && change.topics.contains(topic))
+            .filter(|(_, change)| change.level == level);
+        if let Some(cause) = last.and_then(|(number, _)| self.causes.get_mut(number)) {
+            cause.is_acknowledged = true;
+        }
     }
 
     /// Replaces the name of a topic in all changes.

@@ -2,12 +2,12 @@
 
 use super::form::{Sent, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
-use super::{script, start, tasks};
+use super::{script, start, tasks, variables};
 use api::ApiError;
 use api::json::compact;
 use api::reply::{Content, Reply};
 use api::task_request::given;
-use catalog::{Dbrp, Status, Var};
+use catalog::{Dbrp, Status, Task, Var};
 use console::start::Draft;
 use console::task::{New, Script};
 use console::trial::Tried;
@@ -45,7 +45,7 @@ impl Sent {
     }
 
     /// Creates the library's table of thresholds if a script reads it, as `kapacitor library install` does.
-    async fn create_table_for(&self, script: &str) -> Result<(), ApiError> {
+    pub async fn create_table_for(&self, script: &str) -> Result<(), ApiError> {
         let exists = self.server.engine.catalog().tables().contains_key(TABLE);
         if exists || !reads_table(script) {
             return Ok(());
@@ -116,7 +116,6 @@ impl Sent {
 
     async fn change_task(&self, id: &str) -> Result<Reply, Reply> {
         let here = Reply::see_other(&page(&["tasks", id], &[]));
-        let saved = || Reply::see_other(&(page(&["tasks", id], &[("saved", "yes")]) + "#edit"));
         let (action, actor) = (self.form.get("do"), &self.actor);
         if action == "delete" {
             actor.delete_task(id).await?;
@@ -131,30 +130,54 @@ impl Sent {
             };
         }
         let task = self.server.engine.catalog().task(id).cloned().ok_or(TaskError::NoTask)?;
-        let text = lines(self.form.get("script"));
-        if action == "try" {
-            let tried = self.try_script(&task, Some(&task.script), &text).await;
-            let sent = script::tried(&self.server.engine, text, Some(&task.vars)).await?;
-            let page = tasks::task(&self.server, &self.asked, id, Some(sent), Some(tried)).await?;
-            return Ok(page.reply(&self.asked));
-        }
-        let mut notice = String::new();
-        if action != "format" && self.form.get("modified") != task.modified.to_string() {
-            notice = changed_meanwhile("task");
-        } else if action != "format" {
-            let change = TaskChange { script: given(text.clone()), ..TaskChange::default() };
-            match actor.update_task(id, change).await {
-                Ok(_) if task.status == Status::Disabled => return Ok(saved()),
-                // As in Kapacitor, a task goes on with its old script until it is reloaded.
-                Ok(_) => match actor.reload_task(id, false).await {
-                    Ok(_) => return Ok(saved()),
-                    Err(refusal) => notice = format!("Saved, but the task is not running: {refusal}"),
-                },
-                Err(refusal) => notice = format!("Not saved: {refusal}"),
+        self.edit_task(&task, action).await
+    }
+
+    /// Saves, tries or formats the script and the variables of a task.
+    async fn edit_task(&self, task: &Task, action: &str) -> Result<Reply, Reply> {
+        let engine = &self.server.engine;
+        let text = self.form.all("script").next().map_or_else(|| task.script.clone(), lines);
+        let changed = engine.check_script(|| variables::apply(task, &text, &self.form)).await?;
+        let mut tried = None;
+        let script = match action {
+            "try" => {
+                tried = Some(match changed {
+                    Ok(changed) => self.try_script(&changed, Some(task), &changed.script).await,
+                    Err(why) => Tried { data: String::new(), outcome: Err(why) },
+                });
+                script::tried(engine, text, Some(&task.vars)).await?
             }
+            "format" => script::edited(engine, text, Some(&task.vars), String::new()).await,
+            _ => match self.save_task(task, changed).await {
+                Ok(()) => {
+                    // The page confirms it in this section.
+                    let section = if variables::of(task, &text).is_empty() { "#edit" } else { "#variables" };
+                    return Ok(Reply::see_other(
+                        &(page(&["tasks", &task.id], &[("saved", "yes")]) + section),
+                    ));
+                }
+                Err(notice) => script::edited(engine, text, Some(&task.vars), notice).await,
+            },
+        };
+        let unsaved = tasks::Unsaved { script, form: self.form.clone(), tried };
+        Ok(tasks::task(&self.server, &self.asked, &task.id, Some(unsaved)).await?.reply(&self.asked))
+    }
+
+    /// The error is a notice for the reader.
+    async fn save_task(&self, task: &Task, changed: Result<Task, String>) -> Result<(), String> {
+        if self.form.get("modified") != task.modified.to_string() {
+            return Err(changed_meanwhile("task"));
         }
-        let edited = script::edited(&self.server.engine, text, Some(&task.vars), notice).await;
-        Ok(tasks::task(&self.server, &self.asked, id, Some(edited), None).await?.reply(&self.asked))
+        let Task { script, vars, .. } = changed.map_err(|why| format!("Not saved: {why}"))?;
+        let vars = Some(vars).filter(|vars| *vars != task.vars);
+        let change = TaskChange { script: given(script), vars, ..TaskChange::default() };
+        self.actor.update_task(&task.id, change).await.map_err(|refusal| format!("Not saved: {refusal}"))?;
+        if task.status == Status::Disabled {
+            return Ok(());
+        }
+        // As in Kapacitor, a task continues with its old script until it is reloaded.
+        let reloaded = self.actor.reload_task(&task.id, false).await;
+        reloaded.map(drop).map_err(|refusal| format!("Saved, but the task is not running: {refusal}"))
     }
 }
 

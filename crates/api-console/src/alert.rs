@@ -2,10 +2,10 @@
 
 use super::alerts::ACKNOWLEDGE;
 use super::firing::{Firing, Found, distinct, plain};
-use super::{Asked, Page, history};
-use alert::{Handler, Lost, RECEIVER_PREFIX, Role};
+use super::{Asked, Page, history, rule};
+use alert::{Lost, Role};
 use alerting::plan::Reason;
-use alerting::{Hold, explain};
+use alerting::{Alerting, explain};
 use api::Server;
 use api::merged_alerts::Merged;
 use api::reply::Reply;
@@ -13,7 +13,8 @@ use catalog::Status;
 use console::Place;
 use console::alert::{Detail, Receiver, Silence};
 use http::Method;
-use model::{Event, Name, Time};
+use insight::names;
+use model::{Event, Name, TagSet, Time};
 use serde_json::{Map, Value};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -41,8 +42,25 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     };
     detail.chart =
         timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
+    detail.query = asked.query.clone();
+    detail.range = match (&detail.chart, asked.query.get("range")) {
+        (Some(chart), "15m") => Some(last(chart, 15 * 60_000_000_000)),
+        (Some(chart), "24h") => {
+            let tags =
+                TagSet::new(detail.alert.tags.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+            Some(rule::day(server, &detail.task, &tags, chart).await)
+        }
+        _ => None,
+    };
     detail.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
     Ok(Page::new(Place::Alerts, id, console::alert::alert(&detail)).live())
+}
+
+/// The last nanoseconds of a chart.
+fn last(chart: &chart::Chart, nanos: i64) -> chart::Chart {
+    let (mut chart, start) = (chart.clone(), chart.span().map_or(0, |(_, end)| end.saturating_sub(nanos)));
+    chart.lines.iter_mut().for_each(|line| line.points.retain(|(time, _)| *time >= start));
+    chart
 }
 
 fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
@@ -111,21 +129,10 @@ fn receivers(alert: &Merged<'_>, now: Time) -> Vec<Receiver> {
     let all = own
         .flat_map(|one| &one.receivers)
         .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
-    all.map(|one| receiver(one, &lost, now)).collect()
+    all.map(|one| receiver(alert.alerting, one, &lost, now)).collect()
 }
 
-fn named(topic: &str, handler: &Handler) -> Receiver {
-    let spec = &handler.spec;
-    let channel = spec.options.get("channel").and_then(Value::as_str).unwrap_or_default();
-    let name = match topic.strip_prefix(RECEIVER_PREFIX) {
-        Some(receiver) => format!("{receiver}/{}", spec.id),
-        None if handler.defined => format!("{} ({}) on {topic}", spec.id, spec.kind),
-        None => format!("{} {channel}", spec.kind),
-    };
-    Receiver { name, topic: topic.to_owned(), handler: spec.id.to_string(), ..Receiver::default() }
-}
-
-fn receiver(one: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
+fn receiver(alerting: &Alerting, one: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
     let spec = &one.handler.spec;
     let lost = lost.iter().find(|lost| lost.topic == one.topic && lost.handler == spec.id);
     let (progress, error) = match (&one.pending, lost) {
@@ -139,14 +146,16 @@ fn receiver(one: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver 
         _ => ("Nothing is pending.".to_owned(), ""),
     };
     let plan = match &one.hold {
-        Some(hold) => Some(format!(" Held back: {}.", describe_hold(hold))),
+        Some(hold) => Some(format!(" Held back: {}.", names::hold(hold))),
         None => one.due.filter(|due| *due > now).and_then(|due| describe_next(one.reason, due - now)),
     };
     Receiver {
         sent: one.sent.map(|sent| (sent.level, sent.at)),
         status: format!("{progress}{}", plan.unwrap_or_default()),
         error: error.to_owned(),
-        ..named(&one.topic, one.handler)
+        name: names::receiver(alerting, &one.topic, &spec.id),
+        topic: one.topic.to_string(),
+        handler: spec.id.to_string(),
     }
 }
 
@@ -159,15 +168,4 @@ fn describe_next(reason: Reason, wait: i64) -> Option<String> {
         Reason::UpToDate | Reason::Queued | Reason::Held | Reason::Unwanted => return None,
     };
     Some(format!(" {what} is due in {}.", console::text::span(wait)))
-}
-
-fn describe_hold(hold: &Hold) -> String {
-    match hold {
-        Hold::Acknowledged => "the alert is acknowledged".to_owned(),
-        Hold::Silenced(_) => "the alert is silenced".to_owned(),
-        Hold::Inhibited(_) | Hold::InhibitedByRule { .. } => "another alert inhibits it".to_owned(),
-        Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
-        Hold::Stopped(_) => "its task is stopped".to_owned(),
-        Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
-    }
 }

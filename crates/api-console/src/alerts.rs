@@ -75,7 +75,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     let on_page = groups.iter_mut().skip(skipped - rows.start).take(LENGTH);
     let mut tags: BTreeSet<&str> = [by].into_iter().filter(|by| !by.is_empty()).collect();
     for (name, all) in on_page {
-        let total = all.len();
+        let (total, counts, shared) = (all.len(), counts(all), shared_tags(all));
         let order = |a: &(Urgency, Found<'_>), b: &(Urgency, Found<'_>)| {
             (a.0, &a.1.alert.state.id).cmp(&(b.0, &b.1.alert.state.id))
         };
@@ -95,10 +95,25 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         let row =
             |(urgency, found): &(Urgency, Found<'_>)| Alert { is_handled: urgency.0, ..firing.row(found) };
         let shown = all.iter().skip(rows.start).map(row).collect();
-        alerts.groups.push(Group { name, term, total, shown });
+        alerts.groups.push(Group { name, term, counts, shared, shown });
     }
     let tags = tags.into_iter().map(str::to_owned).collect();
     Alerts { search: search.text, tags, page: (asked.page(), length), ..alerts }
+}
+
+/// By level, from INFO.
+fn counts(alerts: &[(Urgency, Found<'_>)]) -> [usize; 3] {
+    let mut counts = [0; 3];
+    alerts.iter().for_each(|((_, Reverse(level), _), _)| counts[*level as usize - 1] += 1);
+    counts
+}
+
+fn shared_tags(alerts: &[(Urgency, Found<'_>)]) -> Vec<(String, String)> {
+    let [(_, first), _, ..] = alerts else { return Vec::new() };
+    let is_shared = |(key, value): &(&str, &str)| {
+        alerts.iter().rev().all(|(_, one)| one.alert.tags.get(key) == Some(value))
+    };
+    first.alert.tags.iter().filter(is_shared).map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
 /// A [`console::alerts::Alert::key`]: the ID, the level, the topics and the task. Pages of earlier releases lack the task.

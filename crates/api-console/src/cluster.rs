@@ -70,8 +70,7 @@ fn lanes(server: &Server) -> Vec<Lane> {
     let (catalog, now) = (server.engine.catalog(), engine::clock::wall());
     let lanes = catalog.alerting().health(now).into_iter().filter_map(|((topic, handler), health)| {
         Some(Lane {
-            topic: topic.to_string(),
-            handler: handler.to_string(),
+            receiver: insight::names::receiver(catalog.alerting(), topic, handler),
             queued: health.pending,
             oldest: now.saturating_sub(health.since?),
             error: health.retrying.unwrap_or_default().to_owned(),

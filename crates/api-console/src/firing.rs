@@ -1,12 +1,13 @@
 //! Finds firing alerts for the console's lists. There may be a hundred thousand, so only those on a page are looked at closely.
 
-use super::search::{Subject, rule};
+use super::search::Subject;
 use alert::{Change, Labels};
 use alerting::{Alert, Alerting};
 use api::Server;
 use api::merged_alerts::{Identity, Merged, is_inhibited};
 use catalog::Catalog;
 use hashbrown::{HashMap, HashSet};
+use insight::names::rule;
 use model::{Level, Name, Time};
 use serde_json::{Map, Value, json};
 

@@ -24,7 +24,7 @@ pub fn lines(text: &str) -> String {
 
 pub fn changed_meanwhile(what: &str) -> String {
     format!(
-        "Someone has changed this {what} since you opened it. Your script is below: save it again to overwrite their version."
+        "Someone has changed this {what} since you opened it. Your changes are below: save them again to overwrite their version."
     )
 }
 

@@ -42,8 +42,8 @@ pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply>
 
 pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console::history::Change {
     let lost = catalog.history().lost(number).iter();
-    let lost =
-        lost.map(|lost| format!("delivery to {} failed: {} {}", lost.handler, lost.reason, lost.error));
+    let name = |lost: &alert::Lost| insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler);
+    let lost = lost.map(|lost| format!("delivery to {} failed: {} {}", name(lost), lost.reason, lost.error));
     let silenced = (!change.silence.is_empty()).then(|| "silenced".to_owned());
     let inhibited = change.inhibited.then(|| "inhibited by another alert".to_owned());
     console::history::Change {

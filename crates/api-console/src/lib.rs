@@ -10,18 +10,24 @@ mod firing;
 mod form;
 mod history;
 mod login;
+mod noisy;
 mod notices;
 mod receivers;
 mod routing;
+mod rule;
 mod script;
 mod search;
+mod setup;
 mod silences;
 mod sso;
 mod start;
 mod tables;
+mod targets;
 mod tasks;
 mod templates;
 mod trial;
+mod variables;
+mod why;
 
 use api::guard::cookies;
 use api::pages::{CHECK, COMPLETE, LOGOUT};
@@ -217,6 +223,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         Some("acknowledge" | "resolve" | "alerts") => alerts::act(&sent).await,
         Some("silence" | "end-silence" | "silences") => silences::act(&sent).await,
         Some("receivers") => receivers::act(&sent).await,
+        Some("setup") => setup::install(&sent).await,
         Some("tables") => tables::act(&sent).await,
         _ => sent.carry_out().await,
     }
@@ -248,12 +255,16 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         [] => alerts::alerts(server, asked).await,
         ["alert"] => alert::alert(server, asked).await,
         ["history"] => history::history(server, asked).await,
+        ["noisy"] => noisy::noisy(server, asked).await,
+        ["why"] => Ok(why::why(server, asked).await),
+        ["targets"] => Ok(targets::targets(own, asked).await),
+        ["setup"] => setup::show(server, asked, &Query::default(), None).await,
         ["silences", ..] => silences::show(server, asked).await,
         ["receivers", ..] => receivers::show(server, asked).await,
         ["routes"] => routing::show(server, asked).await,
         ["tables", ..] => tables::show(server, asked).await,
         ["tasks"] => tasks::tasks(server, asked).await,
-        ["tasks", id] => tasks::task(server, asked, id, None, None).await,
+        ["tasks", id] => tasks::task(server, asked, id, None).await,
         ["tasks", id, node] => tasks::node(server, asked, id, node).await,
         ["edit"] => Ok(tasks::new(console::task::New {
             id: String::new(),

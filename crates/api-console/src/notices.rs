@@ -26,8 +26,9 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
     let catalog = server.engine.catalog();
     let health = catalog.alerting().health(engine::clock::wall());
     let failing = health.into_iter().filter(|(_, health)| health.error().is_some());
-    let receivers: Vec<String> =
-        failing.map(|((topic, handler), _)| format!("{handler} on {topic}")).collect();
+    let receivers: Vec<String> = failing
+        .map(|((topic, handler), _)| insight::names::receiver(catalog.alerting(), topic, handler))
+        .collect();
     let lists = [
         ("Failing receivers", receivers, "/console/receivers"),
         ("Failing tasks", tasks, "/console/tasks?state=failed"),

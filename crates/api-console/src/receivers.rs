@@ -1,8 +1,11 @@
-//! Shows, tests, adds and deletes handlers and services.
+//! Shows, tests, adds, edits and deletes handlers and services.
 
 mod add;
+mod edit;
+mod essentials;
 mod fields;
 mod inventory;
+pub mod quick;
 mod services;
 
 use super::form::Sent;
@@ -21,9 +24,13 @@ pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let permit = server.cpu.acquire().await;
     permit.run(|| match asked.path.iter().map(String::as_str).collect::<Vec<_>>()[1..] {
         [] => Ok(list(server, asked)),
+        ["handler" | "service"] if !asked.query.get("edit").is_empty() => {
+            edit::show(server, asked, &find(server, asked)?, None)
+        }
         ["handler" | "service"] => {
             let notice = || firing_notice(&server.engine, asked.query.get("topic"), asked.query.get("id"));
             let outcome = (!asked.query.get("added").is_empty()).then(|| Outcome::Added(notice()));
+            let outcome = outcome.or((!asked.query.get("saved").is_empty()).then_some(Outcome::Saved));
             Ok(details(server, asked, &find(server, asked)?, outcome))
         }
         ["new-handler"] => add::show(server, asked, Sort::Handler),
@@ -38,6 +45,10 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
     let (entry, is_test) = match (&path[1..], sent.form.get("do")) {
         (["new-handler"], _) => return add::save(sent, Sort::Handler).await,
         (["new-service"], _) => return add::save(sent, Sort::Service).await,
+        (["handler" | "service"], "save") => {
+            let entry = server.cpu.acquire().await.run(|| find(server, asked))?;
+            return edit::save(sent, &entry).await;
+        }
         (["handler" | "service"], action @ ("test" | "delete")) => {
             (server.cpu.acquire().await.run(|| find(server, asked))?, action == "test")
         }

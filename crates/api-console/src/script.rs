@@ -1,6 +1,5 @@
 //! Checks and formats scripts for the editor.
 
-use super::firing::plain;
 use api::reply::Reply;
 use catalog::Var;
 use console::editor::Problem;
@@ -91,7 +90,8 @@ impl Checked {
                 "warning": one.is_warning,
             })
         });
-        json!({"problems": problems.collect::<Vec<_>>(), "formatted": self.formatted})
+        let highlighted = console::editor::highlighted(script).into_string();
+        json!({"problems": problems.collect::<Vec<_>>(), "formatted": self.formatted, "highlighted": highlighted})
     }
 }
 
@@ -137,9 +137,4 @@ pub async fn tried(
 
 pub fn unchanged(text: &str) -> Script {
     Script { text: text.to_owned(), problems: Vec::new(), notice: String::new(), is_unsaved: false }
-}
-
-/// Names and values of a task's variables.
-pub fn values(vars: &BTreeMap<String, Var>) -> Vec<(String, String)> {
-    vars.iter().map(|(name, var)| (name.clone(), plain(&var.value))).collect()
 }

@@ -3,6 +3,7 @@
 use alert::Labels;
 use alert::labels::{Matcher, operator, quoted, write};
 use console::url::Query;
+use insight::names::rule;
 use model::Level;
 use regex::{Regex, RegexBuilder};
 
@@ -29,11 +30,6 @@ enum Term {
 pub struct Subject<'a> {
     pub labels: Labels<'a>,
     pub message: &'a str,
-}
-
-/// The name of an alert's task, or else its `alertname` or its topic.
-pub fn rule<'a>(labels: &Labels<'a>) -> &'a str {
-    if labels.task.is_empty() { labels.tags.get("alertname").unwrap_or(labels.topic) } else { labels.task }
 }
 
 /// A matcher on one line, with its value in quotes.

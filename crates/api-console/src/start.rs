@@ -5,9 +5,11 @@ use api::Server;
 use api::reply::Reply;
 use catalog::{Selector, TaskKind};
 use console::Place;
+use console::setup::Offer;
 use console::start::{Draft, Measurement, Start};
 use console::trial::Tried;
 use http::Method;
+use offline::library::{SETS, Set};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -26,10 +28,12 @@ pub async fn start(
 ) -> Result<Page, Reply> {
     let made = server.engine.catalog().task(asked.query.get("made")).cloned();
     let made = made.map(|task| Draft { id: task.id.to_string(), script: task.script.clone(), refusal: None });
+    let measurements = measurements(server).await;
     let mut start = Start {
+        offers: offers(server, &measurements),
         address: asked.address.clone(),
         user: asked.user.as_ref().map(|user| user.name.to_string()),
-        measurements: measurements(server).await,
+        measurements,
         query: asked.query.clone(),
         receivers: server.engine.ready_receivers(),
         problems: Vec::new(),
@@ -64,6 +68,26 @@ pub async fn start(
     Ok(Page::new(Place::Start, "New alert", console::start::start(&start)).live())
 }
 
+/// The sets of the library whose data arrives, unless they are installed.
+fn offers(server: &Server, measurements: &[Measurement]) -> Vec<Offer> {
+    let wanted = SETS.iter().filter(|set| !is_installed(server, set));
+    wanted.filter_map(|set| Some(offer(set, source(set, measurements)?))).collect()
+}
+
+pub fn is_installed(server: &Server, set: &Set) -> bool {
+    let catalog = server.engine.catalog();
+    set.tasks.iter().all(|(id, _)| catalog.task(id).is_some())
+}
+
+/// Where most of the data of a set's agent arrives.
+pub fn source<'m>(set: &Set, measurements: &'m [Measurement]) -> Option<&'m Measurement> {
+    measurements.iter().filter(|one| one.name == set.measurement).max_by_key(|one| one.points)
+}
+
+pub fn offer(set: &Set, source: &Measurement) -> Offer {
+    Offer { set: set.name, database: source.db.clone(), rules: set.tasks.iter().map(|(id, _)| *id).collect() }
+}
+
 /// The name for a task, with a number if there is such a task already.
 fn free(server: &Server, id: String) -> String {
     let catalog = server.engine.catalog();
@@ -73,7 +97,7 @@ fn free(server: &Server, id: String) -> String {
 }
 
 /// What was written to all members. A server's own statistics are left out.
-async fn measurements(server: &Server) -> Vec<Measurement> {
+pub async fn measurements(server: &Server) -> Vec<Measurement> {
     let (arrivals, ingress) = tokio::join!(server.engine.arrivals(), server.engine.ingress());
     let mut all: BTreeMap<(String, String, String), Measurement> = BTreeMap::new();
     let named = |db: &str, rp: &str, name: &str| Measurement {

@@ -1,6 +1,7 @@
 //! Gathers tasks and their nodes.
 
-use super::{Asked, Page, script, trial};
+use super::{Asked, Page, rule, script, trial, variables};
+use alert::{Change, Lost};
 use api::Server;
 use api::reply::Reply;
 use catalog::{Dbrp, Status};
@@ -10,6 +11,7 @@ use console::node::History;
 use console::task::{Detail, Reason, Script};
 use console::tasks::{Row, State, Trend};
 use console::trial::Tried;
+use console::url::Query;
 use engine::TaskView;
 use engine::definition::compile_script;
 use engine::trends::{INTERVAL, Trend as Samples};
@@ -75,25 +77,36 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     Ok(Page::new(Place::Tasks, "Tasks", console::tasks::tasks(&tasks)).live())
 }
 
-/// `edited` is the script that the reader has sent, if it was not saved.
+/// What the reader has sent, if it was not saved.
+pub struct Unsaved {
+    pub script: Script,
+    pub form: Query,
+    pub tried: Option<Tried>,
+}
+
 pub async fn task(
     server: &Arc<Server>,
     asked: &Asked,
     id: &str,
-    edited: Option<Script>,
-    tried: Option<Tried>,
+    unsaved: Option<Unsaved>,
 ) -> Result<Page, Reply> {
     let view = server.engine.task(id).await.ok_or(engine::TaskError::NoTask)?;
-    let trends = server.engine.trends(&[id.to_owned()]).await;
+    let groups =
+        async { rule::groups(server, asked, view.running.as_deref().filter(|_| view.executing())?).await };
+    let ids = [id.to_owned()];
+    let (trends, groups, diagnoses) =
+        tokio::join!(server.engine.trends(&ids), groups, server.engine.diagnose(&view));
     // The script of a task that does not run is compiled for this.
-    let ((nodes, details), mut warnings) = server.cpu.acquire().await.run(|| {
+    let ((nodes, details), mut warnings, variables) = server.cpu.acquire().await.run(|| {
         let warnings = view.built().map(|task| {
             [server.engine.task_warnings(task), server.engine.topic_handler_warnings(task)].concat()
         });
         let undeclared = catalog::vars::undeclared(&view.task.script, view.task.vars.keys());
-        (nodes(&view), [undeclared, warnings.unwrap_or_default()].concat())
+        let variables =
+            if asked.is_update { Vec::new() } else { variables::of(&view.task, &view.task.script) };
+        (nodes(&view), [undeclared, warnings.unwrap_or_default()].concat(), variables)
     });
-    warnings.extend(server.engine.diagnose(&view).await);
+    warnings.extend(diagnoses);
     let reasons = view.reasons().into_iter().flat_map(|(node, reasons)| {
         reasons.into_iter().map(move |reason| Reason {
             node: node.clone(),
@@ -109,7 +122,14 @@ pub async fn task(
     let task = &view.task;
     let unchanged = || {
         let notice = if asked.query.get("saved").is_empty() { "" } else { "Saved." };
-        Script { notice: notice.to_owned(), ..script::unchanged(&task.script) }
+        let script = Script { notice: notice.to_owned(), ..script::unchanged(&task.script) };
+        Unsaved { script, form: Query::default(), tried: None }
+    };
+    let Unsaved { script, form, tried } = unsaved.unwrap_or_else(unchanged);
+    let lost = |(change, lost): &(Change, Lost)| {
+        let receiver =
+            insight::names::receiver(server.engine.catalog().alerting(), &lost.topic, &lost.handler);
+        (change.id.to_string(), receiver, lost.why().to_owned())
     };
     let shown = console::task::Task {
         id: task.id.to_string(),
@@ -121,19 +141,14 @@ pub async fn task(
         nodes,
         details,
         reasons,
-        lost: view
-            .lost
-            .iter()
-            .map(|(change, lost)| {
-                let why = if lost.error.is_empty() { lost.reason.name() } else { &lost.error };
-                (change.id.to_string(), lost.handler.to_string(), why.to_owned())
-            })
-            .collect(),
+        lost: view.lost.iter().map(lost).collect(),
         warnings,
         modified: task.modified,
         template: task.template_id.as_ref().map(ToString::to_string),
-        vars: script::values(&task.vars),
-        script: (!asked.is_update).then(|| edited.unwrap_or_else(unchanged)),
+        groups,
+        variables,
+        sent: form,
+        script: (!asked.is_update).then_some(script),
         trials: if asked.is_update { Vec::new() } else { trial::choices(server, Some(task.kind)) },
         tried,
         may_change: asked.may_change,

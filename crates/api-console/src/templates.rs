@@ -131,7 +131,10 @@ impl Sent {
     async fn try_template(&self, template: &Template, script: &str, given: &str) -> Tried {
         let scripts = [&*template.script, script];
         match declared(&self.server.engine, &template.id, given, scripts).await {
-            Ok(task) => self.try_script(&task, Some(&template.script), script).await,
+            Ok(task) => {
+                let saved = Task { script: template.script.clone(), ..task.clone() };
+                self.try_script(&task, Some(&saved), script).await
+            }
             Err(why) => Tried { data: String::new(), outcome: Err(format!("Values for the trial: {why}")) },
         }
     }

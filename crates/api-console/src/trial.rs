@@ -80,9 +80,9 @@ pub fn unsaved(id: &str, dbrps: Vec<Dbrp>, vars: BTreeMap<String, Var>) -> Task 
 }
 
 impl Sent {
-    /// Runs a script over the data that the form names, and the saved one if there is one. `task` has the variables and the
-    /// databases of both.
-    pub async fn try_script(&self, task: &Task, saved: Option<&str>, script: &str) -> Tried {
+    /// Runs a script over the data that the form names, and the saved task if there is one. `task` has the script's
+    /// variables and databases.
+    pub async fn try_script(&self, task: &Task, saved: Option<&Task>, script: &str) -> Tried {
         let (server, user) = (&self.server, self.asked.user.as_deref());
         let chosen = choices(server, None).into_iter().find(|one| one.value == self.form.get("data"));
         let Some(Choice { value, name }) = chosen else {

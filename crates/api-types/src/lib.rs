@@ -19,12 +19,16 @@ macro_rules! objects {
     };
 }
 
+mod insight;
 mod objects;
+mod past;
 mod requests;
 mod schemas;
 mod values;
 
+pub use insight::*;
 pub use objects::*;
+pub use past::past_time;
 pub use requests::*;
 pub use schemas::*;
 pub use values::*;

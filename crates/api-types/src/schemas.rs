@@ -88,7 +88,11 @@ schemas! {
         inhibited: bool,
         /// Length of the profile
         seconds: u32,
-        /// Only lines of this task
+        /// A time, or how long ago, such as `8h`; now by default
+        at: String,
+        /// What to rank by
+        by: NoiseOrder,
+        /// The ID of a task
         task: String,
         /// Only lines of this node
         node: String,

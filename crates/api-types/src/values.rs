@@ -86,6 +86,12 @@ words! {
     HoldReason "lowercase" { Acknowledged Inhibited Silenced Stopped Muted Rejoining }
     PlanReason "kebab-case" { UpToDate Queued Held Unwanted Firing Resolved Reminder Escalation }
     Withheld "kebab-case" { Held Rejoining QueueFull Due }
+    Stage "lowercase" { Task Input Condition Delivery }
+    Stop "kebab-case" {
+        Disabled Failed Unknown NoPoints Filtered Waiting MissingField Error BelowThreshold Pending PendingReset Silenced Held
+        NoReceiver Refused Queued
+    }
+    NoiseOrder "lowercase" { Notifications Flapping Brief }
     UserKind "lowercase" { Normal Admin }
     Permission "snake_case" { None Api ConfigApi WritePoints ReadApi OnCall WriteAlerts All }
     ServerLogLevel "UPPERCASE" { Debug Info Error }

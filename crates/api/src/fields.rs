@@ -1,7 +1,8 @@
-//! Reads times and durations from the members of a request's body.
+//! Reads times, durations and orders from the parameters and members of requests.
 
 use crate::error::ApiError;
 use crate::go_json::text;
+use api_types::NoiseOrder;
 use model::Time;
 use serde_json::Value;
 use tick::duration::parse_influx;
@@ -21,6 +22,16 @@ pub fn moment(given: &str, name: &str) -> Result<Option<Time>, ApiError> {
     Ok(Time::try_from(time.as_nanosecond()).ok())
 }
 
+/// A time as [`api_types::past_time`] reads it; nothing for an empty text.
+pub fn past(given: &str, zone: jiff::tz::TimeZone) -> Result<Option<Time>, ApiError> {
+    if given.trim().is_empty() {
+        return Ok(None);
+    }
+    let time =
+        api_types::past_time(given, &jiff::Timestamp::now().to_zoned(zone)).map_err(ApiError::Invalid)?;
+    Ok(Some(time.as_nanosecond().clamp(0, Time::MAX.into()) as Time))
+}
+
 /// A duration above zero; nothing for an empty text.
 pub fn span(given: &str, name: &str) -> Result<Option<i64>, ApiError> {
     let wrong = || ApiError::Invalid(format!("{name} must be a duration such as 90m, 2h or 1w, not {given}"));
@@ -28,4 +39,10 @@ pub fn span(given: &str, name: &str) -> Result<Option<i64>, ApiError> {
         "" => Ok(None),
         text => parse_influx(text).ok().filter(|nanos| *nanos > 0).map(Some).ok_or_else(wrong),
     }
+}
+
+/// Notifications for an empty text.
+pub fn noise_order(given: &str) -> Result<NoiseOrder, ApiError> {
+    let order = serde_json::from_value(if given.is_empty() { "notifications" } else { given }.into());
+    order.map_err(|_| ApiError::Invalid(format!("by must be notifications, flapping or brief, not {given}")))
 }

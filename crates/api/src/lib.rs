@@ -10,7 +10,7 @@ mod call;
 mod clients;
 mod cpu_profile;
 mod error;
-mod fields;
+pub mod fields;
 mod gather;
 mod glob;
 mod go_json;

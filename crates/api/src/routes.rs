@@ -14,6 +14,7 @@ mod flux;
 mod history;
 mod influxdb;
 mod inputs;
+mod insight;
 mod load;
 mod logs;
 mod metrics;
@@ -129,6 +130,8 @@ fn api_routes() -> Vec<Route> {
         api(Method::GET, "/kapacitor/v1/alerts/explain", explain::show, "Show what each receiver of an alert last got, and why").query("id").gives::<Explanation>(),
         api(Method::GET, "/kapacitor/v1/alerts/history", history::list, "List the alert history").query("match last start stop offset limit").gives::<History>(),
         api(Method::GET, "/kapacitor/v1/alerts/pending", pending::list, "List the alerts in their pending periods").query("limit").gives::<PendingAlerts>(),
+        api(Method::GET, "/kapacitor/v1/alerts/why", insight::why, "Follow one group through a task, to where it stopped").query("task match at").gives::<Why>(),
+        api(Method::GET, "/kapacitor/v1/alerts/noisy", insight::noisy, "Rank rules and alerts by their noise").query("match last start stop by limit").gives::<NoiseReport>(),
         api(Method::GET, "/kapacitor/v1/alerts/routes", routing::show, "Show the routing tree without its secrets").gives::<RoutingTree>(),
         api(Method::PUT, "/kapacitor/v1/alerts/routes", routing::replace, "Replace the routing tree").takes::<NewRoutingTree>().gives::<AppliedRoutes>(),
         api(Method::DELETE, "/kapacitor/v1/alerts/routes", routing::delete, "Delete the routing tree").done(),

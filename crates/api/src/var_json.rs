@@ -157,11 +157,13 @@ pub fn declared(vars: &BTreeMap<String, VarInfo>) -> BTreeMap<String, api_types:
 
 /// The defaults that a script declares, as the variables of a task.
 pub fn defaults(vars: &BTreeMap<String, VarInfo>) -> BTreeMap<String, Var> {
-    let one = |(name, var): (&String, &VarInfo)| {
-        let (kind, value) = (VarKind::parse(var.value_type.declared_name())?, default(var.value.as_ref()?));
-        Some((name.clone(), Var { kind, value, description: String::new() }))
-    };
-    vars.iter().filter_map(one).collect()
+    vars.iter().filter_map(|(name, var)| Some((name.clone(), of_value(var.value.as_ref()?)?))).collect()
+}
+
+/// `None` for a type that variables cannot have.
+pub fn of_value(value: &tick::Value) -> Option<Var> {
+    let kind = VarKind::parse(value.value_type().declared_name())?;
+    Some(Var { kind, value: default(value), description: String::new() })
 }
 
 fn default(value: &tick::Value) -> Value {

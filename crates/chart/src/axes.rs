@@ -2,7 +2,7 @@
 
 use crate::Chart;
 use model::Time;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 const SECOND: f64 = 1e9;
 
@@ -50,7 +50,7 @@ pub fn number(value: f64, unit: Unit) -> String {
     format!("{}{}", if is_plain { format!("{rounded}") } else { format!("{rounded:e}") }, prefixes[power])
 }
 
-/// The time axis counts back from the end of the chart, so it reads the same in every time zone.
+/// The time axis counts back from the end of the chart.
 pub(crate) struct Axes {
     end: Time,
     /// Nanoseconds in one unit of the time axis, and its symbol.
@@ -85,6 +85,12 @@ impl Axes {
         ((time as f64 - self.end as f64) / self.step.0).clamp(self.times.start, 0.0)
     }
 
+    /// The times from one end of the axis to the other.
+    pub fn span(&self) -> RangeInclusive<Time> {
+        self.end.saturating_add((self.times.start * self.step.0).round() as i64)..=self.end
+    }
+
+    /// For an image, which must read the same in every time zone.
     pub fn time_label(&self, x: f64, chart: &Chart) -> String {
         match x.abs() < 1e-6 {
             true if chart.now.is_some() => "now".to_owned(),

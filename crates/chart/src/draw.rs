@@ -1,7 +1,7 @@
 //! Draws a chart with plotters.
 
 use crate::axes::{Axes, drawable, number, unit_of};
-use crate::{COLORS, Chart};
+use crate::{COLORS, Chart, clock};
 use model::Level;
 use plotters::coord::Shift;
 use plotters::prelude::*;
@@ -38,7 +38,8 @@ const LINES: [Ink; COLORS] = [
 /// points.
 pub fn svg(chart: &Chart, size: (u32, u32)) -> Option<String> {
     let mut svg = String::new();
-    draw(chart, &SVGBackend::with_string(&mut svg, size).into_drawing_area(), false)?;
+    let labels = draw(chart, &SVGBackend::with_string(&mut svg, size).into_drawing_area(), false)?;
+    svg.insert_str(svg.rfind("</svg>")?, &labels);
     let themed = |svg: String, (RGBColor(red, green, blue), name): &Ink| {
         svg.replace(&format!("\"#{red:02X}{green:02X}{blue:02X}\""), &format!("\"var(--{name})\""))
     };
@@ -62,7 +63,8 @@ fn color(level: Level) -> RGBColor {
     LEVELS[level as usize].0
 }
 
-fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image: bool) -> Option<()> {
+/// Returns the labels of the time axis for an SVG. An image gets them drawn.
+fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image: bool) -> Option<String> {
     static FONTS: Once = Once::new();
     // Without a font, drawing text fails, and so does the chart.
     FONTS.call_once(|| drop(register_font(FONT, FontStyle::Normal, dejavu::sans::regular())));
@@ -75,7 +77,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     }
     let mut plot = builder.build_cartesian_2d(axes.times.clone(), axes.values.clone()).ok()?;
     plot.configure_mesh()
-        .x_labels(width as usize / 90 + 1)
+        .x_labels(if is_image { width as usize / 90 + 1 } else { 0 })
         .y_labels(7)
         .max_light_lines(0)
         .light_line_style(TRANSPARENT)
@@ -88,6 +90,12 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
         .ok()?;
 
     let (bottom, top) = (axes.values.start, axes.values.end);
+    let mut labels = String::new();
+    for tick in clock::ticks(axes.span(), i64::from(width / 90).max(1)).filter(|_| !is_image) {
+        let x = axes.x(tick.time());
+        plot.draw_series([PathElement::new([(x, bottom), (x, top)], GRID.0)]).ok()?;
+        labels += &tick.label(plot.backend_coord(&(x, bottom)));
+    }
     let ends = chart.changes.iter().skip(1).map(|next| axes.x(next.time)).chain([0.0]);
     for (change, end) in chart.changes.iter().zip(ends) {
         let (start, ink) = (axes.x(change.time), color(change.level));
@@ -102,7 +110,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     // Backwards, so that the lines with a color are on top.
     for (at, line) in chart.lines.iter().enumerate().rev() {
         let style = LINES.get(at).map_or(TEXT.0.mix(0.35).stroke_width(1), |ink| ink.0.stroke_width(2));
-        for part in line.points.split(|(_, value)| !value.is_finite()) {
+        for part in line.parts() {
             let points: Vec<(f64, f64)> =
                 part.iter().map(|(time, value)| (axes.x(*time), drawable(*value))).collect();
             let end = points.last().filter(|_| at < COLORS).copied();
@@ -121,7 +129,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
         let label = Text::new(label, (4 + 100 * (at % 3), -15), font(ink));
         plot.draw_series([EmptyElement::at((axes.times.start, y)) + label]).ok()?;
     }
-    area.present().ok()
+    area.present().ok().map(|()| labels)
 }
 
 #[cfg(test)]
@@ -145,9 +153,13 @@ mod tests {
     fn a_chart_has_axes_units_and_thresholds_in_the_colors_of_the_page() {
         let chart = chart((0..30).map(|minute| (minute * MINUTE, 70.0 + minute as f64)).collect());
         let svg = svg(&chart, (760, 250)).expect("a chart");
-        for part in
-            ["critical 90%", "80%", "−20 min", "now", "stroke=\"var(--c0)\"", "fill=\"var(--critical)\""]
-        {
+        for part in [
+            "critical 90%",
+            "80%",
+            r#"data-time="1970-01-01T00:20:00Z" data-unit="minute">00:20<"#,
+            "stroke=\"var(--c0)\"",
+            "fill=\"var(--critical)\"",
+        ] {
             assert!(svg.contains(part), "{part} in {svg}");
         }
         assert!(!svg.contains("<a>") && !svg.contains("#B3261E"));
@@ -159,6 +171,18 @@ mod tests {
             pixels.chunks(3).filter(|pixel| *pixel == [0x1f, 0x6f, 0xb4]).count() > 300,
             "the line is drawn"
         );
+    }
+
+    #[test]
+    fn a_line_is_interrupted_where_points_are_missing() {
+        let lengths = |minutes: &[i64]| -> Vec<usize> {
+            let points = minutes.iter().map(|minute| (minute * MINUTE, 1.0)).collect();
+            Line { name: String::new(), points }.parts().iter().map(|part| part.len()).collect()
+        };
+        assert_eq!(lengths(&[0, 1, 2, 20, 21]), [3, 2]);
+        assert_eq!(lengths(&[0, 1, 3, 4]), [4]);
+        assert_eq!(lengths(&[0, 60, 120]), [3]);
+        assert_eq!(lengths(&[0, 60]), [2]);
     }
 
     #[test]

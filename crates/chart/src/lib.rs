@@ -1,6 +1,7 @@
 //! Charts of values over time, as SVG for the console and as PNG for notifications.
 
 mod axes;
+mod clock;
 mod draw;
 
 pub use axes::{Unit, number, unit_of};
@@ -40,8 +41,29 @@ impl Chart {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Line {
     pub name: String,
-    /// In order of time. A value that is not finite leaves a gap.
+    /// In order of time. A value that is not finite leaves a gap, and so does an unusually long interval.
     pub points: Vec<(Time, f64)>,
+}
+
+/// A shorter time without points is never a gap.
+const GAP_MIN: i64 = 60_000_000_000;
+
+/// A gap is more than this many times as long as the intervals beside it.
+const GAP_FACTOR: i64 = 4;
+
+impl Line {
+    /// The runs of points between gaps.
+    pub(crate) fn parts(&self) -> Vec<&[(Time, f64)]> {
+        let points = &self.points;
+        let interval = |at: usize| Some(points.get(at)?.0.saturating_sub(points.get(at.checked_sub(1)?)?.0));
+        let follows_gap = |at: &usize| {
+            let (own, beside) = (interval(*at).unwrap_or(0), interval(at - 1).max(interval(at + 1)));
+            own > GAP_MIN && beside.is_some_and(|beside| own / GAP_FACTOR > beside)
+        };
+        let ends = (1..points.len()).filter(follows_gap).chain([points.len()]);
+        let runs = ends.scan(0, |start, end| Some(&points[std::mem::replace(start, end)..end]));
+        runs.flat_map(|run| run.split(|(_, value)| !value.is_finite())).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

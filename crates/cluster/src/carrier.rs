@@ -84,6 +84,10 @@ pub mod kind {
     pub const UNSUBSCRIBE: u32 = 40;
     /// Asks which alerts still have a group.
     pub const LIVE: u32 = 41;
+    /// Asks for the last day of a task's groups.
+    pub const SUMMARY: u32 = 42;
+    /// Asks for the latest results of scrapes.
+    pub const TARGETS: u32 = 43;
 }
 
 #[derive(Clone, Debug, thiserror::Error)]

@@ -10,6 +10,9 @@ import { followAlertmanagerLink } from "./alertmanager.js";
 
 followAlertmanagerLink();
 localTimes(document);
+for (const zone of document.querySelectorAll("input[name=zone]")) {
+  if (zone instanceof HTMLInputElement) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone;
+}
 live();
 for (const editor of document.querySelectorAll(".editor")) {
   if (editor instanceof HTMLElement) edit(editor);

@@ -1,4 +1,4 @@
-// Line numbers, marks at mistakes while somebody types, completion, formatting, and a warning about unsaved changes.
+// Line numbers, highlighting, marks at mistakes while somebody types, completion, formatting, and a warning about unsaved changes.
 // @ts-check
 
 import { complete, type } from "./complete.js";
@@ -17,8 +17,16 @@ export function edit(editor) {
   const text = editor.querySelector("textarea");
   const lines = editor.querySelector(".lines");
   const problems = editor.parentElement?.querySelector("#problems");
+  const highlighted = editor.querySelector(".highlighted");
   const address = editor.dataset.check;
-  if (!text || !lines || !problems || !address) return;
+  if (!text || !lines || !problems || !address || !(highlighted instanceof HTMLElement)) return;
+
+  /** Lays the highlighted copy over the text. While someone types, the text itself is shown. */
+  const highlight = () => {
+    highlighted.hidden = highlighted.textContent !== text.value || text.value === "";
+    highlighted.style.left = `${text.offsetLeft}px`;
+    highlighted.scrollLeft = text.scrollLeft;
+  };
 
   /** @type {Problem[]} */
   let found = [];
@@ -35,6 +43,7 @@ export function edit(editor) {
       mark.textContent = `${line}\n`;
       lines.append(mark);
     }
+    highlight();
   };
 
   const show = () => {
@@ -64,10 +73,14 @@ export function edit(editor) {
     const checked = await answer.json();
     if (text.value !== asked) return undefined;
     found = checked.problems;
+    highlighted.innerHTML = checked.highlighted ?? "";
     show();
     return checked;
   };
 
+  text.addEventListener("scroll", highlight);
+  // An editor in a closed section has no position yet.
+  new ResizeObserver(highlight).observe(text);
   text.addEventListener("input", () => {
     number();
     clearTimeout(timer);

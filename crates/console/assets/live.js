@@ -20,6 +20,16 @@ export function localTimes(root) {
     const moment = new Date(time.dateTime);
     if (!Number.isNaN(moment.getTime())) time.textContent = format.format(moment);
   }
+  /** @type {Record<string, Intl.DateTimeFormatOptions>} */
+  const units = {
+    second: { timeStyle: "medium", hourCycle: "h23" },
+    minute: { timeStyle: "short", hourCycle: "h23" },
+    day: { month: "short", day: "numeric" },
+  };
+  for (const label of root.querySelectorAll("svg [data-time]")) {
+    const moment = new Date(label.getAttribute("data-time") ?? "");
+    label.textContent = moment.toLocaleString(undefined, units[label.getAttribute("data-unit") ?? ""]);
+  }
 }
 
 /**
@@ -114,7 +124,8 @@ export function update(old, next) {
 function updateElement(old, next) {
   if (old.hasAttribute("data-mine") && next.hasAttribute("data-mine")) return;
   for (const { name, value } of next.attributes) {
-    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+    const isCollapsed = name === "open" && old.hasAttribute("data-collapsible");
+    if (old.getAttribute(name) !== value && !isCollapsed) old.setAttribute(name, value);
   }
   for (const { name } of [...old.attributes]) {
     const isOpened = name === "open" && old instanceof HTMLDetailsElement;

@@ -15,7 +15,6 @@ export function trial() {
   const zone = document.querySelector("input[name=zone]");
   if (!place || !(zone instanceof HTMLInputElement) || !zone.form) return;
   const form = zone.form;
-  zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone;
   // The builder's script has the settings of the last preview.
   const outdate = () => {
     const enable = form.querySelector("button.primary");

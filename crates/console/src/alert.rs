@@ -1,13 +1,17 @@
 //! The page of one alert: what is wrong, since when, how bad it is, what to do, and who was notified.
 
-use crate::alerts::{Alert, class};
-use crate::chart::figure;
+use crate::alerts::{Alert, class, label};
+use crate::chart::{POINT_COUNT, figure};
+use crate::frame::choices;
 use crate::history::{Change, table};
 use crate::text::{moment, short, shown, span};
-use crate::url::page;
+use crate::url::{Query, page};
 use chart::Chart;
 use maud::{Markup, html};
 use model::{Level, Time};
+
+/// The values of the parameter `range`, with their names.
+const RANGES: [(&str, &str); 3] = [("15m", "15 minutes"), ("", "This alert"), ("24h", "24 hours")];
 
 #[derive(Default)]
 pub struct Detail {
@@ -21,6 +25,10 @@ pub struct Detail {
     /// The condition that set the level. Empty if it is not known.
     pub condition: String,
     pub chart: Option<Chart>,
+    /// The page's parameters, with the `range` of the chart.
+    pub query: Query,
+    /// The chart of that range, unless it is the default one.
+    pub range: Option<Chart>,
     pub details: String,
     pub runbook: String,
     pub annotations: Vec<(String, String)>,
@@ -63,7 +71,7 @@ pub fn alert(detail: &Detail) -> Markup {
             a href="/console" { "Alerts" } " / "
             @if task.is_empty() { (shown(&alert.topic)) } @else { a href=(page(&["tasks", task], &[])) { (shown(task)) } }
         }
-        h1 { span class=(class(alert.level)) { (alert.level.name()) } " " (short(if alert.message.is_empty() { &alert.id } else { &alert.message }, 500)) }
+        h1 { span class=(class(alert.level)) { (alert.level.name()) } " " (short(&alert.title(), 500)) }
         (facts(detail))
         div {
             @if detail.is_stopped { p.notice { "Its task is disabled, so this alert does not change." } }
@@ -81,8 +89,13 @@ pub fn alert(detail: &Detail) -> Markup {
         (actions(detail))
         div.columns {
             section {
-                @match &detail.chart {
-                    Some(chart) => (figure(chart)),
+                @if detail.chart.is_some() { p { (choices(&detail.query, &["alert"], "range", &RANGES)) } }
+                @match detail.range.as_ref().or(detail.chart.as_ref()) {
+                    Some(chart) if chart.span().is_none() => p.empty { "There are no points in this range." },
+                    Some(chart) => {
+                        (figure(chart))
+                        @if detail.query.get("range") == "24h" { p.meta { "Each point is the worst value of an hour." } }
+                    },
                     None => p.empty { "No chart: only recent alerts of tasks that compare a number have one." },
                 }
             }
@@ -98,7 +111,7 @@ pub fn alert(detail: &Detail) -> Markup {
                 @for other in &detail.related {
                     @let address = other.address();
                     li data-key=(address) {
-                        span class=(class(other.level)) { (other.level.name()) } " " a href=(address) { (short(&other.message, 150)) }
+                        span class=(class(other.level)) { (other.level.name()) } " " a href=(address) { (short(&other.title(), 150)) }
                     }
                 }
             }
@@ -111,9 +124,15 @@ fn signed(author: &str, comment: &str) -> Markup {
 }
 
 fn facts(detail: &Detail) -> Markup {
-    let latest = detail.chart.as_ref().and_then(|chart| Some((chart, chart.points().last()?)));
+    let (counts, values) = match &detail.chart {
+        Some(chart) if chart.title == POINT_COUNT => (Some(chart), None),
+        other => (None, other.as_ref()),
+    };
+    let latest = values.and_then(|chart| Some((chart, chart.points().last()?)));
+    let seen = counts.and_then(|chart| chart.points().filter(|(_, count)| *count > 0.0).last());
     html! {
         dl.tiles {
+            @if let Some((time, _)) = seen { div { dt { "Last seen" } dd { b { (moment(time)) } "or shortly before" } } }
             @if let Some((chart, (time, value))) = latest {
                 @let number = |value| chart::number(value, chart::unit_of(&chart.title));
                 div { dt { "Latest value" } dd { b { (number(value)) } (moment(time)) } }
@@ -170,13 +189,6 @@ fn actions(detail: &Detail) -> Markup {
 fn description(detail: &Detail) -> Markup {
     let alert = &detail.alert;
     html! {
-        @if !detail.condition.is_empty() {
-            p.why {
-                code { (short(&detail.condition, 300)) }
-                @for (name, value) in &alert.values { " " span { (shown(name)) " was " b { (shown(value)) } } }
-                @if !alert.values.is_empty() { " when the alert became " (alert.level.name()) }
-            }
-        }
         @if !detail.details.is_empty() { p.details { (short(&detail.details, 5000)) } }
         @for (name, text) in &detail.annotations {
             p {
@@ -185,12 +197,19 @@ fn description(detail: &Detail) -> Markup {
             }
         }
         p {
-            @for (key, value) in &alert.tags {
-                @let quoted = value.replace('\\', r"\\").replace('"', "\\\"");
-                a.chip href=(page(&[], &[("q", &format!("tag:{key}=\"{quoted}\""))])) { (short(key, 60)) "=" (short(value, 100)) } " "
-            }
+            @for tag in &alert.tags { (label(tag, &Query::default(), "")) " " }
         }
-        p.meta { "ID " code { (shown(&alert.id)) } }
+        details.condition open[detail.chart.is_none()] {
+            summary { "Condition and ID" }
+            @if !detail.condition.is_empty() {
+                p.why {
+                    code { (short(&detail.condition, 300)) }
+                    @for (name, value) in &alert.values { " " span { (shown(name)) " was " b { (shown(value)) } } }
+                    @if !alert.values.is_empty() { " when the alert became " (alert.level.name()) }
+                }
+            }
+            p.meta { "ID " code { (shown(&alert.id)) } }
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The list of firing alerts: one line each, in groups, the most urgent first.
 
+use crate::chart::POINT_COUNT;
 use crate::frame::pages;
 use crate::text::{plural, short, shown, span};
 use crate::url::{Query, page};
@@ -8,6 +9,9 @@ use model::Level;
 
 /// Alerts on a page with one group, and groups on a page with several.
 pub const LENGTH: usize = 100;
+
+/// Labels in a row, and in the heading of a group.
+const LABELS_MAX: usize = 5;
 
 #[derive(Default)]
 pub struct Alerts {
@@ -33,7 +37,10 @@ pub struct Group {
     pub name: String,
     /// The search term for its alerts.
     pub term: String,
-    pub total: usize,
+    /// Its alerts by level, from INFO.
+    pub counts: [usize; 3],
+    /// The tags that all of them have, if there are several.
+    pub shared: Vec<(String, String)>,
     pub shown: Vec<Alert>,
 }
 
@@ -60,6 +67,13 @@ pub struct Alert {
 }
 
 impl Alert {
+    /// Its message, without the level if that follows its ID as in the default message.
+    pub(crate) fn title(&self) -> String {
+        let rest = self.message.strip_prefix(&format!("{} is {}", self.id, self.level.name()));
+        rest.or(self.message.is_empty().then_some(""))
+            .map_or_else(|| self.message.clone(), |rest| format!("{}{rest}", self.id))
+    }
+
     pub fn address(&self) -> String {
         match &self.task {
             Some(task) => page(&["alert"], &[("topic", &self.topic), ("id", &self.id), ("task", task)]),
@@ -78,16 +92,13 @@ pub fn class(level: Level) -> String {
 }
 
 pub fn alerts(alerts: &Alerts) -> Markup {
-    let [info, warning, critical] = alerts.counts;
-    let (total, query) = (info + warning + critical, &alerts.query);
+    let (total, query) = (alerts.counts.iter().sum::<usize>(), &alerts.query);
     let hides = query.get("handled") == "hide";
     html! {
         div.heading {
             h1 { "Alerts" }
             p.summary role="status" {
-                @for (count, level) in [(critical, Level::Critical), (warning, Level::Warning), (info, Level::Info)] {
-                    @if count > 0 { span class=(class(level)) { (count) " " (level.name().to_lowercase()) } " " }
-                }
+                (counts(alerts.counts))
                 @if alerts.handled > 0 {
                     a href=(query.with("handled", if hides { "" } else { "hide" }).on(&[])) {
                         @if hides { "Show " } @else { "Hide " } (alerts.handled) " handled"
@@ -119,6 +130,7 @@ pub fn alerts(alerts: &Alerts) -> Markup {
             }
         }
         (pages(query, &[], alerts.page.0, alerts.page.1, LENGTH))
+        p.actions.more { a href="/console/why" { "Why did an alert not fire?" } a href="/console/noisy" { "Noisy rules" } }
     }
 }
 
@@ -140,45 +152,118 @@ fn search(alerts: &Alerts) -> Markup {
     }
 }
 
-fn group(group: &Group, alerts: &Alerts) -> Markup {
-    let all = page(
-        &[],
-        &[("q", format!("{} {}", alerts.search, group.term).trim()), ("by", alerts.query.get("by"))],
-    );
+fn counts([info, warning, critical]: [usize; 3]) -> Markup {
     html! {
-        section data-key=(shown(&group.name)) {
-            h2 {
-                @if alerts.may_act { input.all type="checkbox" aria-label={ "Select the listed alerts of " (short(&group.name, 100)) }; }
-                (short(&group.name, 100)) " " a.meta href=(all) { (plural(group.total, "alert")) }
-                @if group.shown.len() < group.total { span.meta { ", " (group.shown.len()) " listed" } }
-            }
-            ul.alerts data-keyed { @for alert in &group.shown { (row(alert, alerts.may_act)) } }
+        @for (count, level) in [(critical, Level::Critical), (warning, Level::Warning), (info, Level::Info)] {
+            @if count > 0 { span class=(class(level)) { (count) " " (level.name().to_lowercase()) } " " }
         }
     }
 }
 
-fn row(alert: &Alert, may_act: bool) -> Markup {
-    let title = short(if alert.message.is_empty() { &alert.id } else { &alert.message }, 300);
-    let address = alert.address();
+/// The list with one more search term. `query` has the other filters.
+fn narrowed(query: &Query, search: &str, term: &str) -> String {
+    let search = if search.contains(term) { search.to_owned() } else { format!("{search} {term}") };
+    page(&[], &[("q", search.trim()), ("by", query.get("by")), ("handled", query.get("handled"))])
+}
+
+/// A tag that filters the list on a click.
+pub(crate) fn label((key, value): &(String, String), query: &Query, search: &str) -> Markup {
+    let term =
+        format!("tag:{key}=\"{}\"", value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n"));
+    html! { a.chip href=(narrowed(query, search, &term)) { (short(key, 30)) "=" (short(value, 60)) } }
+}
+
+fn group(group: &Group, alerts: &Alerts) -> Markup {
+    let (total, name) = (group.counts.iter().sum::<usize>(), short(&group.name, 100));
+    let shared = group.shared.iter().filter(|(key, _)| key != alerts.query.get("by"));
     html! {
-        li.alert.quiet[alert.is_handled] data-key=(address) {
-            @if may_act { input type="checkbox" name="alert" value=(alert.key) aria-label={ "Select " (title) }; } @else { span {} }
+        section data-key=(shown(&group.name)) {
+            details open data-collapsible {
+                summary { h2 { (name) } " " @if total > 1 { (counts(group.counts)) } }
+                @if alerts.may_act {
+                    label.pick { input.all type="checkbox" aria-label={ "Select the listed alerts of " (name) }; }
+                }
+                p.shared { @for tag in shared.take(LABELS_MAX) { (label(tag, &alerts.query, &alerts.search)) " " } }
+                ul.alerts data-keyed { @for alert in &group.shown { (row(alert, group, alerts)) } }
+                @if group.shown.len() < total {
+                    p.more { a href=(narrowed(&alerts.query, &alerts.search, &group.term)) { (plural(total, "alert")) }
+                        span.meta { ", " (group.shown.len()) " listed" } }
+                }
+            }
+        }
+    }
+}
+
+/// Whether a text has another one that is not part of a longer name.
+fn mentions(text: &str, name: &str) -> bool {
+    let is_part =
+        |char: Option<char>| char.is_some_and(|char| char.is_alphanumeric() || "-_/".contains(char));
+    text.match_indices(name).any(|(at, _)| {
+        !is_part(text[..at].chars().next_back()) && !is_part(text[at + name.len()..].chars().next())
+    })
+}
+
+/// Whether a text has a number that is the leading one of `value`, perhaps rounded.
+fn has_number(text: &str, value: &str) -> bool {
+    let numbers = |text: &str| -> Vec<f64> {
+        let words = text.split(|char: char| !char.is_alphanumeric() && !".-".contains(char));
+        words.filter_map(|word| word.trim_end_matches('.').parse().ok()).collect()
+    };
+    let Some(value) = numbers(value).first().copied() else { return false };
+    numbers(text).iter().any(|number| (number - value).abs() <= (value.abs() / 100.0).max(0.5))
+}
+
+fn row(alert: &Alert, group: &Group, alerts: &Alerts) -> Markup {
+    let (title, address) = (alert.title(), alert.address());
+    let is_new = |tag: &&(String, String)| {
+        !group.shared.contains(tag) && tag.0 != alerts.query.get("by") && !mentions(&title, &tag.1)
+    };
+    let value =
+        alert.values.first().filter(|(name, value)| name != POINT_COUNT && !has_number(&title, value));
+    let text = short(&title, 300);
+    html! {
+        li.alert.quiet[alert.is_handled] data-level=(alert.level.name()) data-key=(address) {
+            @if alerts.may_act {
+                label.pick { input type="checkbox" name="alert" value=(alert.key) aria-label={ "Select " (text) }; }
+            } @else { span {} }
             span class=(class(alert.level)) { (alert.level.name()) }
             span.what {
-                a href=(address) { (title) }
-                span.meta { @for (key, value) in alert.tags.iter().take(6) { " " (short(key, 30)) "=" (short(value, 40)) } }
+                a.title href=(address) { (text) }
+                @for tag in alert.tags.iter().filter(is_new).take(LABELS_MAX) { " " (label(tag, &alerts.query, &alerts.search)) }
             }
             span.states {
                 @for state in &alert.states { span.badge { (state) } }
                 @if alert.has_failed_delivery { span.badge.error { "Delivery failed" } }
             }
-            span.value { @if let Some((name, value)) = alert.values.first() { span title={ (shown(name)) " when the level changed" } { span.meta { "was " } (short(value, 20)) } } }
+            span.value { @if let Some((name, value)) = value { span title={ (shown(name)) " when the level changed" } { span.meta { "was " } (short(value, 20)) } } }
             span.age { (span(alert.lasts)) }
             span.act {
-                @if may_act && !alert.is_handled {
-                    button name="acknowledge" value=(alert.key) title="Acknowledge" aria-label={ "Ack: " (title) } { "Ack" }
+                @if alerts.may_act && !alert.is_handled {
+                    button name="acknowledge" value=(alert.key) title="Acknowledge" aria-label={ "Ack: " (text) } { "Ack" }
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_does_not_repeat_what_its_message_says() {
+        let message = "/var on db1 is 97 % full (critical at 95 %)";
+        assert_eq!(
+            ["db1", "/var", "db", "/"].map(|name| mentions(message, name)),
+            [true, true, false, false]
+        );
+        assert_eq!(["97.3%", "1", "80"].map(|value| has_number(message, value)), [true, false, false]);
+        let alert = Alert {
+            id: "cpu".into(),
+            message: "cpu is CRITICAL: 4".into(),
+            level: Level::Critical,
+            ..Alert::default()
+        };
+        assert_eq!(alert.title(), "cpu: 4");
     }
 }

@@ -10,6 +10,14 @@ const SPARK: (f32, f32) = (120.0, 24.0);
 const WIDE: (u32, u32) = (760, 250);
 const NARROW: (u32, u32) = (370, 200);
 
+/// The field that a deadman compares.
+pub const POINT_COUNT: &str = "emitted";
+
+/// The name of what an alert compares, for people.
+pub(crate) fn title(title: &str) -> &str {
+    if title == POINT_COUNT { "points received" } else { title }
+}
+
 /// A small chart without axes: points as an area, errors as bars in front of it. `what` says in words what it shows.
 pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Markup {
     let (width, height) = SPARK;
@@ -51,7 +59,7 @@ pub fn figure(chart: &Chart) -> Markup {
     html! {
         figure.plot {
             figcaption {
-                b { (short(&chart.title, 100)) } " "
+                b { (short(title(&chart.title), 100)) } " "
                 span.meta { @if chart.now.is_some() { "since " (moment(first)) } @else { "until " (moment(last)) } }
             }
             div role="img" aria-label=(summary) {

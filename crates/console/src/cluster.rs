@@ -52,8 +52,7 @@ pub struct Shard {
 
 /// Deliveries that wait for a handler of a topic.
 pub struct Lane {
-    pub topic: String,
-    pub handler: String,
+    pub receiver: String,
     pub queued: usize,
     /// Age of the oldest one, in nanoseconds.
     pub oldest: i64,
@@ -118,10 +117,9 @@ fn waiting(cluster: &Cluster) -> Markup {
         @if cluster.handlers.is_empty() { p.empty { "No notifications are queued." } } @else {
             div.scroll role="region" aria-label="Queued notifications" tabindex="0" {
                 table.stack {
-                    thead { tr { th { "Handler" } th { "Topic" } th.number { "Alerts" } th { "Oldest" } th { "Last failure" } } }
+                    thead { tr { th { "Receiver" } th.number { "Alerts" } th { "Oldest" } th { "Last failure" } } }
                     tbody { @for lane in &cluster.handlers { tr {
-                        th scope="row" { (shown(&lane.handler)) }
-                        td data-label="Topic" { (short(&lane.topic, 80)) }
+                        th scope="row" { (short(&lane.receiver, 200)) }
                         td.number data-label="Alerts" { (count(lane.queued as u64)) }
                         td data-label="Oldest" { (span(lane.oldest)) }
                         td.wide { span.error { (short(&lane.error, 300)) } }

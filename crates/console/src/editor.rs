@@ -4,6 +4,10 @@
 use crate::text::{plural, shown};
 use crate::url::page;
 use maud::{Markup, html};
+use tick::TokenKind;
+
+/// Longer scripts are not highlighted.
+const HIGHLIGHTED_BYTES_MAX: usize = 64 << 10;
 
 /// A mistake in a script.
 pub struct Problem {
@@ -21,6 +25,7 @@ pub fn editor(script: &str, problems: &[Problem], check: &str, is_read_only: boo
     html! {
         div.editor data-check=(check) data-complete=[(!is_read_only).then(|| page(&["complete"], &[]))] {
             pre.lines aria-hidden="true" { (numbers.join("\n")) }
+            pre.highlighted aria-hidden="true" hidden { (highlighted(script)) }
             // The browser drops the first newline.
             textarea #script name="script" rows=(lines.max(8)) wrap="off" spellcheck="false" autocapitalize="off"
                 aria-label="Script" aria-describedby="problems" readonly[is_read_only] { "\n" (script) }
@@ -33,6 +38,34 @@ pub fn editor(script: &str, problems: &[Problem], check: &str, is_read_only: boo
                     (shown(&problem.message))
                 } } }
             }
+        }
+    }
+}
+
+/// The text of a script with a class for each kind of token, to be laid over its text area. Empty for a long script.
+pub fn highlighted(script: &str) -> Markup {
+    let script =
+        if script.len() <= HIGHLIGHTED_BYTES_MAX { script.replace("\r\n", "\n") } else { String::new() };
+    let (mut parts, mut end, mut before) = (Vec::new(), 0, TokenKind::Eof);
+    for token in tick::tokens(&script) {
+        let class = match (token.kind, std::mem::replace(&mut before, token.kind)) {
+            (TokenKind::Comment, _) => "comment",
+            (TokenKind::String | TokenKind::Regex, _) => "c2",
+            (TokenKind::Reference, _) => "c5",
+            (TokenKind::Number | TokenKind::Duration | TokenKind::True | TokenKind::False, _) => "c4",
+            (TokenKind::Var | TokenKind::Dbrp | TokenKind::Lambda, _) => "c3",
+            (TokenKind::Ident, TokenKind::Pipe | TokenKind::At) => "c0",
+            _ => continue,
+        };
+        let (start, stop) = (token.span.start as usize, token.span.end as usize);
+        if let (Some(plain), Some(text)) = (script.get(end..start), script.get(start..stop)) {
+            parts.push((plain, class, text));
+            end = stop;
+        }
+    }
+    html! {
+        @if !script.is_empty() {
+            code { @for (plain, class, text) in parts { (shown(plain)) span class=(class) { (shown(text)) } } (shown(&script[end..])) }
         }
     }
 }

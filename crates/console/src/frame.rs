@@ -13,13 +13,14 @@ pub enum Place {
     Routes,
     Tasks,
     Tables,
+    Targets,
     Cluster,
     Start,
     /// A page that belongs to none of them.
     Other,
 }
 
-const PLACES: [(Place, &str, &str); 9] = [
+const PLACES: [(Place, &str, &str); 10] = [
     (Place::Alerts, "/console", "Alerts"),
     (Place::Silences, "/console/silences", "Silences"),
     (Place::History, "/console/history", "History"),
@@ -27,6 +28,7 @@ const PLACES: [(Place, &str, &str); 9] = [
     (Place::Routes, "/console/routes", "Routes"),
     (Place::Tasks, "/console/tasks", "Tasks"),
     (Place::Tables, "/console/tables", "Tables"),
+    (Place::Targets, "/console/targets", "Targets"),
     (Place::Cluster, "/console/cluster", "Cluster"),
     (Place::Start, "/console/start", "New alert"),
 ];
@@ -59,8 +61,11 @@ const STYLE: Asset = Asset {
     kind: AssetKind::Style,
     content: concat!(
         include_str!("../assets/console.css"),
+        include_str!("../assets/alerts.css"),
         include_str!("../assets/builder.css"),
-        include_str!("../assets/notifications.css")
+        include_str!("../assets/notifications.css"),
+        include_str!("../assets/rule.css"),
+        include_str!("../assets/phone.css")
     ),
 };
 const ICON: Asset =
@@ -178,6 +183,18 @@ pub fn pages(query: &crate::url::Query, path: &[&str], number: usize, total: usi
                 @if number > 1 { a rel="prev" href=(to(number - 1)) { "Previous" } }
                 span { "Page " (number) " of " (last) }
                 @if number < last { a rel="next" href=(to(number + 1)) { "Next" } }
+            }
+        }
+    }
+}
+
+/// Links that choose among the values of a parameter, each with its name.
+pub fn choices(query: &crate::url::Query, path: &[&str], parameter: &str, values: &[(&str, &str)]) -> Markup {
+    html! {
+        span.segments {
+            @for (value, name) in values {
+                a href=(query.with(parameter, value).on(path))
+                    aria-current=[(query.get(parameter) == *value).then_some("true")] { (name) }
             }
         }
     }

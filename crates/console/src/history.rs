@@ -34,7 +34,7 @@ pub struct Change {
 
 pub fn history(history: &History) -> Markup {
     html! {
-        h1 { "Alert history" }
+        div.heading { h1 { "Alert history" } p.actions { a href="/console/noisy" { "Noisy rules" } } }
         form.filter.search method="get" role="search" data-mine {
             input type="search" name="q" aria-label="Search" placeholder="Text, host=db1, task=cpu" value=(history.search);
             button { "Search" }

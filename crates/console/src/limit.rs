@@ -6,7 +6,6 @@ use model::Value;
 /// value of the field. The error is a sentence for whoever has typed it.
 pub fn parse(typed: &str, field: &Value) -> Result<Value, String> {
     let typed = typed.trim();
-    let number = typed.parse::<f64>().ok().filter(|number| number.is_finite());
     match field {
         _ if typed.is_empty() => Err("Set a threshold.".to_owned()),
         Value::Str(_) => Ok(Value::str(typed)),
@@ -15,14 +14,17 @@ pub fn parse(typed: &str, field: &Value) -> Result<Value, String> {
             .parse()
             .map(Value::Bool)
             .map_err(|_| "This field is a boolean: enter true or false.".to_owned()),
-        Value::Int(_) => typed.parse().map(Value::Int).map_err(|_| match number {
-            Some(_) => "This field is an integer: enter a whole number, such as 90.".to_owned(),
-            None => format!("{typed} is not a number: enter a value such as 90, without a unit."),
+        Value::Int(_) => typed.parse().map(Value::Int).map_err(|_| match number(typed) {
+            Ok(_) => "This field is an integer: enter a whole number, such as 90.".to_owned(),
+            Err(_) => format!("{typed} is not a number: enter a value such as 90, without a unit."),
         }),
-        _ => number.map(Value::Float).ok_or_else(|| {
-            format!("{typed} is not a number: enter a value such as 90 or 7.5, without a unit.")
-        }),
+        _ => number(typed).map(Value::Float),
     }
+}
+
+pub fn number(typed: &str) -> Result<f64, String> {
+    let number = typed.parse::<f64>().ok().filter(|number| number.is_finite());
+    number.ok_or_else(|| format!("{typed} is not a number: enter a value such as 90 or 7.5, without a unit."))
 }
 
 /// The value in a script.

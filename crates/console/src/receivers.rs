@@ -2,7 +2,8 @@
 
 mod form;
 
-pub use form::{Field, Input, New, Sort, new};
+pub(crate) use form::field;
+pub use form::{Field, Input, New, Sort, edit, new};
 
 use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};
@@ -34,7 +35,8 @@ pub struct Receiver {
     /// Why it may not work as intended.
     pub warnings: Vec<String>,
     pub may_test: bool,
-    pub may_delete: bool,
+    /// The user may edit and delete it.
+    pub may_change: bool,
 }
 
 /// Where a receiver is defined.
@@ -70,6 +72,7 @@ pub struct Receivers {
 pub enum Outcome {
     /// With a remark on the alerts that were already firing.
     Added(Option<String>),
+    Saved,
     Delivered,
     TestFailed(String),
     NotDeleted(String),
@@ -168,7 +171,7 @@ fn source(source: &Source) -> Markup {
         Source::Configuration => html! { "configuration" },
         Source::Topic(topic) => html! { "topic " code { (short(topic, 200)) } },
         Source::Tree => html! { a href="/console/routes" { "routing tree" } },
-        Source::Task(task) => html! { "task " a href=(page(&["tasks", task], &[])) { (shown(task)) } },
+        Source::Task(task) => html! { a href=(page(&["tasks", task], &[])) { "its script" } },
     }
 }
 
@@ -194,7 +197,10 @@ pub fn receiver(receiver: &Receiver, outcome: Option<&Outcome>) -> Markup {
         p.meta { a href="/console/receivers" { "Receivers" } }
         div.heading {
             h1 { (shown(&receiver.name)) }
-            (test(receiver, html! { button.primary name="do" value="test" { "Send test notification" } }))
+            div.actions {
+                @if let (Some(address), true) = (&receiver.address, receiver.may_change) { a.button href={ (address) "&edit=yes" } { "Edit" } }
+                (test(receiver, html! { button.primary name="do" value="test" { "Send test notification" } }))
+            }
         }
         @match outcome {
             None => {},
@@ -208,6 +214,7 @@ pub fn receiver(receiver: &Receiver, outcome: Option<&Outcome>) -> Markup {
                     }
                 }
             },
+            Some(Outcome::Saved) => { p.notice role="status" { "Saved." } },
             Some(Outcome::Delivered) => { p.notice role="status" { "The test notification was delivered." } },
             Some(Outcome::TestFailed(why)) => { p.error role="alert" { "The test failed: " (short(why, 2000)) } },
             Some(Outcome::NotDeleted(why)) => { p.error role="alert" { "Not deleted: " (short(why, 2000)) } },
@@ -221,7 +228,7 @@ pub fn receiver(receiver: &Receiver, outcome: Option<&Outcome>) -> Markup {
         @if receiver.may_test {
             p.meta { "A test sends a real notification from this member. It may page someone, and no recovery follows." }
         }
-        @if let (Some(address), true) = (&receiver.address, receiver.may_delete) {
+        @if let (Some(address), true) = (&receiver.address, receiver.may_change) {
             details.delete {
                 summary { "Delete " (sort) }
                 form method="post" action=(address) {

@@ -8,6 +8,7 @@ mod source;
 pub use source::{Measurement, Rule};
 
 use crate::editor::{Problem, editor};
+use crate::setup::{self, Offer};
 use crate::text::{count, short, shown};
 use crate::trial::{self, FORM, Tried};
 use crate::url::{Query, page, with_query};
@@ -24,6 +25,7 @@ pub struct Start {
     /// `None` if the server asks nobody for a password.
     pub user: Option<String>,
     pub measurements: Vec<Measurement>,
+    pub offers: Vec<Offer>,
     /// What the reader has chosen so far.
     pub query: Query,
     /// Methods of scripts that send alerts without further options.
@@ -108,7 +110,7 @@ pub fn start(start: &Start) -> Markup {
         (permission(start.may_change))
         ol.steps {
             li { h2 { "Send data" } (send(start)) }
-            li { h2 { "Choose a rule" } (rules(start)) }
+            li { h2 { "Choose a rule" } div { @for one in &start.offers { (setup::offer(one)) } } (rules(start)) }
             li { h2 { "Choose what to watch" } (choose(start)) }
             @if let Some(measurement) = start.chosen() {
                 li id=[rule.is_none().then_some("next")] data-mine[!measurement.fields.is_empty()] {
@@ -324,6 +326,7 @@ data
         let chosen = [("db", "telegraf"), ("rp", "autogen"), ("measurement", "disk"), ("field", field.0)];
         let query = chosen.iter().chain(query).map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         Start {
+            offers: Vec::new(),
             address: "http://k:9092".into(),
             user: None,
             measurements: vec![measurement],

@@ -1,13 +1,15 @@
-//! One task: its graph with what flows through it, its mistakes, and its script.
+//! One task: the groups of its alerts, its variables, its errors, its graph and its script.
 
 use crate::chart::figure;
 use crate::editor::{Problem, editor};
 use crate::graph::{Node, graph};
+use crate::rule::{self, Groups};
 use crate::start::permission;
 use crate::tasks::{State, Trend, state};
 use crate::text::{count, moment, short, shown};
 use crate::trial::{Choice, FORM, Tried, controls, tried};
-use crate::url::page;
+use crate::url::{Query, page};
+use crate::variable::{self, Variable};
 use maud::{Markup, html};
 use model::Time;
 
@@ -27,15 +29,18 @@ pub struct Task {
     /// What the table knows of each node.
     pub details: Vec<Detail>,
     pub reasons: Vec<Reason>,
-    /// Alerts that did not arrive: id, handler and error.
+    /// Alerts that did not arrive: id, receiver and error.
     pub lost: Vec<(String, String, String)>,
     /// What keeps its alerts from their receivers.
     pub warnings: Vec<String>,
     pub modified: Time,
     /// Its template, whose script it has.
     pub template: Option<String>,
-    /// Values of the script's variables.
-    pub vars: Vec<(String, String)>,
+    /// `None` if it has no running alert node.
+    pub groups: Option<Groups>,
+    pub variables: Vec<Variable>,
+    /// The form that the reader has sent, if it was not saved.
+    pub sent: Query,
     /// `None` while the page is kept up to date: the reader may have changed it.
     pub script: Option<Script>,
     /// What a changed script can be tried over.
@@ -75,33 +80,40 @@ pub fn task(task: &Task) -> Markup {
     html! {
         p.path { a href="/console/tasks" { "Tasks" } }
         h1 { (shown(&task.id)) " " (state(task.state)) }
-        @if !task.error.is_empty() { p.error role="alert" { (shown(&task.error)) } }
-        @for warning in &task.warnings { p.error { (short(warning, 300)) } }
-        @if !task.missing.is_empty() { p.error { "No statistics from " (shown(&task.missing.join(", "))) "." } }
+        // Updates match elements by their position, so each part that may be absent has an element around it.
+        div {
+            @if !task.error.is_empty() { p.error role="alert" { (shown(&task.error)) } }
+            @for warning in &task.warnings { p.error { (short(warning, 300)) } }
+            @if !task.missing.is_empty() { p.error { "No statistics from " (shown(&task.missing.join(", "))) "." } }
+        }
         (facts(task))
-        @if task.may_change { (switches(task)) }
-        (lists(task))
+        div.actions { @if task.may_change { (switches(task)) } }
+        section #groups { @if let Some(groups) = &task.groups { (rule::groups(&task.id, groups)) } }
+        div { (lists(task)) }
+        section #variables data-mine { @if let Some(script) = &task.script { (variables(task, script)) } }
+        section #tried data-mine { @if let Some(result) = &task.tried { (tried(result)) } }
         div.beside {
-            section { (graph(&task.id, &task.nodes)) (nodes(task)) }
+            section {
+                h2 { "Pipeline" }
+                (graph(&task.id, &task.nodes))
+                (nodes(task))
+            }
             section #edit data-mine { @if let Some(script) = &task.script { (edit(task, script)) } }
         }
-        section #tried data-mine { @if let Some(result) = &task.tried { (tried(result)) } }
+        div.rates { @if task.trend.points.len() > 1 { (figure(&task.trend.rates())) } }
     }
 }
 
 fn facts(task: &Task) -> Markup {
     html! {
-        div {
-            p {
-                (task.kind) " of " (shown(&task.dbrps.join(", ")))
-                @if task.state != State::Disabled {
-                    @if let Some(rate) = task.trend.rate() { " · " b { (rate) } " points/s over the last minute" }
-                }
-                @if task.trend.failed() > 0 { " · " span.error { (count(task.trend.failed())) " errors in the last hour" } }
-                " · changed " (moment(task.modified))
-                @if let Some(template) = &task.template { " · template " (shown(template)) }
+        p.meta {
+            (task.kind) " of " (shown(&task.dbrps.join(", ")))
+            @if task.state != State::Disabled {
+                @if let Some(rate) = task.trend.rate() { " · " b { (rate) } " points/s over the last minute" }
             }
-            @if task.trend.points.len() > 1 { div.rates { (figure(&task.trend.rates())) } }
+            @if task.trend.failed() > 0 { " · " span.error { (count(task.trend.failed())) " errors in the last hour" } }
+            " · changed " (moment(task.modified))
+            @if let Some(template) = &task.template { " · template " (shown(template)) }
         }
     }
 }
@@ -172,30 +184,58 @@ fn nodes(task: &Task) -> Markup {
     }
 }
 
+impl Task {
+    fn controls(&self) -> Markup {
+        controls(&self.trials, self.tried.as_ref(), &page(&["tasks", &self.id], &[]))
+    }
+}
+
+fn notice(script: &Script) -> Markup {
+    html! { @if !script.notice.is_empty() { p.notice role="status" { (shown(&script.notice)) } } }
+}
+
+/// A task of a template has its form here. Otherwise the fields belong to the form of the script.
+fn variables(task: &Task, script: &Script) -> Markup {
+    let save = html! { button.primary form=(FORM) name="do" value="save" { "Save" } };
+    html! {
+        @if !task.variables.is_empty() {
+            h2 { "Variables" }
+            (notice(script))
+            (variable::fields(&task.variables, &task.sent, !task.may_change))
+            @if task.may_change && task.template.is_some() {
+                form.actions id=(FORM) method="post" {
+                    input type="hidden" name="modified" value=(task.modified);
+                    (save) (task.controls())
+                }
+            } @else if task.may_change { div.actions { (save) (task.controls()) } }
+        }
+    }
+}
+
 fn edit(task: &Task, script: &Script) -> Markup {
     let is_read_only = !task.may_change || task.template.is_some();
+    let editor =
+        editor(&script.text, &script.problems, &page(&["check"], &[("task", &task.id)]), is_read_only);
     html! {
         h2 { "Script" }
-        @if !script.notice.is_empty() { p.notice role="status" { (shown(&script.notice)) } }
+        @if task.variables.is_empty() { (notice(script)) }
         @if let Some(template) = &task.template {
             p.meta { "The script belongs to the template "
-                a href=(page(&["templates", template], &[("task", &task.id)])) { (shown(template)) } ", and changes with it." }
+                a href=(page(&["templates", template], &[("task", &task.id)])) { (shown(template)) }
+                ", and changes with it. The task's variables replace its defaults." }
         }
-        form id=(FORM) method="post" data-unsaved[script.is_unsaved] {
-            input type="hidden" name="modified" value=(task.modified);
-            (editor(&script.text, &script.problems, &page(&["check"], &[("task", &task.id)]), is_read_only))
-            @if !is_read_only {
+        @if is_read_only { div { (editor) } } @else {
+            form id=(FORM) method="post" data-unsaved[script.is_unsaved] {
+                input type="hidden" name="modified" value=(task.modified);
+                (editor)
                 p.actions {
                     button.primary name="do" value="save" { "Save" }
                     button name="do" value="format" { "Format" }
+                    @if !task.variables.is_empty() && !task.trials.is_empty() { button name="do" value="try" formnovalidate { "Try" } }
                     span.meta { "Unchanged nodes keep their state." }
                 }
-                (controls(&task.trials, task.tried.as_ref(), &page(&["tasks", &task.id], &[])))
+                @if task.variables.is_empty() { (task.controls()) }
             }
-        }
-        @if !task.vars.is_empty() {
-            h3 { "Variables" }
-            ul { @for (name, value) in &task.vars { li { code { (shown(name)) " = " (short(value, 300)) } } } }
         }
     }
 }

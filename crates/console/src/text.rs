@@ -39,6 +39,11 @@ pub fn moment(time: Time) -> Markup {
     html! { time datetime=(text) { (plain) " UTC" } }
 }
 
+/// A [`moment`] that is given in RFC 3339.
+pub fn timestamp(text: &str) -> Markup {
+    moment(text.parse::<jiff::Timestamp>().map_or(0, |time| time.as_second().saturating_mul(SECOND)))
+}
+
 /// A duration in its two largest units: `2 h 5 min`. Seconds are only told up to a minute, so that pages change rarely.
 pub fn span(nanos: i64) -> String {
     let seconds = nanos.max(0) / SECOND;

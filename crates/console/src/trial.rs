@@ -56,14 +56,14 @@ pub fn controls(choices: &[Choice], last: Option<&Tried>, action: &str) -> Marku
     html! {
         @if !choices.is_empty() {
             p.actions {
-                label { "Over " select name="data" {
+                label { "Over " select name="data" form=(FORM) {
                     @for choice in choices.iter().take(CHOICES_MAX) {
                         option value=(choice.value) selected[is_chosen(choice)] { (shown(&choice.name)) }
                     }
                 } }
-                // `assets/trial.js` has the browser's.
-                input type="hidden" name="zone" value="UTC";
-                button name="do" value="try" formnovalidate formaction={ (action) "#tried" } { "Try" }
+                // `assets/console.js` has the browser's.
+                input type="hidden" form=(FORM) name="zone" value="UTC";
+                button form=(FORM) name="do" value="try" formnovalidate formaction={ (action) "#tried" } { "Try" }
                 span.meta { "Preview which alerts would fire and resolve. Nothing is saved, and no notifications are sent." }
             }
         }

@@ -58,7 +58,13 @@ fn alerts() -> Markup {
         search: evil(),
         problems: vec![evil()],
         tags: vec![evil()],
-        groups: vec![console::alerts::Group { name: evil(), term: evil(), total: 2, shown: vec![row()] }],
+        groups: vec![console::alerts::Group {
+            name: evil(),
+            term: evil(),
+            counts: [0, 0, 2],
+            shared: vec![(evil(), "a".to_owned())],
+            shown: vec![row()],
+        }],
         may_act: true,
         ..Default::default()
     })
@@ -96,6 +102,8 @@ fn alert() -> Markup {
         is_stopped: true,
         condition: evil(),
         chart: Some(chart::Chart { title: evil(), lines, ..Default::default() }),
+        query: query(),
+        range: None,
         details: evil(),
         runbook: "javascript:alert(2)".to_owned(),
         annotations: vec![(evil(), format!("https://{EVIL}")), (evil(), "javascript:alert(2)".to_owned())],
@@ -151,6 +159,81 @@ fn tried(is_new: bool) -> Tried {
     }
 }
 
+fn groups() -> console::rule::Groups {
+    let state = console::rule::State::Firing(Level::Warning);
+    let group = |title| console::rule::Group {
+        tags: vec![(evil(), evil())],
+        search: evil(),
+        title,
+        value: Some(1.0),
+        thresholds: vec![(Level::Warning, 0.5)],
+        state,
+        pending: Some((1, 2)),
+        silent_since: Some(1),
+        alert: Some((evil(), evil())),
+        hold: Some(evil()),
+    };
+    let shown = vec![group(evil()), group(String::new())];
+    console::rule::Groups { query: query(), problems: vec![evil()], counts: vec![(state, 3)], shown }
+}
+
+fn why() -> Markup {
+    let time = "2026-12-24T18:00:00Z";
+    let step = api_types::Step {
+        stage: evil(),
+        stop: Some(evil()),
+        text: format!("{EVIL}{time}{EVIL}"),
+        time: Some(time.to_owned()),
+    };
+    let steps = vec![api_types::Step { time: None, ..step.clone() }, step];
+    let (group, notes) = (BTreeMap::from([(evil(), evil())]), vec![evil()]);
+    let why = api_types::Why { task: evil(), alert: evil(), group, steps, notes, ..Default::default() };
+    console::why::why(&console::why::Question { query: query(), tasks: vec![evil()], answer: Some(Ok(why)) })
+}
+
+fn noisy() -> Markup {
+    let rows = vec![api_types::Noise { rule: evil(), id: evil(), ..Default::default() }];
+    let report = api_types::NoiseReport {
+        rules: rows.clone(),
+        alerts: rows,
+        notes: vec![evil()],
+        ..Default::default()
+    };
+    console::noisy::noisy(&query(), &report, |_| true)
+}
+
+fn targets() -> Markup {
+    let (scraper, address, member, error, tags) =
+        (evil(), evil(), evil(), evil(), vec![(evil(), format!("a{EVIL}"))]);
+    let shown = vec![console::targets::Target { scraper, address, tags, member, time: 1, nanos: 1, error }];
+    console::targets::targets(&console::targets::Targets {
+        query: query(),
+        total: 1,
+        down: 1,
+        page: 1,
+        shown,
+        missing: vec![evil()],
+    })
+}
+
+fn offer() -> console::setup::Offer {
+    console::setup::Offer { set: "telegraf", database: evil(), rules: vec!["cpu"] }
+}
+
+fn setup(is_installed: bool) -> Markup {
+    console::setup::setup(&console::setup::Setup {
+        query: query().with("kind", console::setup::EXISTING),
+        offer: offer(),
+        is_installed,
+        topic: "alerts",
+        handlers: vec![evil()],
+        kinds: vec![("slack", "Slack")],
+        fields: Vec::new(),
+        refused: Some(evil()),
+        may_change: true,
+    })
+}
+
 fn task() -> Markup {
     let node = |parents| Node { name: evil(), parents, sent: 1, errors: 1 };
     let detail = || Detail { collected: 1, groups: 1, takes: 1 };
@@ -168,7 +251,12 @@ fn task() -> Markup {
         warnings: vec![evil()],
         modified: 0,
         template: Some(evil()),
-        vars: vec![(evil(), evil())],
+        groups: Some(groups()),
+        variables: console::variable::all(
+            &format!("// {EVIL}\nvar a = '''{EVIL}'''\nstream|from()"),
+            &BTreeMap::new(),
+        ),
+        sent: query().with("var.a", EVIL),
         script: Some(script()),
         trials: choices(),
         tried: Some(tried(false)),
@@ -239,7 +327,7 @@ fn cluster() -> Markup {
         }],
         waiting: vec![("points", 1)],
         waiting_max: 1,
-        handlers: vec![Lane { topic: evil(), handler: evil(), queued: 1, oldest: 1, error: evil() }],
+        handlers: vec![Lane { receiver: evil(), queued: 1, oldest: 1, error: evil() }],
     })
 }
 
@@ -256,6 +344,7 @@ fn start(rule: &str, made: &str) -> Markup {
         address: evil(),
         user: Some(evil()),
         measurements: vec![measurement],
+        offers: vec![offer()],
         query: query().with("made", made).with("rule", rule).with("set", "yes").with("var.topic", EVIL),
         templates: &[("t", "// About.\nvar topic string\nvar field = 'x'\nstream|from()|alert()\n")],
         is_retained: true,
@@ -290,6 +379,11 @@ fn hostile_names_are_texts_on_every_page() {
         ("history of a node", node(Some(Ok(History { plots: plots(), remark: evil() })))),
         ("no history", node(Some(Err(evil())))),
         ("cluster", cluster()),
+        ("why", why()),
+        ("noisy", noisy()),
+        ("targets", targets()),
+        ("setup", setup(false)),
+        ("installed", setup(true)),
         ("alerts", alerts()),
         ("alert", alert()),
         ("history", history()),

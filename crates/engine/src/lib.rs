@@ -52,7 +52,7 @@ pub use member::clustered::member_id;
 pub use member::error::{Error, WriteError};
 pub use member::options::{self, Alone, ClusterOptions, Configure, Configured, Options};
 pub use member::trial::withheld;
-pub use member::{task_stats, trends};
+pub use member::{summaries, targets, task_stats, trends};
 pub use script_queue::SCRIPT_BYTES_MAX;
 pub use shard::{clock, definition};
 pub use stats::Waiting;

@@ -1,9 +1,11 @@
 //! Samples of the data for the console, gathered from all members: the latest results of a node, the measurements that
-//! arrive, and trends.
+//! arrive, scrape targets, and trends.
 
 use crate::engine::Engine;
 use member::host::queries::{GetArrivals, GetRecent, GetTrends};
+use member::membership::Responses;
 use member::samples::{Measurement, Place};
+use member::targets::{GetTargets, Scrape};
 use member::trends::Trend;
 use pipeline::endpoint::Shown;
 use std::collections::BTreeMap;
@@ -30,6 +32,20 @@ impl Engine {
             known.fields.extend(other.fields);
         }
         all
+    }
+
+    /// The latest scrape of each target, the failed ones first, and the members that did not respond.
+    pub async fn targets(&self) -> (Vec<Scrape>, Vec<String>) {
+        let Responses { received, missing } = self.membership.call_all(&GetTargets).await;
+        let mut all = self.host.targets.all();
+        all.extend(received.into_iter().flat_map(|(_, scrapes)| scrapes));
+        // A target that has just moved is reported by two members.
+        all.sort_by(|a, b| {
+            (&a.scraper, &a.tags, &a.address, b.time).cmp(&(&b.scraper, &b.tags, &b.address, a.time))
+        });
+        all.dedup_by(|a, b| (&a.scraper, &a.tags, &a.address) == (&b.scraper, &b.tags, &b.address));
+        all.sort_by_key(|scrape| scrape.error.is_empty());
+        (all, missing)
     }
 
     pub async fn trends(&self, tasks: &[String]) -> BTreeMap<String, Trend> {

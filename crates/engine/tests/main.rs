@@ -30,3 +30,4 @@ mod tasks;
 mod templates;
 mod topics;
 mod users;
+mod why;

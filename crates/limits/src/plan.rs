@@ -15,6 +15,7 @@ const INPUT_BYTES_MAX: u64 = 1 << 30;
 const EVENTS_BYTES_MAX: u64 = 64 << 20;
 /// Bounds what they add to checkpoints.
 const CHARTS_BYTES_MAX: u64 = 64 << 20;
+const SUMMARIES_BYTES_MAX: u64 = 256 << 20;
 const OUTBOX_BYTES_MIN: u64 = 128 << 20;
 const OUTBOX_BYTES_MAX: u64 = 1 << 30;
 
@@ -47,11 +48,13 @@ pub enum Share {
     Events,
     /// The recent values of alert nodes, for charts.
     Charts,
+    /// The last day of each series and group, for `kapacitor why`.
+    Summaries,
 }
 
 impl Share {
     /// Every share with its label in `/metrics`, in the order of the variants.
-    pub const ALL: [(Share, &str); 16] = [
+    pub const ALL: [(Share, &str); 17] = [
         (Share::TaskState, "task_state"),
         (Share::Series, "series"),
         (Share::Alerts, "alerts"),
@@ -68,12 +71,14 @@ impl Share {
         (Share::Overrides, "overrides"),
         (Share::Events, "events"),
         (Share::Charts, "charts"),
+        (Share::Summaries, "summaries"),
     ];
 
     /// The reservation and the maximum in a process with `total` bytes.
     fn size(self, total: u64) -> (u64, u64) {
         let fixed = |bytes| (bytes, bytes);
         let borrowing = |reserved: u64, max: u64| (reserved.min(max), max);
+        let optional = |max: u64| fixed((total.saturating_sub(3 * SERVER_BYTES) / 64).clamp(1 << 20, max));
         match self {
             // Buffers may take twice what is counted, and as much again while they are saved.
             Share::TaskState => fixed((total - SERVER_BYTES.min(total / 2)) / 4),
@@ -86,9 +91,8 @@ impl Share {
             Share::Scripts | Share::FluxScripts | Share::Handlers => borrowing(total / 128, total / 32),
             Share::Overrides => fixed(total / 256),
             Share::Events => fixed((total.saturating_sub(SERVER_BYTES) / 64).min(EVENTS_BYTES_MAX)),
-            Share::Charts => {
-                fixed((total.saturating_sub(3 * SERVER_BYTES) / 64).clamp(1 << 20, CHARTS_BYTES_MAX))
-            }
+            Share::Charts => optional(CHARTS_BYTES_MAX),
+            Share::Summaries => optional(SUMMARIES_BYTES_MAX),
         }
     }
 }
@@ -161,7 +165,10 @@ mod tests {
     fn shares_may_grow_as_large_as_in_release_08c927d9() {
         let plan = MemoryPlan::new(4096 * MIB);
         let maxima = Share::ALL.map(|(share, _)| plan.max(share) / MIB);
-        assert_eq!(maxima, [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60, 52]);
+        assert_eq!(
+            maxima,
+            [960, 512, 512, 256, 512, 1024, 512, 512, 512, 1024, 128, 128, 128, 16, 60, 52, 52]
+        );
     }
 
     #[test]

@@ -59,6 +59,8 @@ fn calls(samples: &mut Samples) {
     call::<GetTrace>(samples, "GetTrace");
     call::<GetLatest>(samples, "GetLatest");
     call::<GetLive>(samples, "GetLive");
+    call::<crate::summaries::GetSummary>(samples, "GetSummary");
+    call::<crate::targets::GetTargets>(samples, "GetTargets");
     call::<crate::clustered::deliveries::Deliver>(samples, "Deliver");
     call::<crate::clustered::deliveries::TakeAttempt>(samples, "TakeAttempt");
     call::<crate::clustered::deliveries::SharePauses>(samples, "SharePauses");

@@ -73,6 +73,7 @@ pub struct Host {
     /// The nodes whose results a user is watching.
     pub watched: Watched,
     pub arrivals: Arrivals,
+    pub targets: crate::targets::Targets,
     pub calls: Calls,
     pub publisher: mpsc::Sender<Published>,
     /// By shard.

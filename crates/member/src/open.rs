@@ -164,6 +164,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         evicted_at: Mutex::default(),
         watched: Watched::default(),
         arrivals: Arrivals::default(),
+        targets: crate::targets::Targets::default(),
         calls: Calls::default(),
         publisher: published,
         replicas: RwLock::default(),
@@ -174,6 +175,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         restart: watch::Sender::new(false),
     });
     queries::serve(&host);
+    crate::summaries::serve(&host);
     crate::forget::serve(&host);
     crate::interruption::serve(&host);
     crate::renewal::serve(&host);

@@ -143,7 +143,7 @@ fn task_bytes(memory: u64, shards: u64, threads: u64) -> u64 {
 pub fn memory_budget(release: fn()) -> Arc<Budget> {
     let plan = MemoryPlan::of_process();
     let budget = Budget::new(plan.max(Share::TaskState), limits::process::is_memory_short, release);
-    Arc::new(budget.with_traces(plan.max(Share::Charts)))
+    Arc::new(budget.with_traces(plan.max(Share::Charts)).with_summaries(plan.max(Share::Summaries)))
 }
 
 pub(crate) fn cores() -> usize {

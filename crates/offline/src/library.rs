@@ -1,6 +1,9 @@
 //! The built-in templates for common rules, and sets of tasks for common agents. Their files and rule tests are in `library/`,
 //! in the layout of a load directory.
 
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
+
 /// Names, each with the text of its file.
 pub type Files = &'static [(&'static str, &'static str)];
 
@@ -22,25 +25,44 @@ pub struct Set {
     pub name: &'static str,
     /// Where the agent's points usually are.
     pub database: &'static str,
+    /// One that only this agent writes, and always does.
+    pub measurement: &'static str,
     /// Task files without `dbrps`.
     pub tasks: Files,
+}
+
+impl Set {
+    /// The names of the templates of its tasks.
+    pub fn templates(&self) -> BTreeSet<&'static str> {
+        let lines = self.tasks.iter().flat_map(|(_, text)| text.lines());
+        lines.filter_map(|line| line.strip_prefix("template-id: ")).collect()
+    }
+}
+
+/// The members of the request that defines a task of a set.
+pub fn task_request(file: &str) -> Result<Map<String, Value>, String> {
+    let document = files::Document::from_yaml(file).map_err(|error| error.to_string())?;
+    Ok(config::task_file::read(document).values.into_iter().collect())
 }
 
 pub const SETS: &[Set] = &[
     Set {
         name: "telegraf",
         database: "telegraf",
+        measurement: "system",
         tasks: files!("tasks" ".yaml": "telegraf-cpu" "telegraf-disk" "telegraf-disk-forecast" "telegraf-inodes"
             "telegraf-load" "telegraf-memory" "telegraf-silent"),
     },
     Set {
         name: "node-exporter",
         database: "prometheus",
+        measurement: "node_cpu_seconds_total",
         tasks: files!("tasks" ".yaml": "node-cpu" "node-disk" "node-disk-forecast" "node-inodes" "node-memory" "target-down"),
     },
     Set {
         name: "containers",
         database: "telegraf",
+        measurement: "docker_container_status",
         tasks: files!("tasks" ".yaml": "container-memory" "container-oom" "container-restarts" "container-unhealthy"),
     },
 ];

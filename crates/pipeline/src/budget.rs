@@ -17,6 +17,16 @@ pub struct Budget {
     release: fn(),
     traces_max: i64,
     traces: AtomicI64,
+    summary_bytes_max: i64,
+    /// By [`SummaryPool`].
+    summary_bytes: [AtomicI64; 2],
+}
+
+/// The kinds of summaries have separate limits, so that many series leave room for the groups of alerts.
+#[derive(Clone, Copy)]
+pub enum SummaryPool {
+    Activity,
+    Readings,
 }
 
 impl Budget {
@@ -31,6 +41,8 @@ impl Budget {
             release,
             traces_max: 0,
             traces: AtomicI64::new(0),
+            summary_bytes_max: 0,
+            summary_bytes: Default::default(),
         }
     }
 
@@ -46,6 +58,27 @@ impl Budget {
 
     pub(crate) fn count_traces(&self, added: i64) {
         self.traces.fetch_add(added, Relaxed);
+    }
+
+    /// Allows `bytes` more for [summaries](crate::summary).
+    pub fn with_summaries(self, bytes: u64) -> Budget {
+        Budget { summary_bytes_max: i64::try_from(bytes).unwrap_or(i64::MAX), ..self }
+    }
+
+    pub(crate) fn has_summary_capacity(&self, pool: SummaryPool) -> bool {
+        let quarters = match pool {
+            SummaryPool::Activity => 1,
+            SummaryPool::Readings => 3,
+        };
+        self.summary_bytes[pool as usize].load(Relaxed) < self.summary_bytes_max / 4 * quarters
+    }
+
+    pub(crate) fn count_summaries(&self, pool: SummaryPool, added_bytes: i64) {
+        self.summary_bytes[pool as usize].fetch_add(added_bytes, Relaxed);
+    }
+
+    pub(crate) fn allows_traces(&self) -> bool {
+        self.traces_max > 0
     }
 
     fn is_kept(&self) -> bool {
@@ -110,9 +143,8 @@ impl Share {
         Share { held: 0, reported: 0, budget: Some(budget) }
     }
 
-    /// The budget, if it has memory for traces.
-    pub fn for_traces(&self) -> Option<&Arc<Budget>> {
-        self.budget.as_ref().filter(|budget| budget.traces_max > 0)
+    pub fn budget(&self) -> Option<&Arc<Budget>> {
+        self.budget.as_ref()
     }
 
     /// Reports changes. Returns the budget if it is exceeded and memory is short, unless this shard

@@ -168,6 +168,8 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<Vec<(u32, nodes::alert::warm_up::WarmUp)>>("warm-ups in the trailer of alert states");
     samples.postcard::<crate::trace::Trace>("checkpoint trace");
     samples.postcard::<crate::traces::AlertTrace>("trace of an alert");
+    samples.postcard::<crate::summary::Activity>("checkpoint activity");
+    samples.postcard::<crate::summary::Readings>("checkpoint readings");
 
     // A real checkpoint shows the keys, the numbering of nodes, and the chunks around the states.
     let task = build("STREAM.groupBy('host').groupTTL(1h)|derivative('v')|barrier().idle(1m)").unwrap();

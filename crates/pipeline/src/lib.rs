@@ -47,6 +47,7 @@ pub mod seen;
 pub mod shard;
 pub mod state;
 pub mod stats;
+pub mod summary;
 mod tag_map;
 pub mod task;
 mod task_index;

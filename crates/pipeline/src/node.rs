@@ -179,6 +179,11 @@ pub trait Definition: Any + Send + Sync {
         None
     }
 
+    /// The condition that points must meet to pass, as the script has it.
+    fn filter(&self) -> Option<String> {
+        None
+    }
+
     /// The name of the value that the node traces for charts, if it does.
     fn traced(&self) -> Option<String> {
         None
@@ -511,7 +516,9 @@ pub struct Cx<'a> {
     pub seen: &'a mut crate::seen::Seen,
     /// Present if the node [traces a value](Definition::traced) and the shard has memory for that.
     pub traces: Option<&'a mut crate::traces::Traces>,
-    /// Present if the shard has memory for values that are not state.
+    /// Present for an alert node, if the shard has memory for summaries.
+    pub(crate) readings: Option<&'a mut crate::summary::Records<crate::summary::Readings>>,
+    /// Limits the memory for values that are not state.
     pub(crate) budget: Option<&'a Arc<crate::budget::Budget>>,
     /// Errors are counted, not logged.
     pub quiet: bool,

@@ -197,6 +197,9 @@ impl Shard {
                 continue_clocks(&**old, &mut **new);
             }
         }
+        if has_state {
+            new.take_summaries(&mut old, &kept);
+        }
         for (node, from) in kept.into_iter().enumerate() {
             let Some(from) = from else { continue };
             if has_state {

@@ -9,6 +9,7 @@ mod lifetime;
 mod moving;
 mod resume;
 mod series;
+mod summaries;
 mod tasks;
 mod traces;
 mod walk;
@@ -24,6 +25,7 @@ use crate::group::{GroupBy, GroupTable};
 use crate::idle::Lifetimes;
 use crate::memory::{Account, Allowance, Limit, TaskEnded};
 use crate::node::{AnyNode, Effects, Log};
+use crate::summary::{Activity, Records};
 use crate::task::{Failure, PANICKED, Restored, Task};
 use crate::view::Views;
 use hashbrown::HashMap;
@@ -45,6 +47,8 @@ pub struct Shard {
     pub(crate) number: u32,
     pub(crate) shards: u32,
     pub(crate) series: SeriesTable,
+    /// By series. `None` if the shard keeps no summaries.
+    arrivals: Option<Records<Activity>>,
     pub(crate) spaces: Vec<GroupTable>,
     /// Number of operators that use each space. 0 frees the slot.
     pub(crate) space_users: Vec<u32>,
@@ -75,6 +79,7 @@ impl Shard {
             number,
             shards,
             series: SeriesTable::default(),
+            arrivals: None,
             spaces: Vec::new(),
             space_users: Vec::new(),
             tasks: Tasks::new(number, shards),
@@ -141,7 +146,7 @@ impl Shard {
         };
         let timed: Vec<usize> = (0..task.operators.len()).filter(|node| due(node) < Time::MAX).collect();
         self.due = timed.iter().map(due).fold(self.due, Time::min);
-        let (states, seen, traces) = Default::default();
+        let (states, seen, traces, summaries) = Default::default();
         let (account, arrivals) = (Account::default(), Vec::new());
         self.saved.task_started(&task.id);
         self.tasks.insert(Running {
@@ -152,7 +157,9 @@ impl Shard {
             views,
             seen,
             traces,
-            budget: self.share.for_traces().cloned(),
+            summaries,
+            has_summaries: self.arrivals.is_some(),
+            budget: self.share.budget().cloned(),
             timed,
             failed: None,
             account,
@@ -289,6 +296,7 @@ impl Shard {
             *states = operator.as_ref().map(|operator| AnyNode::states(&*operator.node));
         }
         running.traces.fill_with(|| None);
+        running.summaries.clear();
         self.share.held -= std::mem::take(&mut running.account).held();
         self.saved.task_changed(&id);
         self.tasks.fail(at, failure);

@@ -117,6 +117,17 @@ impl<S: GroupState> States<S> {
         self.values.get(group as usize).or_else(|| self.sparse.get(&group))
     }
 
+    /// For a change that need not be saved by itself. The group must have a state.
+    #[inline]
+    pub(crate) fn peek_mut(&mut self, group: u32) -> Option<&mut S> {
+        self.values.get_mut(group as usize).or_else(|| self.sparse.get_mut(&group))
+    }
+
+    /// The number of groups that have a state.
+    pub(crate) fn count(&self) -> usize {
+        self.count
+    }
+
     /// The states of all groups that have one, by group.
     pub fn iter(&self) -> impl Iterator<Item = (u32, &S)> {
         let all = self.values.iter().enumerate();

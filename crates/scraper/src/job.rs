@@ -6,6 +6,7 @@ use crate::memory::{Memory, Share};
 use crate::relabel::{Labels, Rules};
 use config::tables::Scraper;
 use engine::Engine;
+use engine::targets::Scrape;
 use http_client::Tls;
 use inputs::prometheus::{Format, Relabel, scrape};
 use inputs::{Lines, Series, Value};
@@ -149,17 +150,34 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         // Points have no tag `job`, but as in Kapacitor that of a metric becomes `exported_job`.
         labels.push(("job".to_owned(), String::new()));
     }
+    let Some(result) = job.engine.upgrade().map(|engine| engine.host.targets.add()) else { return };
     loop {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };
         // A member that does not know its cluster yet cannot tell whose target it is.
         let is_own = engine.ready().await.is_ok() && engine.scrapes(&key);
+        let member = engine.options().server.hostname.to_string();
         // A slow target must not keep the engine from ending.
         drop(engine);
-        if is_own && let Err(error) = job.scrape(&endpoint, &labels).await {
+        if !is_own {
+            *result.lock() = None;
+            continue;
+        }
+        let (time, begun) = (engine::clock::wall(), Instant::now());
+        let error = job.scrape(&endpoint, &labels).await.err().unwrap_or_default();
+        if !error.is_empty() {
             let instance = endpoint.tags.get("instance");
             tracing::warn!(scraper = job.table.name, instance, error, "cannot scrape a target");
         }
+        *result.lock() = Some(Scrape {
+            scraper: job.table.name.clone(),
+            address: endpoint.address.clone(),
+            tags: endpoint.tags.clone(),
+            member,
+            time,
+            nanos: begun.elapsed().as_nanos() as i64,
+            error,
+        });
     }
 }
 

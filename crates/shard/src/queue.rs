@@ -4,15 +4,16 @@ use crate::recovery::Led;
 use crate::running::POINTS_AT_ONCE;
 use cluster::raft::Committed;
 use parking_lot::{Condvar, Mutex};
+use pipeline::Shard;
 use pipeline::endpoint::Shown;
-use pipeline::node::LiveSearch;
-use pipeline::shard::{AlertIds, ExpiringAlerts};
-use pipeline::traces::AlertTrace;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
+
+/// Gets each shard with its number.
+pub type Reader = Box<dyn FnOnce(Vec<(u32, &Shard)>) + Send>;
 
 pub enum Job {
     /// An entry of the log of a shard that this member leads.
@@ -30,12 +31,8 @@ pub enum Job {
     Unlead { shard: u32 },
     /// The rows of a node's endpoint.
     Show { shard: u32, task: String, node: usize, reply: oneshot::Sender<Option<Vec<Shown>>> },
-    /// The trace of an alert in any of the worker's shards.
-    Trace { topic: String, id: String, reply: oneshot::Sender<Option<AlertTrace>> },
-    /// What the latest points of these alerts would report, in all of the worker's shards.
-    Latest { alerts: Arc<AlertIds>, reply: oneshot::Sender<Vec<model::Event>> },
-    /// Those of these alerts whose groups exist, for each of the worker's shards.
-    Live { alerts: Arc<ExpiringAlerts>, search: LiveSearch, reply: oneshot::Sender<Vec<(u32, AlertIds)>> },
+    /// Reads all of the worker's shards.
+    Read(Reader),
     /// The time in nanoseconds that the longest idle `part` of a shard's groups has been idle.
     Oldest { shard: u32, part: f64, reply: oneshot::Sender<Option<i64>> },
     /// Makes checkpoints of the shards that have run anything since their last one.

@@ -120,6 +120,7 @@ impl Recovery {
             .with_lifetimes(*lifetimes)
             .with_memory(*memory)
             .with_budget(budget.clone())
+            .with_summaries()
             .with_run_hook(run_hook);
         let _suspect = quarantine.lock_suspect(next);
         let mut without_state = Vec::new();

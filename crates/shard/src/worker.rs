@@ -158,20 +158,7 @@ impl Core {
                 let running = self.shards.get_mut(&shard);
                 let _ = reply.send(running.and_then(|running| running.shard.show(&task, node)));
             }
-            Job::Trace { topic, id, reply } => {
-                let _ = reply.send(self.shards.values().find_map(|running| running.shard.trace(&topic, &id)));
-            }
-            Job::Latest { alerts, reply } => {
-                let shards = self.shards.values().take_while(|_| !reply.is_closed());
-                let events = shards.flat_map(|running| running.shard.latest(&alerts)).collect();
-                let _ = reply.send(events);
-            }
-            Job::Live { alerts, search, reply } => {
-                let shards = self.shards.iter().take_while(|_| !reply.is_closed());
-                let live =
-                    shards.map(|(shard, running)| (*shard, running.shard.live(&alerts, search))).collect();
-                let _ = reply.send(live);
-            }
+            Job::Read(read) => read(self.shards.iter().map(|(number, one)| (*number, &one.shard)).collect()),
             Job::Oldest { shard, part, reply } => {
                 let running = self.shards.get(&shard);
                 let _ =

@@ -1,16 +1,14 @@
 //! From a notification to its acknowledgement, the alert list and the banner.
 
-use super::{Browser, Result, call, start_driver};
+use super::{Browser, LAPTOP, PHONE, Result, call, start_driver};
 use crate::support::{Server, Site};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::time::{SystemTime, UNIX_EPOCH};
 use test_support::http::{self, Response};
 use test_support::{until, until_async};
 use thirtyfour::prelude::*;
 
 const HOSTS: u64 = 50;
-const PHONE: (u32, u32) = (375, 667);
-const LAPTOP: (u32, u32) = (1366, 768);
 
 const DISK: &str = r#"stream|from().measurement('disk').groupBy('dc', 'host')
     |alert()
@@ -54,25 +52,6 @@ fn fill_disks(server: &Server) {
             "r",
             &(0..HOSTS).map(|host| line(host, value(host), 1810 - step * 30)).collect::<String>(),
         );
-    }
-}
-
-impl Browser {
-    async fn resize(&self, (width, height): (u32, u32)) -> Result {
-        let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
-        self.emulate("setDeviceMetricsOverride", size).await
-    }
-
-    async fn evaluate(&self, expression: &str) -> Result<Value> {
-        Ok(self.driver.execute(format!("return {expression}"), Vec::new()).await?.json().clone())
-    }
-
-    /// The number of elements that are visible without scrolling.
-    async fn on_screen(&self, css: &str) -> Result<u64> {
-        let is_visible = "box => box.height > 0 && box.bottom <= innerHeight && box.right <= innerWidth";
-        let boxes =
-            format!("[...document.querySelectorAll({css:?})].map(one => one.getBoundingClientRect())");
-        Ok(self.evaluate(&format!("{boxes}.filter({is_visible}).length")).await?.as_u64().unwrap_or_default())
     }
 }
 
@@ -130,7 +109,6 @@ async fn a_notification_leads_to_an_acknowledgement_in_a_cluster() -> Result {
     browser.sees(".summary", "8 critical 22 warning").await;
     browser.sees("li.alert:last-child", "Acknowledged").await;
     assert!(browser.on_screen("li.alert").await? >= 20);
-    browser.picture("alerts").await?;
 
     third.kill();
     browser.sees("#banner", "m2").await;

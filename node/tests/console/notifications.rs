@@ -109,7 +109,7 @@ async fn receivers_routes_and_tables_are_used_with_their_forms() -> Result {
     browser.type_in("[name=labels]", "team=db severity=critical\n").await?;
     browser.sees(".route.destination", "team=\"db\"").await;
     browser.click("#outcome a", "db").await?;
-    browser.sees("th a", "db/webhook0").await;
+    browser.sees("th a", "db").await;
 
     browser.open("/console/tables").await?;
     browser.type_in("main [name=name]", "thresholds\n").await?;

@@ -157,7 +157,6 @@ async fn a_task_is_watched_and_changed() -> Result {
     browser.open("/console/tasks/cpu").await?;
     assert!(!asks_before_leaving(&browser).await?);
     browser.sees(".graph text", "eval2").await;
-    browser.picture("task").await?;
     let script = browser.driver.find(By::Css("#script")).await?;
     script.clear().await?;
     script.send_keys("stream\n    |from()\n    |lag()").await?;

@@ -75,6 +75,16 @@ impl Change {
         escape(&difference, Lines::Many).lines().map(color).collect()
     }
 
+    pub fn json(&self) -> Value {
+        let action = match self {
+            Change::Create(_) => "create",
+            Change::Update(..) => "update",
+            Change::Delete(_) => "delete",
+        };
+        let Definition { kind, id, .. } = self.definition();
+        json!({"action": action, "kind": name(*kind), "id": id, "diff": self.difference(false)})
+    }
+
     /// The change in words, such as `changed task cpu`.
     pub fn done(&self) -> String {
         let verb = match self {

@@ -61,10 +61,14 @@ impl Alerting {
         for selected @ Selected { topic, id, level, .. } in alerts {
             let (author, comment) = (author.to_owned(), comment.to_owned());
             let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
+            let mut tasks = Vec::new();
             self.edit_alerts(topic, id, |alerts| {
-                let seen = alerts.iter_mut().filter(|alert| selected.is(alert));
-                seen.for_each(|alert| alert.ack = Some(Box::new(ack.clone())));
+                for alert in alerts.iter_mut().filter(|alert| selected.is(alert)) {
+                    alert.ack = Some(Box::new(ack.clone()));
+                    tasks.push(alert.source.task.clone());
+                }
             });
+            tasks.iter().for_each(|task| self.history.acknowledge(id, topic, task, *level));
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Adds a handler to a topic, or a service to the configuration.
 
 use super::fields::{self, Declared};
-use super::services;
+use super::{essentials, services};
 use crate::form::Sent;
 use crate::{Asked, Page};
 use alert::HandlerSpec;
@@ -29,8 +29,13 @@ pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
     }
 }
 
+/// The common ones first.
 fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
-    KINDS.iter().copied().filter(move |kind| sort == Sort::Handler || !services::template(kind).is_empty())
+    let mut kinds = KINDS.to_vec();
+    kinds.sort_by_key(|kind| {
+        essentials::ALL.iter().position(|one| one.kind == kind.name).unwrap_or(usize::MAX)
+    });
+    kinds.into_iter().filter(move |kind| sort == Sort::Handler || !services::template(kind).is_empty())
 }
 
 fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {
@@ -39,7 +44,13 @@ fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {
     kinds(sort).find(|kind| kind.name == name).ok_or_else(unknown)
 }
 
-fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
+pub fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
+    let mut all = all_declared(sort, kind);
+    all.iter_mut().for_each(|one| one.is_advanced = essentials::is_advanced(kind.name, sort, one.name));
+    all
+}
+
+fn all_declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
     if sort == Sort::Service {
         let settings =
             services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
@@ -70,9 +81,8 @@ fn form(
     let mut fields = if sort == Sort::Handler { handler_fields(server, typed) } else { Vec::new() };
     fields.extend(kind.into_iter().flat_map(|kind| declared(sort, kind)).map(|one| one.field(typed)));
     let lacks_service = |kind: &Kind| {
-        let config = server.engine.configuration().borrow().clone();
         services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
-            && services::enabled(&config).iter().all(|service| service.kind.table != kind.table)
+            && services::of_kind(server, kind).is_none()
     };
     let content = console::receivers::new(&New {
         sort,
@@ -91,20 +101,34 @@ fn handler_fields(server: &Server, typed: &Query) -> Vec<Field> {
     let catalog = server.engine.catalog();
     let named = catalog.topics().map(|(name, _)| name).filter(|name| Task::of_topic(name).is_none());
     let topics = named.take(SUGGESTIONS_MAX).map(ToString::to_string).collect();
-    let field = |name: &str, label: &str, about: &str, suggestions| Field {
+    let topic = text_field(
+        typed,
+        "topic",
+        "Topic",
+        "The topic whose alerts it gets, as in `.topic('cpu')` of a script.",
+    );
+    let id = text_field(typed, "id", "Name", "Unique in the topic: letters, digits, `-`, `.` and `_`.");
+    vec![Field { input: Input::Text(topics), ..topic }, id, condition(typed)]
+}
+
+pub fn condition(typed: &Query) -> Field {
+    Field {
+        is_required: false,
+        ..text_field(typed, "match", "Condition", "Optional, such as `level() == CRITICAL`.")
+    }
+}
+
+fn text_field(typed: &Query, name: &str, label: &str, about: &str) -> Field {
+    Field {
         name: name.to_owned(),
         label: label.to_owned(),
         about: about.to_owned(),
-        input: Input::Text(suggestions),
+        input: Input::Text(Vec::new()),
         value: typed.get(name).to_owned(),
-        is_required: name != "match",
+        is_required: true,
+        is_advanced: false,
         is_withheld: false,
-    };
-    vec![
-        field("topic", "Topic", "The topic whose alerts it gets, as in `.topic('cpu')` of a script.", topics),
-        field("id", "Name", "Unique in the topic: letters, digits, `-`, `.` and `_`.", Vec::new()),
-        field("match", "Condition", "Optional, such as `level() == CRITICAL`.", Vec::new()),
-    ]
+    }
 }
 
 pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {

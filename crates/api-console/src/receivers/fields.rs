@@ -1,5 +1,7 @@
 //! Form fields for the declared options of handlers and settings of services, and the JSON that they stand for.
 
+use crate::firing::plain;
+use crate::form::lines;
 use console::receivers::{Field, Input};
 use console::url::Query;
 use handler::{OptionDef, OptionKind};
@@ -9,7 +11,8 @@ use serde_json::{Map, Value};
 const PREFIX: &str = "option-";
 
 pub struct Declared {
-    name: &'static str,
+    pub name: &'static str,
+    pub is_advanced: bool,
     about: String,
     kind: OptionKind,
     /// Replaces the secrets in a value.
@@ -18,7 +21,7 @@ pub struct Declared {
 
 impl Declared {
     pub fn new(name: &'static str, kind: OptionKind, about: &str) -> Declared {
-        Declared { name, about: about.to_owned(), kind, hide: None }
+        Declared { name, is_advanced: false, about: about.to_owned(), kind, hide: None }
     }
 
     pub fn of_option(option: &OptionDef) -> Declared {
@@ -74,8 +77,51 @@ impl Declared {
             about: format!("{}{format}", self.about),
             input,
             is_required: false,
+            is_advanced: self.is_advanced,
             is_withheld,
         }
+    }
+
+    /// Like [`Self::field`]. What `saved` has is shown as it is, because its secrets are hidden already. It also replaces a
+    /// withheld value, because an empty field would delete the secret.
+    pub fn edited_field(&self, form: &Query, saved: &Query) -> Field {
+        let field = self.field(form);
+        let is_changed = self.typed(form) != self.typed(saved);
+        if is_changed && !field.is_withheld {
+            return field;
+        }
+        let value = self.typed(saved);
+        // A single line would lose the line breaks of a template.
+        let input = if value.contains('\n') { Input::Lines } else { field.input };
+        Field { value, input, is_withheld: is_changed, ..field }
+    }
+
+    fn typed(&self, form: &Query) -> String {
+        lines(form.get(&format!("{PREFIX}{}", self.name)).trim())
+    }
+
+    /// The text that [`Self::parse`] reads.
+    fn format(&self, value: &Value) -> String {
+        match (self.kind, value) {
+            (_, Value::Null) => String::new(),
+            (OptionKind::Objects(_), _) => value.to_string(),
+            (_, Value::Array(items)) => items.iter().map(plain).collect::<Vec<_>>().join("\n"),
+            (_, Value::Object(pairs)) => pairs
+                .iter()
+                .map(|(name, value)| format!("{name}: {}", plain(value)))
+                .collect::<Vec<_>>()
+                .join("\n"),
+            (OptionKind::Duration, Value::Number(nanos)) => {
+                tick::duration::format_influx(nanos.as_i64().unwrap_or(0))
+            }
+            _ => plain(value),
+        }
+    }
+
+    /// `None` if it is empty.
+    fn read(&self, form: &Query) -> Result<Option<Value>, String> {
+        let value = Some(self.typed(form)).filter(|text| !text.is_empty()).map(|text| self.parse(&text));
+        value.transpose().map_err(|expected| format!("{} must be {expected}", self.name))
     }
 
     /// The error does not repeat the text, which may be secret.
@@ -103,10 +149,21 @@ impl Declared {
 
 /// The values of the fields that are filled in.
 pub fn read(declared: &[Declared], form: &Query) -> Result<Map<String, Value>, String> {
-    let typed = declared.iter().map(|one| (one, form.get(&format!("{PREFIX}{}", one.name)).trim()));
-    let parse = |(one, text): (&Declared, &str)| match one.parse(text) {
-        Ok(value) => Ok((one.name.to_owned(), value)),
-        Err(expected) => Err(format!("{} must be {expected}", one.name)),
-    };
-    typed.filter(|(_, text)| !text.is_empty()).map(parse).collect()
+    let read = |one: &Declared| Some(one.read(form).transpose()?.map(|value| (one.name.to_owned(), value)));
+    declared.iter().filter_map(read).collect()
+}
+
+/// A form whose fields have these values.
+pub fn write(declared: &[Declared], value: impl Fn(&str) -> Option<Value>) -> Query {
+    let field = |one: &Declared| Some((format!("{PREFIX}{}", one.name), one.format(&value(one.name)?)));
+    Query(declared.iter().filter_map(field).collect())
+}
+
+/// Names with their new values. `None` for a field that was emptied.
+pub type Changes = Vec<(&'static str, Option<Value>)>;
+
+pub fn changes(declared: &[Declared], saved: &Query, form: &Query) -> Result<Changes, String> {
+    let is_sent = |one: &&Declared| form.all(&format!("{PREFIX}{}", one.name)).next().is_some();
+    let changed = declared.iter().filter(is_sent).filter(|one| one.typed(form) != one.typed(saved));
+    changed.map(|one| Ok((one.name, one.read(form)?))).collect()
 }

@@ -174,12 +174,12 @@ impl Entry {
             queue: self.queue.clone(),
             warnings: Vec::new(),
             may_test: self.test_path().is_some_and(|path| asked.may(server, &Method::POST, &path)),
-            may_delete: self.delete_call().is_some_and(|(method, path)| asked.may(server, &method, &path)),
+            may_change: self.delete_call().is_some_and(|(method, path)| asked.may(server, &method, &path)),
         };
         let in_topic =
             |topic: &str, id: &str, is_defined: bool| match (self.tree_receiver(), Task::of_topic(topic)) {
-                (Some(receiver), _) => base(format!("{receiver}/{id}"), Source::Tree),
-                (None, Some(task)) if !is_defined => base(id.to_owned(), Source::Task(task.to_owned())),
+                (Some(receiver), _) => base(receiver.to_owned(), Source::Tree),
+                (None, Some(task)) if !is_defined => base(task.to_owned(), Source::Task(task.to_owned())),
                 (None, _) => base(id.to_owned(), Source::Topic(topic.to_owned())),
             };
         match &self.target {

@@ -1,14 +1,16 @@
-//! The notification services in the configuration. The console changes them with overrides, and never shows their settings.
+//! The notification services in the configuration. The console changes them with overrides, and shows their settings only in
+//! the form that edits them.
 
 use crate::form::Sent;
 use alert::HandlerSpec;
-use api::ApiError;
+use api::{ApiError, Server};
 use api_types::BASE;
 use config::{Change, Config, Shape, Shown, Table};
 use console::url::page;
 use engine::{Engine, TaskError};
 use handler::{KINDS, Kind};
 use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 
 pub const ENABLED: &str = "enabled";
 
@@ -16,8 +18,8 @@ pub struct Service {
     pub kind: &'static Kind,
     /// The name of its element; empty unless it is listed.
     pub name: String,
-    /// Its section is a list.
-    is_listed: bool,
+    /// The setting that has that name, if its section is a list.
+    pub element_key: Option<&'static str>,
     /// Handlers that name no element use this one.
     is_default: bool,
     options: Vec<&'static str>,
@@ -40,15 +42,20 @@ pub fn enabled(config: &Config) -> Vec<Service> {
             services.push(Service {
                 kind,
                 name: element.name.clone(),
-                is_listed: config
-                    .section(kind.table)
-                    .is_some_and(|(section, _)| section.element_key.is_some()),
+                element_key: config.section(kind.table).and_then(|(section, _)| section.element_key),
                 is_default: is_only || element.options.get("default").is_some_and(|default| default == true),
                 options: element.options.keys().copied().collect(),
             });
         }
     }
     services
+}
+
+/// An enabled service of a kind, preferably the one that handlers use by default.
+pub fn of_kind(server: &Server, kind: &Kind) -> Option<Service> {
+    let config = server.engine.configuration().borrow().clone();
+    let all = enabled(&config).into_iter().filter(|service| service.kind.table == kind.table);
+    all.max_by_key(|service| service.is_default)
 }
 
 pub fn address(kind: &Kind, name: &str) -> String {
@@ -124,9 +131,24 @@ impl Service {
         }
     }
 
+    /// With a placeholder for each secret that is set.
+    pub fn settings(&self, server: &Server) -> BTreeMap<&'static str, Value> {
+        let elements =
+            server.engine.configuration().borrow().shown().remove(self.kind.table).unwrap_or_default();
+        let Some(Shown { mut options, redacted, .. }) =
+            elements.into_iter().find(|one| one.name == self.name)
+        else {
+            return BTreeMap::new();
+        };
+        for (_, value) in options.iter_mut().filter(|(name, _)| redacted.contains(name)) {
+            *value = if *value == true { routing::secrets::HIDDEN.into() } else { Value::Null };
+        }
+        options
+    }
+
     /// The option with which handlers and the test choose an element of a list.
     fn selector(&self) -> Option<&'static str> {
-        self.kind.test.first().map(|(option, ..)| *option).filter(|_| self.is_listed)
+        self.kind.test.first().map(|(option, ..)| *option).filter(|_| self.element_key.is_some())
     }
 
     pub fn serves(&self, spec: &HandlerSpec) -> bool {
@@ -158,7 +180,7 @@ impl Service {
     /// Removes an element that the API has added. Any other service is disabled, and loses its overrides.
     pub async fn delete(&self, sent: &Sent) -> Result<(), ApiError> {
         let (actor, section) = (&sent.actor, self.kind.table);
-        if self.is_listed {
+        if self.element_key.is_some() {
             let removal = Change { remove: Some(vec![self.name.clone()]), ..Change::default() };
             match actor.change_config(section, None, removal).await {
                 Err(ApiError::Engine(TaskError::Invalid(_))) if self.options.contains(&ENABLED) => {}

@@ -19,6 +19,20 @@ impl Actor {
         Ok(handler.log_warnings(self.engine(), topic))
     }
 
+    /// Returns warnings about the definition.
+    pub async fn replace_handler(
+        &self,
+        topic: &str,
+        id: &str,
+        handler: &Asked,
+    ) -> Result<Vec<String>, ApiError> {
+        self.authorize(&Method::PUT, &format!("/alerts/topics/{topic}/handlers/{id}"))?;
+        check_names(topic, &handler.spec).map_err(ApiError::Invalid)?;
+        let replaced = self.engine().replace_handler(topic, id, handler.spec.clone()).await;
+        replaced.map_err(|cause| ApiError::Handler { action: "update", cause })?;
+        Ok(handler.log_warnings(self.engine(), topic))
+    }
+
     pub async fn delete_handler(&self, topic: &str, id: &str) -> Result<(), ApiError> {
         self.authorize(&Method::DELETE, &format!("/alerts/topics/{topic}/handlers/{id}"))?;
         self.engine()

@@ -45,6 +45,15 @@ impl Actor {
         self.detached(async move { actor.engine().delete_task(&id).await }).await
     }
 
+    pub async fn create_template(
+        &self,
+        NewTemplate { id, script }: NewTemplate,
+    ) -> Result<Arc<Template>, ApiError> {
+        self.authorize(&Method::POST, "/templates")?;
+        let actor = self.clone();
+        self.detached(async move { actor.engine().create_template(id, script).await }).await
+    }
+
     /// Also returns the tasks that were reloaded.
     pub async fn update_template(
         &self,

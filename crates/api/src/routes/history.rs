@@ -7,13 +7,41 @@ use crate::json::{pretty_list, rfc3339, strings};
 use crate::merged_alerts::{history_labels, matchers};
 use crate::query;
 use crate::reply::Reply;
+use alert::labels::Matcher;
 use alert::{Change, Lost};
+use alerting::Alerting;
 use model::{Name, Time};
 use serde_json::json;
 use std::sync::Arc;
 
 /// A change, and its deliveries that were given up.
 type Shown = (Arc<Change>, Vec<Lost>);
+
+/// The parameters that select changes.
+pub(super) struct Selection {
+    matchers: Vec<Matcher>,
+    pub start: Option<Time>,
+    pub stop: Option<Time>,
+}
+
+impl Selection {
+    pub fn of(call: &Call) -> Result<Selection, Reply> {
+        let texts: Vec<String> = query::all(call.query(), "match").map(|text| text.into_owned()).collect();
+        let matchers = matchers(&texts)?;
+        let last = span(&call.param("last"), "last")?;
+        let since = last.map(|last| engine::clock::wall().saturating_sub(last));
+        let start = moment(&call.param("start"), "start")?.or(since);
+        Ok(Selection { matchers, start, stop: moment(&call.param("stop"), "stop")? })
+    }
+
+    /// By its labels alone.
+    pub fn matches(&self, alerting: &Alerting, change: &Change) -> bool {
+        change.topics.iter().any(|topic: &Name| {
+            let labels = history_labels(alerting, topic, change);
+            self.matchers.iter().all(|matcher| matcher.matches(&labels))
+        })
+    }
+}
 
 /// GET /alerts/history
 pub async fn list(call: Call) -> Result<Reply, Reply> {
@@ -26,22 +54,13 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
 
 /// The number of all changes that a request asks for, and those that it shows, with their bytes.
 fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
-    let texts: Vec<String> = query::all(call.query(), "match").map(|text| text.into_owned()).collect();
-    let matchers = matchers(&texts)?;
-    let last = span(&call.param("last"), "last")?;
-    let since = last.map(|last| engine::clock::wall().saturating_sub(last));
-    let start = moment(&call.param("start"), "start")?.or(since).unwrap_or(Time::MIN);
-    let stop = moment(&call.param("stop"), "stop")?.unwrap_or(Time::MAX);
+    let selection = Selection::of(call)?;
+    let period = selection.start.unwrap_or(Time::MIN)..selection.stop.unwrap_or(Time::MAX);
     let offset = usize::try_from(number(call, "offset", 0)?).unwrap_or(0);
     let limit = limit(call)?;
     let catalog = call.server.engine.catalog_in_turn();
-    let matches = |change: &Change| {
-        let in_topic = |topic: &Name| {
-            let labels = history_labels(catalog.alerting(), topic, change);
-            matchers.iter().all(|matcher| matcher.matches(&labels))
-        };
-        (start..stop).contains(&change.time) && change.topics.iter().any(in_topic)
-    };
+    let matches =
+        |change: &Change| period.contains(&change.time) && selection.matches(catalog.alerting(), change);
     let history = catalog.history();
     let found: Vec<(u64, &Arc<Change>)> = history.iter().filter(|(_, change)| matches(change)).collect();
     let total = found.len();

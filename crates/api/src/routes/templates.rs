@@ -8,7 +8,7 @@ use crate::operations::detached;
 use crate::reply::Reply;
 use crate::state::Server;
 use crate::{task_json, var_json};
-use api_types::{BASE, Entries, NewTemplate};
+use api_types::{BASE, Entries};
 use catalog::Template;
 use engine::TaskError;
 use engine::definition::compile_template;
@@ -47,14 +47,10 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
 
 /// POST /templates
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
-    let NewTemplate { id, script } = call.read().await?;
-    let (server, engine) = (call.server.clone(), call.server.engine.clone());
-    let created = async move {
-        let _reservation = call.memory;
-        engine.create_template(id, script).await
-    };
-    let template = detached(&server.engine, created).await?;
-    Ok(server.cpu.acquire().await.run(|| Reply::object(view(&server, &template, false))))
+    let new = call.read().await?;
+    let actor = call.into_actor();
+    let (template, server) = (actor.create_template(new).await?, &actor.server);
+    Ok(server.cpu.acquire().await.run(|| Reply::object(view(server, &template, false))))
 }
 
 /// PATCH /templates/ID

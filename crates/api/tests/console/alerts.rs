@@ -31,14 +31,14 @@ async fn an_alert_has_a_chart_and_a_runbook_and_can_be_acknowledged() {
     let server = with_alerts().await;
     let address = console::alerts::address("disk", "web1");
     let shown = server.get(&address).await;
-    for part in ["95.14%", "critical 90%", "href=\"https://wiki.example/disk\"", "&lt;b&gt;db1 is CRITICAL"] {
+    for part in ["95.14%", "critical 90%", "href=\"https://wiki.example/disk\"", ">&lt;b&gt;db1<"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }
     let form = [("alert", r#"["web1","CRITICAL",["disk"]]"#), ("do", "acknowledge"), ("comment", "mine")];
     assert_eq!(send_form(&server, "/console/alerts", &[], &form).await.status, 303);
     assert!(server.get(&address).await.text().contains("Acknowledged: mine"));
     let unhandled = server.get("/console?handled=hide").await;
-    assert!(unhandled.text().contains("db1 is CRITICAL") && !unhandled.text().contains("web1 is CRITICAL"));
+    assert!(unhandled.text().contains("db1<") && !unhandled.text().contains("web1<"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,7 +162,7 @@ async fn the_banner_names_a_receiver_that_rejects_notifications() {
         .await;
     assert!(server.get("/console/receivers").await.text().contains("1 failing"));
     until_async("the banner", async || {
-        server.get("/console/banner").await.text().contains("Failing receivers: pager on disk")
+        server.get("/console/banner").await.text().contains("Failing receivers: pager (post) on disk")
     })
     .await;
 }
@@ -190,7 +190,7 @@ async fn an_alert_names_the_routed_receiver_that_refused_it() {
     })
     .await;
     let shown = server.get(&console::alerts::address("disk", "web1")).await;
-    for part in [">ops/webhook0<", "CRITICAL is pending.", "404"] {
+    for part in [">ops (webhook)<", "CRITICAL is pending.", "404"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }
     assert!(server.get("/console").await.text().contains("Delivery failed"));

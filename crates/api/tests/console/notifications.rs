@@ -1,7 +1,8 @@
-//! The pages for silences, receivers, routes and tables.
+//! The pages for silences, receivers, routes, rules and tables.
 
 mod receivers;
 mod routes;
+mod rules;
 mod silences;
 mod tables;
 

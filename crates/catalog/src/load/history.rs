@@ -11,8 +11,8 @@ const BLOCKS_VERSION: u32 = 4;
 /// Part of the format.
 const BLOCK_CHANGES: u64 = 16;
 
-/// Each change with its number.
-pub(crate) type Block = Vec<(u64, Change, Option<Cause>, Vec<Lost>)>;
+/// Each change with its number. A cause is followed by its `is_acknowledged`.
+pub(crate) type Block = Vec<(u64, Change, Option<(Cause, bool)>, Vec<Lost>)>;
 
 fn blocks(numbers: impl Iterator<Item = u64>) -> impl Iterator<Item = Key> {
     BTreeSet::from_iter(numbers.map(|number| number / BLOCK_CHANGES)).into_iter().map(Key::History)
@@ -57,7 +57,8 @@ impl Catalog {
         match *key {
             Key::History(block) if !uses_rows => {
                 let change = |number| {
-                    Some((number, history.get(number)?, history.cause(number), history.lost(number)))
+                    let cause = history.cause(number).map(|cause| (cause, cause.is_acknowledged));
+                    Some((number, history.get(number)?, cause, history.lost(number)))
                 };
                 let numbers = block * BLOCK_CHANGES..(block + 1) * BLOCK_CHANGES;
                 super::filled(&Vec::from_iter(numbers.filter_map(change)))
@@ -79,8 +80,8 @@ impl Catalog {
             _ => {
                 for (number, change, cause, lost) in codec::decode::<Block>("changes of alerts", value)? {
                     history.put(number, change);
-                    if let Some(cause) = cause {
-                        history.put_cause(number, cause);
+                    if let Some((cause, is_acknowledged)) = cause {
+                        history.put_cause(number, Cause { is_acknowledged, ..cause });
                     }
                     if !lost.is_empty() {
                         history.put_lost(number, lost);

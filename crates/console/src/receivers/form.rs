@@ -1,4 +1,4 @@
-//! The pages that add a handler or a service: first its kind, then the fields of that kind.
+//! The pages that add a handler or a service, first its kind and then the fields of that kind, and the page that edits one.
 
 use crate::text::shown;
 use crate::url::page;
@@ -32,6 +32,8 @@ pub struct Field {
     pub input: Input,
     pub value: String,
     pub is_required: bool,
+    /// Most users leave it empty.
+    pub is_advanced: bool,
     /// It was submitted with a secret, which pages do not repeat.
     pub is_withheld: bool,
 }
@@ -63,7 +65,7 @@ pub fn new(new: &New) -> Markup {
             }
             form.box.fields method="post" action=(page(&path, &[("kind", kind)])) data-mine {
                 @if let Some(why) = &new.refused { p.error role="alert" { "Not added: " (shown(why)) } }
-                @for one in &new.fields { (field(one)) }
+                (fields(&new.fields, new.refused.is_some()))
                 p.meta { "An empty field keeps the value of the configuration, or its default." }
                 button.primary { "Add " (sort) }
             }
@@ -82,7 +84,30 @@ pub fn new(new: &New) -> Markup {
     }
 }
 
-fn field(field: &Field) -> Markup {
+/// `address` is the receiver's page.
+pub fn edit(name: &str, address: &str, revision: &str, all: &[Field], refused: Option<&str>) -> Markup {
+    html! {
+        p.meta { a href="/console/receivers" { "Receivers" } " / " a href=(address) { (shown(name)) } }
+        h1 { "Edit " (shown(name)) }
+        form.box.fields method="post" action=(address) data-mine {
+            @if let Some(why) = refused { p.error role="alert" { (shown(why)) } }
+            input type="hidden" name="revision" value=(revision);
+            (fields(all, refused.is_some()))
+            p.meta { "A hidden secret stays as it is unless you replace it. An empty field has the value of the configuration, or its default." }
+            button.primary name="do" value="save" { "Save" }
+        }
+    }
+}
+
+fn fields(all: &[Field], is_open: bool) -> Markup {
+    let (advanced, basic): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.is_advanced);
+    html! {
+        @for one in basic { (field(one)) }
+        @if !advanced.is_empty() { details open[is_open] { summary { "More options" } @for one in advanced { (field(one)) } } }
+    }
+}
+
+pub(crate) fn field(field: &Field) -> Markup {
     let (name, about, list) = (&field.name, format!("about-{}", field.name), format!("list-{}", field.name));
     let invalid = field.is_withheld.then_some("true");
     html! {
@@ -93,10 +118,11 @@ fn field(field: &Field) -> Markup {
                         aria-invalid=[invalid] list=[(!suggestions.is_empty()).then_some(&list)] autocapitalize="off";
                 },
                 Input::Password => {
-                    input type="password" name=(name) autocomplete="new-password" aria-describedby=(about) aria-invalid=[invalid];
+                    input type="password" name=(name) value=(field.value) required[field.is_required] autocomplete="new-password"
+                        aria-describedby=(about) aria-invalid=[invalid];
                 },
                 Input::Lines => {
-                    textarea name=(name) rows="2" aria-describedby=(about) aria-invalid=[invalid] spellcheck="false" {
+                    textarea name=(name) rows="2" required[field.is_required] aria-describedby=(about) aria-invalid=[invalid] spellcheck="false" {
                         "\n" (field.value)
                     }
                 },
@@ -104,6 +130,10 @@ fn field(field: &Field) -> Markup {
                     select name=(name) aria-describedby=(about) {
                         option value="" { "default" }
                         @for choice in choices { option value=(choice) selected[**choice == *field.value] { (choice) } }
+                        // A saved value may be written in another way.
+                        @if !field.value.is_empty() && !choices.contains(&&*field.value) {
+                            option value=(field.value) selected { (shown(&field.value)) }
+                        }
                     }
                 },
             }

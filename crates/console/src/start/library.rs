@@ -1,9 +1,10 @@
 //! Rules from the template library: a form for a template's variables, and its script with their values filled in.
 
 use super::source::{Errors, Measurement, Rule, group_fields, groups, reference};
-use crate::limit::{self, quote};
+use crate::limit::quote;
 use crate::text::{short, value};
 use crate::url::Query;
+use crate::variable::{self, as_typed};
 use maud::{Markup, html};
 use model::Value;
 use tick::ValueType;
@@ -59,15 +60,6 @@ fn numeric_fields(measurement: &Measurement) -> impl Iterator<Item = &(String, V
     measurement.fields.iter().filter(|(_, last)| matches!(last, Value::Float(_) | Value::Int(_)))
 }
 
-/// An expression as it is typed into the form.
-fn as_typed(expr: &Expr) -> String {
-    match &expr.kind {
-        ExprKind::String { value, .. } => value.clone(),
-        ExprKind::Lambda(body) => tick::format_expr(body),
-        _ => tick::format_expr(expr),
-    }
-}
-
 impl Variable {
     fn parameter(&self) -> String {
         format!("var.{}", self.name)
@@ -96,23 +88,8 @@ impl Variable {
             ValueType::String if self.is_field() && !is_known => {
                 Err(format!("{} has no field {text}: choose one.", measurement.name))
             }
-            ValueType::String => Ok(quote(&text)),
-            ValueType::Float => {
-                limit::parse(&text, &Value::Float(0.0)).map(|number| limit::in_script(&number))
-            }
-            ValueType::Duration => match tick::duration::parse_influx(&text) {
-                Ok(nanos) if nanos >= 0 => Ok(tick::duration::format_influx(nanos)),
-                _ => Err(format!("{text} is not a duration: enter a value such as 30s, 5m or 1h.")),
-            },
             ValueType::Lambda if is_known => Ok(format!("lambda: {}", reference(&text))),
-            ValueType::Lambda => {
-                let source = text.strip_prefix("lambda:").unwrap_or(&text);
-                let invalid =
-                    |error: tick::Diagnostic| format!("Invalid expression: {}", error.one_line(source));
-                Ok(format!("lambda: {}", tick::format_expr(&*tick::parse_lambda(source).map_err(invalid)?)))
-            }
-            // The review step reports a value that does not compile.
-            _ => Ok(text),
+            kind => variable::parse(kind, &text).map(|value| variable::literal(&value)),
         }
     }
 

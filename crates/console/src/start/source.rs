@@ -55,11 +55,18 @@ pub fn remark(why: Option<&String>) -> Markup {
 }
 
 impl Measurement {
+    /// The retention policies that a task should read.
+    pub fn policies(&self) -> Vec<&str> {
+        // Points without a policy get one as soon as `default-retention-policy` is set.
+        if self.rp.is_empty() { vec!["", "autogen"] } else { vec![&self.rp] }
+    }
+
     /// The `dbrp` statements of a script that reads it.
     pub(super) fn dbrps(&self) -> String {
-        // Points without a policy get one as soon as `default-retention-policy` is set.
-        let policies = if self.rp.is_empty() { vec!["", "autogen"] } else { vec![&*self.rp] };
-        policies.iter().map(|rp| format!("dbrp {}.{}\n\n", reference(&self.db), reference(rp))).collect()
+        self.policies()
+            .iter()
+            .map(|rp| format!("dbrp {}.{}\n\n", reference(&self.db), reference(rp)))
+            .collect()
     }
 
     /// A valid name for a task, made of the measurement's name and `what`.

@@ -16,7 +16,7 @@ fn an_alert_does_not_expire_while_groups_are_evicted() {
     super::scene(async || {
         let mut cluster = cluster(1, Sync::Always, None);
         cluster.checkpoint_interval = TTL;
-        // Every process is above this limit, so each eviction removes all groups.
+        // Every process is above this limit, so each eviction leaves only the newest groups of a shard.
         cluster.tune = |options| (options.group_memory_max, options.orphan_grace) = (1, TTL / 8);
         let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
         let alert = alert_script("jobs", &format!(".groupTTL({TTL:?})"));
@@ -24,9 +24,10 @@ fn an_alert_does_not_expire_while_groups_are_evicted() {
         scene.story.define_task("expiring", &script).await.unwrap();
 
         scene.write_to(1, "jobs", &["evicted"], CRITICAL).await;
-        for _ in 0..16 {
+        for round in 0..16 {
             sleep(TTL / 4).await;
-            scene.write_to(1, "jobs", &["other"], OK).await;
+            let others: Vec<String> = (0..16).map(|number| format!("other{round}-{number}")).collect();
+            scene.write_to(1, "jobs", &others.iter().map(String::as_str).collect::<Vec<_>>(), OK).await;
         }
         assert_eq!(scene.story.receivers.levels("expiring", "evicted"), [CRITICAL]);
 

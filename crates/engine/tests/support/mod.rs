@@ -141,7 +141,7 @@ impl Member {
         data: &TrialData,
     ) -> Result<Comparison, TaskError> {
         let task = self.engine.catalog().task(task).cloned().expect("a task");
-        self.jobs.try_script("ann", &task, Some(&task.script), script, data).await
+        self.jobs.try_script("ann", &task, Some(&task), script, data).await
     }
 
     /// Waits until a replay has ended.

@@ -94,14 +94,14 @@ impl Drop for StopOnDrop {
 }
 
 impl Jobs {
-    /// Compares the alerts of a script with those of the `saved` one, if any. `task` supplies the variables and databases for
-    /// both, and need not be stored. `who` is a user or an address, limited to one trial at a time. Dropping the future
+    /// Compares the alerts of a script with those of the `saved` one, if any. `task` supplies the script's variables and
+    /// databases, and need not be stored. `who` is a user or an address, limited to one trial at a time. Dropping the future
     /// cancels the trial.
     pub async fn try_script(
         &self,
         who: &str,
         task: &Task,
-        saved: Option<&str>,
+        saved: Option<&Task>,
         script: &str,
         data: &TrialData,
     ) -> Result<Comparison, TaskError> {
@@ -111,7 +111,7 @@ impl Jobs {
         let check = self.engine.begin_check().await?;
         let changed = self.engine.with_script(task, script).await?;
         let saved = match saved {
-            Some(saved) => Some(self.engine.with_script(task, saved).await?),
+            Some(saved) => Some(self.engine.with_script(saved, &saved.script).await?),
             None => None,
         };
         drop(check);

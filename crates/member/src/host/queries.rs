@@ -4,16 +4,17 @@ use super::Host;
 use crate::calls::{Call, Envelope};
 use crate::gather_calls;
 use crate::samples::{Measurement, Place};
+use crate::targets::GetTargets;
 use crate::task_stats::{Ingress, TaskStats};
 use crate::trends::Trend;
 use cluster::carrier::kind;
 use futures::future::join_all;
 use model::Name;
-use pipeline::Task;
 use pipeline::endpoint::Shown;
 use pipeline::node::LiveSearch;
 use pipeline::shard::{AlertIds, ExpiringAlerts};
 use pipeline::traces::AlertTrace;
+use pipeline::{Shard, Task};
 use serde::{Deserialize, Serialize};
 use shard::definition::Run;
 use shard::queue::Job;
@@ -111,25 +112,36 @@ impl Call for GetLive {
 const LIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Host {
-    /// The responses of the workers that respond within `limit`.
-    async fn ask_workers<T>(&self, limit: Duration, job: impl Fn(oneshot::Sender<T>) -> Job) -> Vec<T> {
+    /// What `read` finds in each shard that runs here, with the shard's number. A worker that is busy for longer than `limit`
+    /// is left out.
+    pub(crate) async fn read_shards<T: Send + 'static>(
+        &self,
+        limit: Duration,
+        read: impl Fn(&Shard) -> T + Send + Sync + 'static,
+    ) -> Vec<(u32, T)> {
+        let read = Arc::new(read);
         let request = |worker: &Arc<Worker>| {
-            let (reply, wait) = oneshot::channel();
-            worker.push(job(reply));
+            let (read, (reply, wait)) = (read.clone(), oneshot::channel::<Vec<(u32, T)>>());
+            worker.push(Job::Read(Box::new(move |shards| {
+                let wanted = shards.into_iter().take_while(|_| !reply.is_closed());
+                let found = wanted.map(|(number, shard)| (number, read(shard))).collect();
+                let _ = reply.send(found);
+            })));
             tokio::time::timeout(limit, wait)
         };
         let responses = join_all(self.workers.iter().map(request)).await;
-        responses.into_iter().filter_map(|response| response.ok()?.ok()).collect()
+        responses.into_iter().filter_map(|response| response.ok()?.ok()).flatten().collect()
     }
 
     pub(crate) async fn latest(&self, GetLatest(alerts): &GetLatest) -> Vec<model::Event> {
-        let job = |reply| Job::Latest { alerts: alerts.clone(), reply };
-        self.ask_workers(LATEST_TIMEOUT, job).await.into_iter().flatten().collect()
+        let alerts = alerts.clone();
+        let shards = self.read_shards(LATEST_TIMEOUT, move |shard| shard.latest(&alerts)).await;
+        shards.into_iter().flat_map(|(_, events)| events).collect()
     }
 
     pub(crate) async fn live(&self, GetLive(alerts, search): &GetLive) -> Vec<(u32, AlertIds)> {
-        let job = |reply| Job::Live { alerts: alerts.clone(), search: *search, reply };
-        let mut shards: Vec<_> = self.ask_workers(LIVE_TIMEOUT, job).await.into_iter().flatten().collect();
+        let (asked, search) = (alerts.clone(), *search);
+        let mut shards = self.read_shards(LIVE_TIMEOUT, move |shard| shard.live(&asked, search)).await;
         if let Some((_, live)) = shards.first_mut() {
             live.extend(self.possibly_evicted(alerts));
         }
@@ -160,8 +172,9 @@ impl Host {
 
     /// The trace of an alert in the shards that run here.
     pub async fn trace(&self, GetTrace(topic, id): &GetTrace) -> Option<AlertTrace> {
-        let job = |reply| Job::Trace { topic: topic.clone(), id: id.clone(), reply };
-        self.ask_workers(TRACE_TIMEOUT, job).await.into_iter().flatten().next()
+        let (topic, id) = (topic.clone(), id.clone());
+        let shards = self.read_shards(TRACE_TIMEOUT, move |shard| shard.trace(&topic, &id)).await;
+        shards.into_iter().find_map(|(_, trace)| trace)
     }
 
     pub fn cardinality_report(&self) -> <GetCardinality as Call>::Response {
@@ -210,6 +223,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, call: GetTrace| async move { host.trace(&call).await });
     calls.serve(host, |host, call: GetLatest| async move { host.latest(&call).await });
     calls.serve(host, |host, call: GetLive| async move { host.live(&call).await });
+    calls.serve(host, |host, GetTargets| async move { host.targets.all() });
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });

@@ -117,6 +117,10 @@ fn and(left: Arc<Expr>, right: Arc<Expr>) -> Arc<Expr> {
 }
 
 impl Definition for From {
+    fn filter(&self) -> Option<String> {
+        self.filter.as_deref().map(tick::format_expr)
+    }
+
     fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
         Cadence::of(parents).every(self.truncate.max(self.round)).shifted(self.round / 2)
     }

@@ -32,6 +32,10 @@ impl Where {
 }
 
 impl Definition for Where {
+    fn filter(&self) -> Option<String> {
+        Some(tick::format_expr(&self.filter))
+    }
+
     fn is_stateful(&self) -> bool {
         self.compiled().is_ok_and(|filter| filter.is_stateful())
     }

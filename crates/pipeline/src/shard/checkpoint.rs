@@ -3,7 +3,8 @@
 //!
 //! Keys, all within the shard's own key space:
 //! `m` the outline · `s` chunk · `g` space chunk · `l` space chunk (when its groups were last seen) ·
-//! `t` task · `n` task 0 node chunk · `h` task 0 node group (the trace of an alert)
+//! `t` task · `n` task 0 node chunk · `h` task 0 node group (the trace of an alert, or a chunk of a summary) ·
+//! `r` chunk (when points of its series arrived). The crate `shard` uses `a`, `c`, `o`, `p` and `w` beside these.
 
 use super::Shard;
 use crate::group::GroupBy;
@@ -15,6 +16,11 @@ use std::sync::Arc;
 
 /// Number of series in one value.
 const CHUNK: usize = 256;
+
+pub(super) const ARRIVALS: &[u8] = b"r";
+
+/// Follows the outline, where earlier releases ignore it.
+const HAS_SUMMARIES: u8 = 1;
 
 /// Receives what a save writes, in order.
 pub trait Sink {
@@ -72,7 +78,7 @@ impl Saved {
 
     pub(crate) fn series_freed(&mut self) {
         self.series = 0;
-        self.dropped.push(b"s".to_vec());
+        self.dropped.extend([b"s".to_vec(), ARRIVALS.to_vec()]);
     }
 
     pub(crate) fn space_freed(&mut self, at: usize) {
@@ -154,8 +160,11 @@ impl Shard {
         }
         let used = |at: usize| self.space_users[at] > 0;
         let spaces = self.spaces.iter().enumerate().map(|(at, s)| used(at).then(|| (s.by.clone(), s.ttl)));
-        sink.put(b"m".to_vec(), encode(&Outline { spaces: spaces.collect(), sweep: self.sweep }));
+        let mut outline = encode(&Outline { spaces: spaces.collect(), sweep: self.sweep });
+        outline.extend(self.arrivals.is_some().then_some(HAS_SUMMARIES));
+        sink.put(b"m".to_vec(), outline);
         self.save_series(sink);
+        self.save_arrivals(sink);
         self.save_groups(sink);
         for running in self.tasks.iter_mut() {
             let id = running.task.id.clone();
@@ -174,6 +183,7 @@ impl Shard {
                 states.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
             }
             running.save_traces(sink);
+            running.save_summaries(sink);
         }
     }
 
@@ -220,10 +230,18 @@ impl Shard {
     ) -> Result<(), Error> {
         self.load_series(source)?;
         let mut outline = Outline { spaces: Vec::new(), sweep: Time::MAX };
+        let mut has_stale_summaries = false;
         source.scan(b"m", &mut |key, value| {
-            outline = decode(key, value)?;
+            let rest;
+            (outline, rest) = postcard::take_from_bytes(value).map_err(|why| broken(key, why))?;
+            has_stale_summaries = self.arrivals.is_some() && rest.first() != Some(&HAS_SUMMARIES);
             Ok(())
         })?;
+        let mut stale = Vec::new();
+        match has_stale_summaries {
+            true => stale.push(ARRIVALS.to_vec()),
+            false => self.load_arrivals(source)?,
+        }
         let sweep = outline.sweep;
         let held = self.load_groups(source, outline)?;
         let mut tasks: Vec<SavedTask> = Vec::new();
@@ -244,6 +262,10 @@ impl Shard {
                 self.tasks.fail(at, failure);
             }
             self.load_states(source, at)?;
+            match has_stale_summaries {
+                true => stale.push(super::summaries::prefix(&saved.id)),
+                false => self.tasks[at].load_summaries(source)?,
+            }
             self.tasks[at].load_traces(source)?;
         }
         if sweep < Time::MAX {
@@ -251,7 +273,7 @@ impl Shard {
         }
         self.due = self.next_due();
         // Starting the tasks has asked for deletions, but the values are in use.
-        self.saved.dropped.clear();
+        self.saved.dropped = stale;
         refused.iter().for_each(|id| self.saved.task_stopped(id));
         for at in held {
             self.release_space(at);

@@ -31,6 +31,9 @@ impl Shard {
         }
         let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
         let mut arrived: Vec<Arrived> = runs.map(Arrived::new).collect();
+        if let Some(arrivals) = &mut self.arrivals {
+            arrived.iter().for_each(|run| arrivals.touch_all(&run.series, entry.clock));
+        }
         let wanted = self.tasks.readers(&arrived, &self.series, entry.clock);
         for space in &mut self.spaces {
             if let Some(idle) = &mut space.idle {

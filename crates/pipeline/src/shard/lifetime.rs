@@ -13,6 +13,9 @@ use std::sync::atomic::Ordering::Relaxed;
 impl Running {
     /// Drops all state that nodes have of groups of a space.
     pub(super) fn forget(&mut self, space: usize, groups: &[u32], shard: u32) {
+        for (summary, spaces) in self.summaries.iter_mut().zip(&self.spaces) {
+            summary.iter_mut().filter(|one| one.space(*spaces) == space).for_each(|one| one.forget(groups));
+        }
         for (node, operator) in self.task.operators.iter().enumerate() {
             let (Some(operator), Some(Some(states))) = (operator, self.states.get_mut(node)) else {
                 continue;
@@ -44,7 +47,7 @@ impl Running {
 
 impl Shard {
     /// The time in nanoseconds that the longest idle `part` of all groups has been idle. [`Self::tick`] ends
-    /// these groups if it gets this as `idle`. `None` without groups, or if idle times are not recorded.
+    /// these groups if it gets this as `idle`. `None` if that would end no group, or if idle times are not recorded.
     pub fn oldest(&self, now: Time, part: f64) -> Option<i64> {
         let mut seen: Vec<Time> = Vec::new();
         for space in &self.spaces {
@@ -53,8 +56,8 @@ impl Shard {
         }
         let last = seen.len().checked_sub(1)?;
         let at = ((seen.len() as f64 * part) as usize).min(last);
-        let (_, &mut time, _) = seen.select_nth_unstable(at);
-        Some(now.saturating_sub(time).max(0))
+        let (before, &mut time, _) = seen.select_nth_unstable(at);
+        before.iter().any(|seen| *seen < time).then(|| now.saturating_sub(time).max(0))
     }
 
     /// Number of groups that ended since the last call because they were idle or memory was short.

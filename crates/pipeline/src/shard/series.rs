@@ -33,6 +33,7 @@ impl Shard {
         self.spaces.iter_mut().for_each(GroupTable::forget_series);
         self.views.forget_series();
         self.tasks.forget_series();
+        self.reset_arrivals();
         self.saved.series_freed();
         self.orphaned = 0;
     }

@@ -5,6 +5,7 @@ use crate::memory::Account;
 use crate::node::AnyNode;
 use crate::seen::Seen;
 use crate::state::AnyStates;
+use crate::summary::Summary;
 use crate::task::{Failure, Restored, Task};
 use crate::task_index::{Arrivals, TaskIndex, Wanted};
 use crate::traces::Traces;
@@ -31,7 +32,9 @@ pub(crate) struct Running {
     pub(crate) seen: Vec<Seen>,
     /// By operator.
     pub(crate) traces: Vec<Option<Box<Traces>>>,
-    /// See [`crate::node::Cx::budget`].
+    /// By operator. Empty unless `has_summaries`.
+    pub(crate) summaries: Vec<Option<Box<Summary>>>,
+    pub(super) has_summaries: bool,
     pub(super) budget: Option<Arc<crate::budget::Budget>>,
     /// The operators that want ticks.
     pub(crate) timed: Vec<usize>,
@@ -56,12 +59,19 @@ impl Running {
                 operators.iter().map(|operator| Some(AnyNode::states(&*operator.as_ref()?.node))).collect();
             self.seen = operators.iter().map(|_| Seen::default()).collect();
             let traces = |node: usize| {
-                let budget = self.budget.clone()?;
+                let budget = self.budget.clone().filter(|budget| budget.allows_traces())?;
                 Some(Box::new(Traces::new(graph.nodes.get(node)?.definition.traced()?, budget)))
             };
             self.traces = (0..operators.len()).map(traces).collect();
+            if let Some(budget) = self.budget.as_ref().filter(|_| self.has_summaries) {
+                self.summaries = super::summaries::of_nodes(&self.task, budget);
+            }
         }
         self
+    }
+
+    pub(super) fn summary(&mut self, node: usize) -> Option<&mut Summary> {
+        self.summaries.get_mut(node)?.as_deref_mut()
     }
 
     /// Counts what has reached the source of the task: points of a stream, or batches and their points.

@@ -144,6 +144,9 @@ impl Stage<'_> {
             stats.emitted.add(message.count());
             stats.recent.note(&message, self.series, self.now);
         }
+        if let Some(summary) = running.summary(node) {
+            summary.note_output(&message, self.now);
+        }
         if self.touches {
             self.touch(running, node, operator, &message);
         }
@@ -184,6 +187,9 @@ impl Stage<'_> {
         if operator.half != Some(Half::Window) {
             operator.stats.emitted.add(messages);
             data().for_each(|message| operator.stats.recent.note(message, self.series, self.now));
+        }
+        if let Some(summary) = running.summary(node) {
+            data().for_each(|message| summary.note_output(message, self.now));
         }
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
             // The answer to a query.
@@ -285,6 +291,7 @@ impl Stage<'_> {
             restored: &running.restored,
             seen: &mut running.seen[node],
             traces: running.traces[node].as_deref_mut(),
+            readings: running.summaries.get_mut(node).and_then(|summary| summary.as_mut()?.readings()),
             budget: running.budget.as_ref(),
             quiet: operator.quiet,
             allowance: self.allowance,

@@ -2,7 +2,6 @@
 
 use super::{PREFIX, show_handler};
 use crate::call::Call;
-use crate::error::ApiError;
 use crate::go_json;
 use crate::handler_request::{Asked, check_names, read, specs};
 use crate::json_patch::Patch;
@@ -33,7 +32,7 @@ pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
     let invalid = |why: String| Reply::bad_request(&format!("failed to unmarshal JSON: {why}"));
     let mut asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
     handler::restore_secrets(&mut asked.spec, &before);
-    update(&call.server.engine, &topic, &id, asked).await
+    update(call, &topic, &id, asked).await
 }
 
 /// PATCH /alerts/topics/T/handlers/H
@@ -52,17 +51,15 @@ pub async fn patch(mut call: Call) -> Result<Reply, Reply> {
     // A patch that removes the topic does not change it.
     let moved = !asked.topic.is_empty() && asked.topic != topic;
     if moved {
-        check(&asked.topic, &asked.spec)?;
+        check_names(&asked.topic, &asked.spec).map_err(|why| Reply::bad_request(&why))?;
         return Err(Reply::bad_request("failed to update handler: cannot change topic in update"));
     }
-    update(&call.server.engine, &topic, &id, asked).await
+    update(call, &topic, &id, asked).await
 }
 
-async fn update(engine: &Engine, topic: &str, id: &str, asked: Asked) -> Result<Reply, Reply> {
-    check(topic, &asked.spec)?;
-    let replaced = engine.replace_handler(topic, id, asked.spec.clone()).await;
-    replaced.map_err(|cause| ApiError::Handler { action: "update", cause })?;
-    Ok(Reply::object(show_handler(topic, &asked.spec, asked.log_warnings(engine, topic))))
+async fn update(call: Call, topic: &str, id: &str, asked: Asked) -> Result<Reply, Reply> {
+    let warnings = call.into_actor().replace_handler(topic, id, &asked).await?;
+    Ok(Reply::object(show_handler(topic, &asked.spec, warnings)))
 }
 
 /// The topic and the handler in a path; empty when missing.
@@ -77,8 +74,4 @@ pub fn known(engine: &Engine, topic: &str, id: &str) -> Result<HandlerSpec, Repl
     let catalog = engine.catalog();
     let found = specs(&catalog, topic).find(|spec| *spec.id == *id).cloned();
     found.ok_or_else(|| super::unknown_handler(id))
-}
-
-fn check(topic: &str, spec: &HandlerSpec) -> Result<(), Reply> {
-    check_names(topic, spec).map_err(|why| Reply::bad_request(&why))
 }

@@ -1,4 +1,4 @@
-//! Adding, testing and deleting receivers, and the state of their queues.
+//! Adding, testing, editing and deleting receivers, and the state of their queues.
 
 use super::{Form, call, fire, shows, text};
 use crate::fixture::Fixture;
@@ -119,7 +119,7 @@ async fn a_receiver_of_the_routing_tree_is_tested() {
     let config = json!({"route": {"receiver": "ops/eu"}, "receivers": receivers});
     call(&server, "PUT", "alerts/routes", json!({ "config": config })).await;
     let list = server.get("/console/receivers").await;
-    shows(&list, &["2 receivers", "ops/eu/webhook0", "It has no integrations"]);
+    shows(&list, &["2 receivers", "ops/euwebhookrouting tree", "It has no integrations"]);
     shows(&server.get("/console/receivers?receiver=blackhole").await, &["1 receiver"]);
 
     let address =
@@ -144,4 +144,53 @@ async fn a_second_workspace_is_added() {
         shows(&form.with(&settings).save(&server).await, &["Added."]);
     }
     shows(&server.get("/console/receivers").await, &["2 receivers", "slack second"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_keeps_the_secrets_that_it_does_not_replace() {
+    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::new(200, &[], "ok")));
+    let options =
+        json!({"url": format!("{}/?token={SECRET}", receiver.url()), "headers": {"Authorization": SECRET}});
+    call(
+        &server,
+        "POST",
+        "alerts/topics/disk/handlers",
+        json!({"id": "hook", "kind": "post", "options": options}),
+    )
+    .await;
+    let slack =
+        json!({"set": {"enabled": true, "url": format!("{}/{SECRET}", receiver.url()), "channel": "#old"}});
+    call(&server, "POST", "config/slack/", slack).await;
+    let (handler, service) =
+        ("/console/receivers/handler?topic=disk&id=hook", "/console/receivers/service?kind=slack");
+    let open = async |address: &str| {
+        let page = server.get(&format!("{address}&edit=yes")).await;
+        assert!(!page.text().contains(SECRET), "{}", page.text());
+        let mut form = Form::of(&page);
+        form.fields.push(("do".to_owned(), "save".to_owned()));
+        form
+    };
+
+    let form = open(handler).await;
+    let moved = form.get("option-url").replace("/?", "/other?");
+    let refused = form.clone().with(&[("option-url", &moved)]).submit(&server).await;
+    shows(&refused, &["enter all of url again"]);
+    let retyped =
+        form.clone().with(&[("option-headers", "Authorization: other"), ("option-timeout", "soon")]);
+    assert_eq!(Form::of(&retyped.submit(&server).await).get("option-headers"), form.get("option-headers"));
+    let headers = format!("{}\r\nX-Team: db", form.get("option-headers"));
+    let changes = [("option-headers", &*headers), ("match", "level() == CRITICAL")];
+    shows(&form.clone().with(&changes).save(&server).await, &["Saved.", "level() == CRITICAL"]);
+    shows(&form.submit(&server).await, &["Someone has changed this receiver"]);
+    shows(&open(service).await.with(&[("option-channel", "#new")]).save(&server).await, &["Saved."]);
+
+    for address in [handler, service] {
+        shows(&Form::new(address, &[("do", "test")]).submit(&server).await, &["was delivered"]);
+    }
+    let [hook, chat] = &receiver.requests()[..] else { panic!("two requests") };
+    assert_eq!(
+        (hook.target(), hook.header("Authorization"), hook.header("X-Team")),
+        ("/?token=s3cret", Some(SECRET), Some("db"))
+    );
+    assert_eq!((chat.target(), &chat.json()["channel"]), ("/s3cret", &json!("#new")));
 }

@@ -54,6 +54,11 @@ impl Clocks {
         self.reached[current as usize..].iter().any(Option::is_some)
     }
 
+    /// The start of the earliest such period.
+    pub fn pending_since(&self, current: Level) -> Option<Time> {
+        self.reached[current as usize..].iter().flatten().min().copied()
+    }
+
     /// The highest level above `current` that is pending, as a row with the columns `time`, `id` and `level`.
     pub fn pending(&self, current: Level, is_complete: impl Fn(Time) -> bool) -> Option<Row> {
         let mut waiting = self.reached.iter().zip(&Level::ALL[1..]).filter(|(_, level)| **level > current);

@@ -4,6 +4,7 @@ mod events;
 mod expiry;
 mod latest;
 mod pending;
+mod summarizing;
 mod tracing;
 mod warming;
 
@@ -261,11 +262,13 @@ impl Operator {
         let events = cx.effects.events.len();
         let mut evaluation = Evaluation::new(&self.rules, &run.rows, cx, states);
         let (mut triggered, mut late) = (Vec::new(), 0);
+        let values = self.watched_values(cx, states, &run.rows);
         for (row, &group) in run.groups.iter().enumerate() {
             if !self.accepts(cx, states, group, run.rows.times[row]) {
                 late += 1;
                 continue;
             }
+            self.summarize(cx, states, group, (&run.rows, row), values.as_deref());
             // Nearly all points of nearly all alerts end here.
             if evaluation.is_calm(row) && self.is_idle(states, group, context) {
                 self.trace(cx, group, &run.rows, row, Level::Ok, None);
@@ -312,6 +315,7 @@ impl Operator {
         let level = self.warm_up(cx, states, group, evaluated);
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
+        Operator::summarize_state(cx, states, group, level, rows.times[row]);
         let point = Observed { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
         let Some(turn) = self.observe(cx, states, group, level, point) else { return false };
         let fields = fields(rows, row);
@@ -354,6 +358,11 @@ impl Operator {
         let (level, highest) = self.weigh(cx, states, batch);
         let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
         let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
+        let values = self.watched_values(cx, states, &batch.rows);
+        for row in 0..batch.rows.len() {
+            self.summarize(cx, states, batch.group, (&batch.rows, row), values.as_deref());
+        }
+        Operator::summarize_state(cx, states, batch.group, level, batch.time);
         for row in 0..batch.rows.len() {
             let level = if row < highest { before } else { level };
             self.trace(cx, batch.group, &batch.rows, row, level, Some(batch));

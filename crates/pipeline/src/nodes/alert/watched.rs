@@ -1,11 +1,13 @@
 //! The value that an alert's conditions compare with thresholds. It is found in the expressions, and traced for charts.
 
+use super::levels::SLOTS;
 use super::scope::RowScope;
 use crate::canonical::canonical;
 use crate::rowwise::compile_lambda;
+use crate::state::States;
 use crate::trace::Reading;
-use lambda::{Lambda, Lookup};
-use model::{Level, Time, Value};
+use lambda::{Errors, Input, Lambda, Lookup, NoStates};
+use model::{Column, Data, Level, Rows, Time, Value};
 use std::sync::Arc;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 
@@ -27,10 +29,19 @@ pub(super) struct Watched {
     /// From INFO to CRITICAL. A threshold can be a field, as with `sideload`.
     limits: [Option<Operand>; 3],
     fields: Vec<(Level, String)>,
+    /// Low values fire.
+    pub is_falling: bool,
 }
 
-/// The comparisons of order in a condition, each as value and threshold. Tests for equality follow them.
-fn comparisons(expr: &Expr) -> Vec<(&Expr, &Expr)> {
+#[derive(Clone, Copy)]
+struct Comparison<'e> {
+    value: &'e Expr,
+    threshold: &'e Expr,
+    is_falling: bool,
+}
+
+/// The comparisons of order in a condition. Tests for equality follow them.
+fn comparisons(expr: &Expr) -> Vec<Comparison<'_>> {
     use BinaryOp::{And, Eq, Ge, Gt, Le, Lt, Ne, Or};
     let (mut ordered, mut equal, mut open) = (Vec::new(), Vec::new(), vec![expr]);
     while let Some(expr) = open.pop() {
@@ -38,18 +49,22 @@ fn comparisons(expr: &Expr) -> Vec<(&Expr, &Expr)> {
             ExprKind::Lambda(inner) => open.push(inner),
             ExprKind::Binary { op: And | Or, left, right, .. } => open.extend([&**right, &**left]),
             ExprKind::Binary { op: op @ (Lt | Le | Gt | Ge | Eq | Ne), left, right, .. } => {
-                let pair =
-                    if first_reference(left).is_some() { (&**left, &**right) } else { (&**right, &**left) };
-                let is_number = matches!(pair.1.kind, ExprKind::Int { .. } | ExprKind::Float(_));
+                let one = match first_reference(left) {
+                    Some(_) => {
+                        Comparison { value: left, threshold: right, is_falling: matches!(op, Lt | Le) }
+                    }
+                    None => Comparison { value: right, threshold: left, is_falling: matches!(op, Gt | Ge) },
+                };
+                let is_number = matches!(one.threshold.kind, ExprKind::Int { .. } | ExprKind::Float(_));
                 match op {
-                    Eq | Ne => equal.extend(is_number.then_some(pair)),
-                    _ => ordered.push(pair),
+                    Eq | Ne => equal.extend(is_number.then_some(one)),
+                    _ => ordered.push(one),
                 }
             }
             _ => {}
         }
     }
-    ordered.into_iter().chain(equal).filter(|(value, _)| first_reference(value).is_some()).collect()
+    ordered.into_iter().chain(equal).filter(|one| first_reference(one.value).is_some()).collect()
 }
 
 fn first_reference(expr: &Expr) -> Option<&Expr> {
@@ -96,11 +111,7 @@ impl Operand {
     fn read(&self, scope: &RowScope<'_>, env: &lambda::Env) -> Option<f64> {
         match self {
             Operand::Number(number) => Some(*number),
-            Operand::Field(name) => match scope.field(name)? {
-                Lookup::Float(number) => number.is_finite().then_some(number),
-                Lookup::Int(number) => Some(number as f64),
-                _ => None,
-            },
+            Operand::Field(name) => number_at(scope.rows.column(name)?, scope.row),
             Operand::Computed(lambda) => number(lambda, scope, env),
         }
     }
@@ -113,14 +124,16 @@ impl Watched {
         let by_level = conditions.each_ref().map(|one| one.as_deref().map(comparisons).unwrap_or_default());
         let thresholds_of = |value: &Expr| {
             let text = canonical(value);
-            by_level.each_ref().map(|all| Some(all.iter().find(|one| canonical(one.0) == text)?.1))
+            by_level
+                .each_ref()
+                .map(|all| Some(all.iter().find(|one| canonical(one.value) == text)?.threshold))
         };
-        let differs = |value: &&Expr| {
-            let limits: Vec<String> = thresholds_of(value).into_iter().flatten().map(canonical).collect();
+        let differs = |one: &&Comparison<'_>| {
+            let limits: Vec<String> = thresholds_of(one.value).into_iter().flatten().map(canonical).collect();
             limits.windows(2).any(|pair| pair[0] != pair[1])
         };
-        let values = || by_level.iter().rev().flatten().map(|(value, _)| *value);
-        let expr = values().find(differs).or_else(|| values().next())?;
+        let all = || by_level.iter().rev().flatten();
+        let Comparison { value: expr, is_falling, .. } = *all().find(differs).or_else(|| all().next())?;
         if let Some(value) = stateless(expr) {
             let limits = thresholds_of(expr).map(|threshold| stateless(threshold?));
             let fields = Level::ALL[1..].iter().zip(thresholds_of(expr)).filter_map(|(level, threshold)| {
@@ -129,7 +142,13 @@ impl Watched {
                     _ => None,
                 }
             });
-            return Some(Watched { expr: Arc::new(expr.clone()), value, limits, fields: fields.collect() });
+            return Some(Watched {
+                expr: Arc::new(expr.clone()),
+                value,
+                limits,
+                fields: fields.collect(),
+                is_falling,
+            });
         }
         // A function such as `sigma` cannot be evaluated a second time, so its input is shown.
         let expr = first_reference(expr)?;
@@ -138,6 +157,7 @@ impl Watched {
             value: stateless(expr)?,
             limits: Default::default(),
             fields: Vec::new(),
+            is_falling: false,
         })
     }
 
@@ -157,10 +177,42 @@ impl Watched {
 
     /// `None` if the point has no number for the value.
     pub fn read(&self, scope: &RowScope<'_>, env: &lambda::Env, time: Time, level: Level) -> Option<Reading> {
-        let value = self.value.read(scope, env)?;
-        let limits = self.limits.each_ref().map(|threshold| threshold.as_ref()?.read(scope, env));
-        Some(Reading { time, value, limits, level })
+        Some(Reading { time, value: self.value.read(scope, env)?, limits: self.limits(scope, env), level })
     }
+
+    pub fn limits(&self, scope: &RowScope<'_>, env: &lambda::Env) -> [Option<f64>; 3] {
+        self.limits.each_ref().map(|threshold| threshold.as_ref()?.read(scope, env))
+    }
+
+    /// The values of all rows, for [`number_at`]. `None` if no row has one.
+    pub fn values<S>(&self, input: &Input<'_>, rows: &Rows, states: &mut States<S>) -> Option<Arc<Column>> {
+        match &self.value {
+            Operand::Number(_) => None,
+            Operand::Field(name) => rows.column(name).cloned(),
+            Operand::Computed(lambda) => {
+                // Its binding follows those of the conditions.
+                let mut binding = states.take_binding(SLOTS);
+                let (mut values, mut errors) = (Column::default(), Errors::new());
+                lambda.eval_rows(input, &mut binding, &mut NoStates::default(), &mut values, &mut errors);
+                states.put_binding(SLOTS, binding);
+                Some(Arc::new(values))
+            }
+        }
+    }
+}
+
+#[inline]
+pub(super) fn number_at(column: &Column, row: usize) -> Option<f64> {
+    let number = match &column.data {
+        Data::Float(values) if column.mask.get(row) => *values.get(row)?,
+        Data::Int(values) if column.mask.get(row) => *values.get(row)? as f64,
+        _ => match column.untyped(row)? {
+            Value::Float(number) => *number,
+            Value::Int(number) => *number as f64,
+            _ => return None,
+        },
+    };
+    number.is_finite().then_some(number)
 }
 
 fn number(lambda: &Lambda, scope: &dyn lambda::Scope, env: &lambda::Env) -> Option<f64> {

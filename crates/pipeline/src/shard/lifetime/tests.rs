@@ -1,8 +1,8 @@
 //! When groups end, their state is dropped and their numbers are reused. A new group must never see
 //! the state of an old one.
 
-use crate::checkpoint::{Each, Error, SavedTask, Sink, Source};
-use crate::fixture::task;
+use crate::checkpoint::SavedTask;
+use crate::fixture::{Store, task};
 use crate::idle::Lifetimes;
 use crate::task::Restored;
 use crate::{Effects, Server, Shard, Task};
@@ -101,25 +101,6 @@ impl Fixture {
     }
 }
 
-struct Store(BTreeMap<Vec<u8>, Vec<u8>>);
-
-impl Sink for Store {
-    fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.0.insert(key, value);
-    }
-
-    fn delete_prefix(&mut self, prefix: Vec<u8>) {
-        self.0.retain(|key, _| !key.starts_with(&prefix));
-    }
-}
-
-impl Source for Store {
-    fn scan(&self, prefix: &[u8], each: Each<'_>) -> Result<(), Error> {
-        let below = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
-        below.into_iter().try_for_each(|(key, value)| each(key, value))
-    }
-}
-
 #[test]
 fn a_group_ends_with_its_time_and_starts_afresh() {
     let mut fixture = Fixture::new(SCRIPT, Lifetimes::default());
@@ -147,6 +128,8 @@ fn when_memory_is_short_the_longest_idle_groups_go() {
     fixture.shard.tick(1000, now, Some(idle), &mut Effects::default());
     let left: Vec<u32> = fixture.shown().into_keys().collect();
     assert_eq!(left, [3, 4, 5, 6, 7, 8, 9]);
+    assert_eq!(fixture.shard.oldest(now, 0.3), Some(50 * SECOND), "groups that have ended do not count");
+    assert_eq!(fixture.shard.oldest(now, 0.0), None, "no group is older than the oldest");
     fixture.write(now, &[0]);
     assert_eq!(fixture.shown()[&0], (1, 1));
 }

@@ -150,6 +150,7 @@ impl Operator {
         let (details, duration) = (String::new(), memory.duration(time));
         let state = EventState { id, message, details, time, duration, level: Level::Ok };
         let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), state);
+        Operator::summarize_state(cx, states, group, Level::Ok, time);
         Some(Event {
             previous_level,
             data: vec![Row { name, tags, columns: Vec::new(), values: Vec::new() }],

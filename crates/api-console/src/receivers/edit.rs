@@ -1,0 +1,159 @@
+//! Edits a handler or a service. Only the fields that the user has changed are saved.
+
+use super::add;
+use super::fields::{self, Declared};
+use super::inventory::{Entry, Target};
+use super::services::Service;
+use crate::form::{Sent, changed_meanwhile};
+use crate::{Asked, Page};
+use alert::HandlerSpec;
+use api::reply::Reply;
+use api::{ApiError, Server, handler_request};
+use config::Change;
+use console::Place;
+use console::receivers::Sort;
+use console::url::Query;
+use handler::Kind;
+use http::StatusCode;
+use serde_json::Value;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+/// A receiver's fields with their values, as the API shows them.
+struct Form {
+    declared: Vec<Declared>,
+    saved: Query,
+}
+
+fn kind_of(spec: &HandlerSpec) -> Option<&'static Kind> {
+    handler::handlers::find(&spec.kind).ok()
+}
+
+/// Whether a key of a handler's options is the one that a field has.
+fn is_key_of(spec: &HandlerSpec, field: &str, key: &str) -> bool {
+    let option = kind_of(spec).and_then(|kind| kind.options.iter().find(|option| option.name == field));
+    option.map_or_else(|| key.eq_ignore_ascii_case(field), |option| option.is_named(key))
+}
+
+impl Form {
+    fn of(server: &Server, entry: &Entry) -> Option<Form> {
+        match &entry.target {
+            Target::Handler { handler, .. } if handler.defined => {
+                let (spec, shown) = (&handler.spec, handler::shown_options(&handler.spec));
+                let declared = add::declared(Sort::Handler, kind_of(spec)?);
+                let value = |name: &str| {
+                    shown.iter().find(|(key, _)| is_key_of(spec, name, key)).map(|(_, value)| value.clone())
+                };
+                Some(Form { saved: fields::write(&declared, value).with("match", &spec.matching), declared })
+            }
+            Target::Service(service) => {
+                let mut declared = add::declared(Sort::Service, service.kind);
+                declared.retain(|one| Some(one.name) != service.element_key);
+                let settings = service.settings(server);
+                Some(Form { saved: fields::write(&declared, |name| settings.get(name).cloned()), declared })
+            }
+            _ => None,
+        }
+    }
+
+    /// Tells a form that was opened before someone else's edit.
+    fn revision(&self) -> String {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.saved.0).to_string()
+    }
+}
+
+fn not_editable() -> Reply {
+    Reply::error(StatusCode::FORBIDDEN, "This receiver cannot be edited here, or not by your user.")
+}
+
+/// `refused` is a form that was sent, and why it was not saved.
+pub fn show(
+    server: &Server,
+    asked: &Asked,
+    entry: &Entry,
+    refused: Option<(&Query, String)>,
+) -> Result<Page, Reply> {
+    let receiver = entry.view(server, asked);
+    let form = Form::of(server, entry).filter(|_| receiver.may_change).ok_or_else(not_editable)?;
+    let (typed, why) = refused.unzip();
+    let typed = typed.unwrap_or(&form.saved);
+    let condition = matches!(entry.target, Target::Handler { .. }).then(|| add::condition(typed));
+    let all: Vec<_> = condition
+        .into_iter()
+        .chain(form.declared.iter().map(|one| one.edited_field(typed, &form.saved)))
+        .collect();
+    let (address, revision) = (receiver.address.unwrap_or_default(), form.revision());
+    let content = console::receivers::edit(&receiver.name, &address, &revision, &all, why.as_deref());
+    Ok(Page::new(Place::Receivers, &receiver.name, content))
+}
+
+pub async fn save(sent: &Sent, entry: &Entry) -> Result<Reply, Reply> {
+    let (server, asked) = (&sent.server, &sent.asked);
+    let form = Form::of(server, entry).ok_or_else(not_editable)?;
+    if sent.form.get("revision") != form.revision() {
+        return Ok(
+            show(server, asked, entry, Some((&sent.form, changed_meanwhile("receiver"))))?.reply(asked)
+        );
+    }
+    let saved = match (fields::changes(&form.declared, &form.saved, &sent.form), &entry.target) {
+        (Err(why), _) => Err(ApiError::Invalid(why)),
+        (Ok(changes), Target::Handler { topic, handler }) => {
+            save_handler(sent, topic, &handler.spec, changes).await
+        }
+        (Ok(changes), Target::Service(service)) => save_service(sent, service, changes).await,
+        _ => return Err(not_editable()),
+    };
+    match saved {
+        Ok(()) => Ok(Reply::see_other(&format!(
+            "{}&saved=yes",
+            entry.view(server, asked).address.unwrap_or_default()
+        ))),
+        Err(refusal) if refusal.is_forbidden() => Err(refusal.into()),
+        Err(refusal) => {
+            Ok(show(server, asked, entry, Some((&sent.form, format!("Not saved: {refusal}"))))?.reply(asked))
+        }
+    }
+}
+
+async fn save_handler(
+    sent: &Sent,
+    topic: &str,
+    before: &HandlerSpec,
+    changes: fields::Changes,
+) -> Result<(), ApiError> {
+    let mut spec = HandlerSpec { matching: sent.form.get("match").trim().to_owned(), ..before.clone() };
+    for (name, value) in changes {
+        spec.options.retain(|key, _| !is_key_of(before, name, key));
+        spec.options.extend(value.map(|value| (name.to_owned(), value)));
+    }
+    handler::restore_secrets(&mut spec, before);
+    spec.options.iter().try_for_each(|(name, value)| check_revealed(name, value))?;
+    let handler = handler_request::Asked { spec, topic: topic.to_owned(), ignored: Vec::new() };
+    sent.actor.replace_handler(topic, &before.id, &handler).await.map(drop)
+}
+
+async fn save_service(sent: &Sent, service: &Service, changes: fields::Changes) -> Result<(), ApiError> {
+    let (mut set, mut delete, before) = (Vec::new(), Vec::new(), service.settings(&sent.server));
+    for (name, value) in changes {
+        let Some(value) = value else {
+            delete.push(name.to_owned());
+            continue;
+        };
+        let mut changed = value.clone();
+        if let (Value::Object(members), Some(before)) = (&mut changed, before.get(name)) {
+            // The configuration keeps the secrets of the members that remain.
+            members.retain(|key, member| before.get(key) != Some(member));
+        }
+        check_revealed(name, &changed)?;
+        set.push((name.to_owned(), value));
+    }
+    let change = Change { set: Some(set.into_iter().collect()), delete: Some(delete), ..Change::default() };
+    sent.actor.change_config(service.kind.table, Some(&service.name), change).await.map(drop)
+}
+
+/// The placeholder of a secret must not be saved in its place.
+fn check_revealed(name: &str, value: &Value) -> Result<(), ApiError> {
+    if value.to_string().contains(routing::secrets::HIDDEN) {
+        return Err(ApiError::Invalid(format!("enter all of {name} again, including its hidden part")));
+    }
+    Ok(())
+}

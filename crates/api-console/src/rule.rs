@@ -1,0 +1,148 @@
+//! Gathers the groups of a task's alerts from the summaries of all shards.
+
+use super::{Asked, search};
+use alert::labels::quoted;
+use alerting::{Alert, Alerting};
+use api::Server;
+use chart::{Chart, Line};
+use console::rule::{Group, Groups, LENGTH, State};
+use engine::summaries::{self, GetSummary, GroupSummary, Purpose, TaskSummary, is_silent, last_point};
+use hashbrown::HashMap;
+use model::{Level, Name, TagSet, Time};
+use pipeline::Task;
+use pipeline::nodes::alert::Alert as AlertNode;
+
+const HALF_HOUR: i64 = 1_800_000_000_000;
+
+/// Groups with the tags of one alert: one for each alert node.
+const NODES_MAX: usize = 16;
+
+fn matchers_of(tags: &TagSet) -> Vec<String> {
+    let prefix = |name: &str| if ["id", "level", "topic"].contains(&name) { "tag:" } else { "" };
+    tags.iter().map(|(name, value)| format!("{}{name}={}", prefix(name), quoted(value))).collect()
+}
+
+async fn list(
+    server: &Server,
+    task: &str,
+    matchers: Vec<String>,
+    limit: usize,
+) -> Result<TaskSummary, String> {
+    let request = GetSummary {
+        task: task.to_owned(),
+        matchers,
+        at: engine::clock::wall(),
+        purpose: Purpose::List,
+        limit,
+    };
+    insight::summary(&server.engine, &request).await.map_err(|error| error.to_string())
+}
+
+fn state(state: summaries::State) -> State {
+    match state {
+        summaries::State::Ok => State::Ok,
+        summaries::State::NoData => State::NoData,
+        summaries::State::Pending => State::Pending,
+        summaries::State::Firing(level) => State::Firing(level),
+    }
+}
+
+/// `None` for a task without alert nodes.
+pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Groups> {
+    task.alerts.first()?;
+    let matchers: Vec<String> = search::split(asked.query.get("q")).into_iter().map(str::to_owned).collect();
+    let query = asked.query.clone();
+    let found = async {
+        let tags = insight::tag_matchers(&matchers).map_err(|error| error.to_string())?;
+        Ok((tags, list(server, &task.id, matchers, LENGTH).await?))
+    };
+    let (tags, summary) = match found.await {
+        Ok(found) => found,
+        Err(why) => return Some(Groups { query, problems: vec![why], ..Groups::default() }),
+    };
+    let mut problems = insight::gaps(&server.engine, &summary);
+    let lacks = |tag: &str| summary.groups.first().is_some_and(|one| one.group.tags.get(tag).is_none());
+    let ungrouped = tags.iter().filter(|(tag, _)| lacks(tag));
+    problems.extend(
+        ungrouped.map(|(tag, _)| format!("The alert is not grouped by {tag}, so that does not filter.")),
+    );
+    let shown = server
+        .cpu
+        .acquire()
+        .await
+        .run(|| rows(server.engine.catalog_in_turn().alerting(), task, &summary.groups));
+    let counts = summary.counts.iter().rev().map(|(one, count)| (state(*one), *count)).collect();
+    Some(Groups { query, problems, counts, shown })
+}
+
+/// The firing alerts of some groups with their topics, by the ID of the group.
+fn firing<'a>(
+    alerting: &'a Alerting,
+    task: &Task,
+    groups: &[GroupSummary],
+) -> HashMap<String, Vec<(&'a Name, &'a Alert)>> {
+    let firing = groups.iter().filter(|one| one.readings.level != Level::Ok);
+    let mut found: HashMap<_, _> = firing.map(|one| (one.group.id(), Vec::new())).collect();
+    if found.is_empty() {
+        return found;
+    }
+    let is_fed = |name: &str| task.nodes_feeding(name).next().is_some();
+    for (name, topic) in alerting.topics.iter().filter(|(name, _)| is_fed(name)) {
+        for (_, alert) in topic.firing().filter(|(_, alert)| alert.source.task == task.id) {
+            found.get_mut(&*alert.group).into_iter().for_each(|all| all.push((name, alert)));
+        }
+    }
+    found
+}
+
+fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group> {
+    let (firing, now, latency) =
+        (firing(alerting, task, groups), engine::clock::wall(), task.alert_lookback().1);
+    let row = |GroupSummary { node, group, state: of_group, readings }: &GroupSummary| {
+        let is_own =
+            |(topic, _): &&(&Name, &Alert)| task.nodes_feeding(topic).any(|feeding| feeding == *node);
+        let own = firing.get(&group.id()).into_iter().flatten().filter(is_own);
+        let alert = own.max_by_key(|(_, alert)| alert.source.node == task.names[*node]);
+        let hold = |(topic, alert): &(&Name, &Alert)| {
+            alerting.hold(topic, alert, now).or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0))
+        };
+        let (node, is_silent) = (&task.graph.nodes[*node], is_silent(&readings.activity, now, latency));
+        let period = node.downcast::<AlertNode>().map_or(0, AlertNode::pending_period);
+        let thresholds = Level::ALL[1..].iter().zip(readings.thresholds);
+        Group {
+            tags: group.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            search: matchers_of(&group.tags).join(" "),
+            title: node.definition.traced().unwrap_or_default(),
+            value: readings.latest.map(f64::from),
+            thresholds: thresholds.filter_map(|(level, value)| Some((*level, value?.into()))).collect(),
+            state: state(*of_group),
+            pending: readings
+                .pending_since
+                .filter(|_| !is_silent)
+                .map(|since| (now.saturating_sub(since), period)),
+            silent_since: last_point(&readings.activity, now).filter(|_| is_silent),
+            alert: alert.map(|(topic, alert)| (topic.to_string(), alert.state.id.clone())),
+            hold: alert.and_then(hold).map(|hold| insight::names::hold(&hold)),
+        }
+    };
+    // A member that has not applied an edit yet may report another script's nodes.
+    let mut rows: Vec<Group> = groups.iter().filter(|one| one.node < task.names.len()).map(row).collect();
+    rows.sort_by_key(|row| (!matches!(row.state, State::Firing(_)), row.hold.is_some()));
+    rows
+}
+
+/// The chart of an alert with the worst value of each hour instead of its points.
+pub async fn day(server: &Server, task: &str, tags: &TagSet, chart: &Chart) -> Chart {
+    let summary = list(server, task, matchers_of(tags), NODES_MAX).await.unwrap_or_default();
+    let running = server.engine.running_task(task);
+    let title = |node: usize| running.as_ref()?.graph.nodes.get(node)?.definition.traced();
+    let group = summary.groups.iter().find(|one| title(one.node).is_some_and(|title| title == chart.title));
+    let now = chart.now.unwrap_or(Time::MAX);
+    let hours = group.into_iter().flat_map(|one| one.readings.hours());
+    let points =
+        hours.filter_map(|hour| Some(((hour.start() + HALF_HOUR).min(now), f64::from(hour.peak?.value))));
+    Chart {
+        lines: vec![Line { name: "worst value of each hour".to_owned(), points: points.collect() }],
+        ..chart.clone()
+    }
+}

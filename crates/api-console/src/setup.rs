@@ -1,0 +1,107 @@
+//! Installs a set of the library, and a receiver for its alerts.
+
+use super::form::Sent;
+use super::receivers::quick;
+use super::{Asked, Page, start};
+use api::reply::Reply;
+use api::task_request::new_task;
+use api::{ApiError, Server, handler_request};
+use api_types::NewTemplate;
+use catalog::{Dbrp, Status};
+use console::Place;
+use console::setup::{EXISTING, Setup};
+use console::start::Measurement;
+use console::url::Query;
+use engine::NewTask;
+use http::{Method, StatusCode};
+use offline::library::{self, SETS, Set};
+
+/// The topic of the sets' alerts.
+const TOPIC: &str = "alerts";
+
+/// The set that the address names, and where its data arrives.
+async fn chosen(server: &Server, asked: &Asked) -> Result<(&'static Set, Measurement), Reply> {
+    let set = SETS.iter().find(|set| set.name == asked.query.get("set")).ok_or_else(Reply::not_found)?;
+    let source = start::source(set, &start::measurements(server).await).cloned();
+    let absent = || format!("No measurement {} has arrived since the server started.", set.measurement);
+    Ok((set, source.ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &absent()))?))
+}
+
+/// `typed` is a form that was refused.
+pub async fn show(
+    server: &Server,
+    asked: &Asked,
+    typed: &Query,
+    refused: Option<String>,
+) -> Result<Page, Reply> {
+    let (set, source) = chosen(server, asked).await?;
+    let handlers: Vec<String> =
+        handler_request::specs(&server.engine.catalog(), TOPIC).map(|spec| spec.id.to_string()).collect();
+    let existing = (!handlers.is_empty()).then_some((EXISTING, "Existing handlers"));
+    let kinds: Vec<_> = existing.into_iter().chain(quick::kinds(server, asked)).collect();
+    let kind = kinds.iter().find(|(kind, _)| *kind == asked.query.get("kind")).or(kinds.first());
+    let kind = kind.map_or("", |(kind, _)| kind);
+    let setup = Setup {
+        query: asked.query.with("kind", kind),
+        offer: start::offer(set, &source),
+        is_installed: start::is_installed(server, set),
+        topic: TOPIC,
+        handlers,
+        fields: quick::fields(server, kind, typed),
+        kinds,
+        refused,
+        may_change: asked.may_change,
+    };
+    Ok(Page::new(Place::Start, "Set up rules", console::setup::setup(&setup)))
+}
+
+pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
+    let (server, asked) = (&sent.server, &sent.asked);
+    let (set, source) = chosen(server, asked).await?;
+    let installed = async {
+        sent.actor.authorize(&Method::POST, "/tasks")?;
+        // A new task may alert immediately, so its receiver comes first.
+        if asked.query.get("kind") != EXISTING {
+            quick::add(sent, asked.query.get("kind"), TOPIC).await?;
+        }
+        install_set(sent, set, &source).await
+    };
+    match installed.await {
+        Ok(()) => Ok(Reply::see_other(&console::url::page(&["setup"], &[("set", set.name)]))),
+        Err(refusal) if refusal.is_forbidden() => Err(refusal.into()),
+        Err(refusal) => Ok(show(server, asked, &sent.form, Some(refusal.to_string())).await?.reply(asked)),
+    }
+}
+
+/// Templates and tasks that exist stay as they are.
+async fn install_set(sent: &Sent, set: &Set, source: &Measurement) -> Result<(), ApiError> {
+    let engine = &sent.server.engine;
+    for id in set.templates() {
+        let script = library::template(id).unwrap_or_default();
+        sent.create_table_for(script).await?;
+        if engine.catalog().template(id).is_none() {
+            sent.actor.create_template(NewTemplate { id: id.to_owned(), script: script.to_owned() }).await?;
+        }
+    }
+    let dbrps: Vec<Dbrp> = source
+        .policies()
+        .into_iter()
+        .map(|rp| Dbrp { db: source.db.as_str().into(), rp: rp.into() })
+        .collect();
+    for (id, file) in set.tasks {
+        if engine.catalog().task(id).is_some() {
+            continue;
+        }
+        let request = library::task_request(file).map_err(ApiError::Invalid)?;
+        let task = new_task(serde_json::from_value(request.into()).map_err(ApiError::invalid)?)?;
+        sent.actor
+            .create_task(NewTask {
+                id: (*id).to_owned(),
+                dbrps: dbrps.clone(),
+                status: Status::Enabled,
+                ..task
+            })
+            .await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! Why an alert did not fire, and which rules are noisy.
+
+use crate::values::*;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+objects! {
+    "kebab-case"
+    /// The way of one group through a task.
+    Why {
+        task: String,
+        at: String as "Time",
+        /// How far back the server can see.
+        since: String as "Time",
+        /// The tags of the group that came closest to notifying. Empty if there is none, or if the alert has no grouping.
+        group: BTreeMap<String, String>,
+        /// The ID of its alert, if it has fired.
+        alert: String,
+        /// The first `stop` of the steps. Null if nothing has stopped it.
+        stop: Option<String> as "Option<Stop>",
+        steps: Vec<Step>,
+        /// Limits of the answer, and hints.
+        notes: Vec<String>,
+    }
+    Step {
+        stage: String as "Stage",
+        stop: Option<String> as "Option<Stop>",
+        text: String,
+        /// The time that the text names, written as it is there.
+        time: Option<String> as "Option<Time>",
+    }
+
+    NoiseReport {
+        /// Later than requested if the alert history does not reach back so far.
+        start: String as "Time",
+        stop: String as "Time",
+        rules: Vec<Noise>,
+        alerts: Vec<Noise>,
+        /// Limits of the counts.
+        notes: Vec<String>,
+    }
+    /// The level changes of a rule, or of one of its alerts.
+    Noise {
+        /// The task, or else the label `alertname`, or else the topic.
+        rule: String,
+        /// The alert's ID. Empty for a rule.
+        id: String,
+        /// The changes that were sent to a receiver, or passed to the routing tree.
+        notifications: u64,
+        /// How often an alert began to fire.
+        firings: u64,
+        /// The firings that began within 30 minutes of a recovery.
+        flapping: u64,
+        /// The firings that ended within 10 minutes, unacknowledged.
+        brief: u64,
+        savings: Vec<Saving>,
+    }
+    /// The notifications that a longer pending period would have saved.
+    Saving { longer_by: String, notifications: u64, }
+}
+
+impl Step {
+    /// The text before its time, the time, and the text after it.
+    pub fn split(&self) -> Option<(&str, &str, &str)> {
+        let time = self.time.as_deref()?;
+        let (before, after) = self.text.split_once(time)?;
+        Some((before, time, after))
+    }
+}
+
+impl Noise {
+    /// `brief` in percent of the firings.
+    pub fn brief_percent(&self) -> u64 {
+        self.brief * 100 / self.firings.max(1)
+    }
+}

@@ -1,0 +1,65 @@
+//! Why an alert did not fire: the question, and the way of one group through its task.
+
+use crate::text::{short, shown, timestamp};
+use crate::url::{Query, page};
+use api_types::{Step, Why};
+use maud::{Markup, html};
+
+pub struct Question {
+    /// `task`, the matchers `q`, and `at`.
+    pub query: Query,
+    pub tasks: Vec<String>,
+    /// `None` until a task is chosen.
+    pub answer: Option<Result<Why, String>>,
+}
+
+pub fn why(question: &Question) -> Markup {
+    let query = &question.query;
+    html! {
+        p.path { a href="/console/tasks" { "Tasks" } }
+        h1 { "Why did it not fire?" }
+        form.fields method="get" action="/console/why" { div.inline {
+            label { "Task" input name="task" required list="tasks" value=(query.get("task")) autocapitalize="off"; }
+            datalist #tasks { @for task in &question.tasks { option value=(task) {} } }
+            label { "Tags" input name="q" size="28" value=(query.get("q")) placeholder="host=db1" autocapitalize="off"; }
+            label { "Time" input name="at" size="18" value=(query.get("at")) placeholder="now, or 03:12, or 8h"; }
+            input type="hidden" name="zone" value="UTC";
+            button.primary { "Explain" }
+        } }
+        @match &question.answer {
+            None => p.meta { "Farad follows one host through the task, and names the first place where it stopped." },
+            Some(Err(why)) => p.error role="alert" { (shown(why)) },
+            Some(Ok(why)) => (answer(why)),
+        }
+    }
+}
+
+fn answer(why: &Why) -> Markup {
+    html! {
+        h2 {
+            a href=(page(&["tasks", &why.task], &[])) { (shown(&why.task)) }
+            @for (name, value) in &why.group { " " (short(name, 60)) "=" (short(value, 100)) }
+            " at " (timestamp(&why.at))
+        }
+        ol.way { @for one in &why.steps { (step(one)) } }
+        @if !why.alert.is_empty() {
+            p { a.button href=(page(&["alert"], &[("id", &why.alert), ("task", &why.task)])) { "Show the alert" } }
+        }
+        @for note in &why.notes { p { (short(note, 600)) } }
+        p.meta { "The answer covers that hour and the one before it. The records reach back to " (timestamp(&why.since)) "." }
+    }
+}
+
+fn step(step: &Step) -> Markup {
+    html! {
+        li.stop[step.stop.is_some()] {
+            b { (shown(&step.stage)) @if step.stop.is_some() { ": stopped" } }
+            p {
+                @match step.split() {
+                    Some((before, time, after)) => { (short(before, 1000)) (timestamp(time)) (short(after, 1000)) },
+                    None => (short(&step.text, 2000)),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Answers two questions of on-call from what the engine records: why an alert did not fire, and which rules are noisy.
+
+pub mod names;
+mod noise;
+mod why;
+
+pub use noise::{NOISE_PERIOD, noise};
+pub use why::{tag_matchers, why};
+
+use engine::summaries::{GetSummary, TaskSummary, gather};
+use engine::{Engine, TaskError};
+use jiff::Timestamp;
+use model::Time;
+
+const SECOND: i64 = 1_000_000_000;
+const MINUTE: i64 = 60 * SECOND;
+
+/// The cluster version in which members share their summaries.
+const SUMMARIES_VERSION: u32 = 4;
+
+/// What the shards of all members have recorded of a task. The request's matchers must be valid.
+pub async fn summary(engine: &Engine, request: &GetSummary) -> Result<TaskSummary, TaskError> {
+    let version = engine.catalog().version();
+    if version < SUMMARIES_VERSION && !engine.membership.peers().is_empty() {
+        return Err(TaskError::unavailable("this needs cluster version 4; see kapacitorctl status"));
+    }
+    Ok(gather(&engine.host, &*engine.membership, request).await)
+}
+
+/// Why a summary may lack groups.
+pub fn gaps(engine: &Engine, summary: &TaskSummary) -> Vec<String> {
+    let causes = [
+        (summary.shards < engine.options().shards, "Some shards have not responded"),
+        (summary.is_partial, "The memory for summaries is full"),
+    ];
+    causes
+        .into_iter()
+        .filter(|(holds, _)| *holds)
+        .map(|(_, cause)| format!("{cause}, so groups may be missing."))
+        .collect()
+}
+
+/// In RFC 3339, to the second.
+fn timestamp(time: Time) -> String {
+    Timestamp::from_second(time.div_euclid(SECOND)).unwrap_or_default().to_string()
+}
+
+/// As in a script, and in whole minutes unless it is short.
+fn duration(nanos: i64) -> String {
+    let unit = if nanos < 2 * MINUTE { SECOND } else { MINUTE };
+    tick::duration::format_influx(nanos.max(0) / unit * unit)
+}

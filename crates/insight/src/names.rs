@@ -1,0 +1,54 @@
+//! What users call rules, receivers and holds.
+
+use alert::{Labels, RECEIVER_PREFIX, Role};
+use alerting::received::RECEIVED;
+use alerting::{Alerting, Hold};
+use catalog::Task;
+use serde_json::Value;
+
+/// The name of an alert's task, or else its `alertname` or its topic.
+pub fn rule<'a>(labels: &Labels<'a>) -> &'a str {
+    if labels.task.is_empty() { labels.tags.get("alertname").unwrap_or(labels.topic) } else { labels.task }
+}
+
+/// A handler of a topic or of a script, or an integration of the routing tree. It may no longer exist.
+pub fn receiver(alerting: &Alerting, topic: &str, id: &str) -> String {
+    if let Some(name) = topic.strip_prefix(RECEIVER_PREFIX) {
+        return integration(alerting, name, id)
+            .map_or_else(|| name.to_owned(), |kind| format!("{name} ({kind})"));
+    }
+    let place = Task::of_topic(topic).map_or_else(|| format!("on {topic}"), |task| format!("in task {task}"));
+    let Some(handler) = alerting.handler(topic, id) else { return format!("{id} {place}") };
+    let kind = &handler.spec.kind;
+    match handler.spec.options.get("channel").and_then(Value::as_str) {
+        _ if handler.defined && **kind != *id => format!("{id} ({kind}) {place}"),
+        Some(channel) if !channel.is_empty() => format!("{kind} {channel} {place}"),
+        _ => format!("{kind} {place}"),
+    }
+}
+
+/// Its kind, with a number if the receiver has several of that kind.
+fn integration(alerting: &Alerting, receiver: &str, id: &str) -> Option<String> {
+    let all = alerting.tree.as_ref()?.routes.receivers.get(receiver)?;
+    let kind = &all.iter().find(|one| *one.id == *id)?.kind;
+    let same: Vec<_> = all.iter().filter(|one| one.kind == *kind).collect();
+    let number = same.iter().position(|one| *one.id == *id)? + 1;
+    Some(if same.len() == 1 { kind.clone() } else { format!("{kind} {number}") })
+}
+
+pub fn hold(hold: &Hold) -> String {
+    match hold {
+        Hold::Acknowledged => "the alert is acknowledged".to_owned(),
+        Hold::Silenced(_) => "the alert is silenced".to_owned(),
+        Hold::Inhibited(_) | Hold::InhibitedByRule { .. } => "another alert inhibits it".to_owned(),
+        Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
+        Hold::Stopped(_) => "its task is stopped".to_owned(),
+        Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),
+    }
+}
+
+/// Whether the routing tree gets alerts of a topic.
+pub(crate) fn is_routed(alerting: &Alerting, topic: &str) -> bool {
+    let has_route = || alerting.handlers(topic).iter().any(|handler| matches!(handler.role, Role::Route));
+    alerting.tree.is_some() && (topic == RECEIVED || has_route())
+}

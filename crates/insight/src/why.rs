@@ -1,0 +1,199 @@
+//! Follows one group through a task, to the first place where it stopped.
+
+mod condition;
+mod delivery;
+mod input;
+
+use crate::timestamp;
+use alert::labels::Matcher;
+use alert::silence::MATCHERS_MAX;
+use alerting::Alerting;
+use api_types::{Stage, Step, Stop, Why};
+use catalog::Status;
+use delivery::Records;
+use engine::summaries::{GetSummary, GroupSummary, Purpose, State, TaskSummary, tag_of};
+use engine::{Engine, TaskError, TaskView};
+use model::Time;
+use pipeline::Task;
+use pipeline::nodes::alert::Alert;
+use pipeline::summary::SPAN;
+
+/// A question with the evidence.
+struct Case<'a> {
+    view: &'a TaskView,
+    task: &'a Task,
+    /// Each with the name of its tag.
+    matchers: Vec<(String, Matcher)>,
+    summary: TaskSummary,
+    at: Time,
+    is_now: bool,
+    /// The start of the task's records.
+    since: Time,
+    /// The start of the records of arrivals.
+    arrivals_since: Time,
+    /// The summary lacks no group.
+    is_complete: bool,
+}
+
+impl Case<'_> {
+    /// The group that came closest to firing.
+    fn group(&self) -> Option<&GroupSummary> {
+        self.summary.groups.first()
+    }
+
+    /// The tags of the matchers that the group does not have. Other series share it.
+    fn ungrouped_tags(&self) -> Vec<&str> {
+        let is_absent = |tag: &&str| self.group().is_some_and(|one| one.group.tags.get(tag).is_none());
+        self.matchers.iter().map(|(tag, _)| &**tag).filter(is_absent).collect()
+    }
+}
+
+fn word(value: impl serde::Serialize) -> Option<String> {
+    serde_json::to_value(value).ok()?.as_str().map(str::to_owned)
+}
+
+fn step(stage: Stage, stop: Option<Stop>, text: impl Into<String>) -> Step {
+    Step { stage: word(stage).unwrap_or_default(), stop: stop.and_then(word), text: text.into(), time: None }
+}
+
+/// A step whose text names a time.
+fn timed_step(stage: Stage, stop: Option<Stop>, time: Time, text: impl FnOnce(&str) -> String) -> Step {
+    let time = timestamp(time);
+    let step = step(stage, stop, text(&time));
+    Step { time: Some(time), ..step }
+}
+
+/// Each with the name of its tag.
+pub fn tag_matchers(texts: &[String]) -> Result<Vec<(String, Matcher)>, TaskError> {
+    if texts.len() > MATCHERS_MAX {
+        return Err(TaskError::Invalid(format!("give at most {MATCHERS_MAX} matchers")));
+    }
+    let parse = |text: &String| {
+        let matcher = Matcher::parse(text).map_err(TaskError::invalid)?;
+        let name = matcher.parts().0.into_owned();
+        if ["id", "level", "topic"].contains(&name.strip_prefix("label:").unwrap_or(&name)) {
+            let why =
+                format!("select by tags, such as host=db1; for a tag that is named {name}, write tag:{name}");
+            return Err(TaskError::Invalid(why));
+        }
+        Ok((tag_of(&matcher), matcher))
+    };
+    texts.iter().map(parse).collect()
+}
+
+/// Explains what a task did with the points that match, at a time or now.
+pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> Result<Why, TaskError> {
+    let (parsed, now) = (tag_matchers(matchers)?, engine.options().clock.wall());
+    let at = at.map_or(now, |at| at.min(now));
+    let request = GetSummary {
+        task: id.to_owned(),
+        matchers: matchers.to_vec(),
+        at,
+        purpose: Purpose::Explain,
+        limit: 1,
+    };
+    let (view, summary, freed) =
+        tokio::join!(engine.task(id), crate::summary(engine, &request), engine.series_freed_at());
+    let (view, mut summary) = (view.ok_or(TaskError::NoTask)?, summary?);
+    let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };
+    if let Some(task) = view.running.as_deref().filter(|_| view.executing()) {
+        // A member that has not applied an edit yet may report another script's nodes.
+        summary.groups.retain(|one| {
+            task.graph.nodes.get(one.node).is_some_and(|node| node.downcast::<Alert>().is_some())
+        });
+        let since = summary.since.or(view.task.last_enabled).unwrap_or(now).clamp(now - SPAN, now);
+        let gaps = crate::gaps(engine, &summary);
+        let case = Case {
+            view: &view,
+            task,
+            matchers: parsed,
+            is_complete: gaps.is_empty(),
+            summary,
+            at,
+            is_now: at == now,
+            since,
+            arrivals_since: since.max(freed),
+        };
+        why.notes = [notes(&case), gaps, engine.diagnose_sources(&view).await].concat();
+        why.since = timestamp(since);
+        let tags = case.group().iter().flat_map(|one| one.group.tags.iter()).collect::<Vec<_>>();
+        why.group = tags.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        (why.steps, why.alert) = follow(&case, engine.catalog_in_turn().alerting(), now);
+    } else {
+        why.steps = vec![not_running(&view)];
+    }
+    why.stop = why.steps.iter().find_map(|step| step.stop.clone());
+    Ok(why)
+}
+
+fn not_running(view: &TaskView) -> Step {
+    match view.task.status {
+        Status::Disabled => step(Stage::Task, Some(Stop::Disabled), "The task is disabled."),
+        Status::Enabled => {
+            step(Stage::Task, Some(Stop::Failed), format!("The task is not running: {}", view.error()))
+        }
+    }
+}
+
+fn notes(case: &Case<'_>) -> Vec<String> {
+    let mut notes = Vec::new();
+    let (groups, ungrouped) = (case.summary.counts.values().sum::<usize>(), case.ungrouped_tags());
+    if groups > 1 {
+        notes.push(format!(
+            "{groups} groups match, and this one came closest to firing. Add a matcher to follow another."
+        ));
+    }
+    if !ungrouped.is_empty() {
+        notes.push(format!(
+            "The alert is not grouped by {}, so other series share this group.",
+            ungrouped.join(" or ")
+        ));
+    }
+    notes
+}
+
+/// The steps, and the ID of the alert if it has fired.
+fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String) {
+    let stopped = |step: Step| (vec![step], String::new());
+    let is_alert = |node: &usize| case.task.graph.nodes[*node].downcast::<Alert>().is_some();
+    let Some(alert) = case.group().map(|one| one.node).or_else(|| (0..case.task.names.len()).find(is_alert))
+    else {
+        return stopped(step(Stage::Task, Some(Stop::NoReceiver), "The script has no alert node."));
+    };
+    let is_recorded = case.at >= case.since;
+    let is_shared = is_recorded && case.is_complete && !case.ungrouped_tags().is_empty();
+    if let Some(step) = is_shared.then(|| input::before_shared_group(case, alert)).flatten() {
+        return stopped(step);
+    }
+    let records = Records::find(case, alerting, now);
+    if let Some(firing) = records.firing() {
+        return (records.steps(&firing), firing.id().to_owned());
+    }
+    if !is_recorded {
+        let text = |time: &str| {
+            format!("The history shows no alert at that time, and other records begin at {time}.")
+        };
+        return stopped(timed_step(Stage::Task, Some(Stop::Unknown), case.since, text));
+    }
+    let Some(group) = case.group().filter(|one| one.state != State::NoData) else {
+        if case.group().is_none() && !case.is_complete {
+            return stopped(step(
+                Stage::Input,
+                Some(Stop::Unknown),
+                "No record of such a group is available.",
+            ));
+        }
+        return stopped(input::stop(case, alert));
+    };
+    let mut steps = vec![step(Stage::Input, None, "Its points reach the alert.")];
+    match records.nearby().filter(|firing| !condition::was_pending_after(case, group, firing.time())) {
+        Some(firing) => {
+            steps.extend(records.steps(&firing));
+            (steps, firing.id().to_owned())
+        }
+        None => {
+            steps.extend(condition::steps(case, group));
+            (steps, String::new())
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Says how close a group came to firing.
+
+use super::{Case, step, timed_step};
+use crate::duration;
+use api_types::{Stage, Step, Stop};
+use engine::summaries::{GroupSummary, excess, hours_around};
+use model::{Level, Time};
+use pipeline::nodes::alert::Alert;
+use pipeline::summary::{Hour, Peak, Readings};
+use std::ops::Range;
+
+fn pending_since(case: &Case<'_>, readings: &Readings) -> Option<Time> {
+    readings.pending_since.filter(|since| case.is_now || *since <= case.at)
+}
+
+fn longest_reset(case: &Case<'_>, readings: &Readings) -> Option<Range<Time>> {
+    hours_around(readings, case.at).filter_map(Hour::reset).max_by_key(|reset| reset.end - reset.start)
+}
+
+/// Whether a pending period explains the time in question better than a firing that began at `fired`.
+pub(super) fn was_pending_after(case: &Case<'_>, group: &GroupSummary, fired: Time) -> bool {
+    let resets = hours_around(&group.readings, case.at).filter_map(Hour::reset).map(|reset| reset.start);
+    let mut starts = resets.filter(|start| *start <= case.at).chain(pending_since(case, &group.readings));
+    starts.any(|start| start > fired || fired > case.at)
+}
+
+pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
+    let (node, readings) = (&case.task.graph.nodes[group.node], &group.readings);
+    let needed = duration(node.downcast::<Alert>().map_or(0, Alert::pending_period));
+    if let Some(since) = pending_since(case, readings) {
+        let held = duration(case.at.saturating_sub(since));
+        let text = |time: &str| {
+            format!("It is pending: the condition has held for {held} of {needed}, since {time}.")
+        };
+        return vec![timed_step(Stage::Condition, Some(Stop::Pending), since, text)];
+    }
+    if let Some(reset) = longest_reset(case, readings) {
+        let held = duration(reset.end - reset.start);
+        let text = |time: &str| format!("It was pending for {held} of {needed}, and was reset at {time}.");
+        return vec![timed_step(Stage::Condition, Some(Stop::PendingReset), reset.end, text)];
+    }
+    let worst = hours_around(readings, case.at).map(|hour| hour.worst).max().unwrap_or_default();
+    if worst != Level::Ok {
+        return unpublished(case, group, worst);
+    }
+    let title = node.definition.traced().unwrap_or_default();
+    let condition = Level::ALL.iter().find_map(|level| node.definition.condition(*level)).unwrap_or_default();
+    let peaks = hours_around(readings, case.at).filter_map(|hour| hour.peak);
+    let rank = |peak: &Peak| excess(readings, peak.value, peak.threshold);
+    let peak = peaks.max_by(|a, b| rank(a).total_cmp(&rank(b)));
+    let mut steps = Vec::new();
+    if lacks_value(case, readings) {
+        steps.push(step(
+            Stage::Condition,
+            Some(Stop::MissingField),
+            format!("{title} is missing, or is not a number."),
+        ));
+    }
+    match peak {
+        Some(peak) => steps.push(below_threshold(readings, &title, &condition, peak)),
+        None if steps.is_empty() => steps.push(never_held(case, group.node, &condition)),
+        None => {}
+    }
+    steps
+}
+
+fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
+    let hour = hours_around(readings, case.at).rfind(|hour| hour.start() <= case.at);
+    hour.is_some_and(|hour| {
+        hour.lacks_value && (hour.peak.is_none() || case.is_now && readings.latest.is_none())
+    })
+}
+
+fn below_threshold(readings: &Readings, title: &str, condition: &str, peak: Peak) -> Step {
+    let number = |value: f32| chart::number(value.into(), chart::unit_of(title));
+    let (value, verb) = (number(peak.value), if readings.is_falling { "fell to" } else { "peaked at" });
+    let text = |time: &str| match peak.threshold {
+        Some(threshold) if excess(readings, peak.value, peak.threshold) <= 0.0 => {
+            format!("{title} {verb} {value} against a threshold of {}, at {time}.", number(threshold))
+        }
+        _ => format!("{title} {verb} {value} at {time}, but the condition never held: {condition}"),
+    };
+    timed_step(Stage::Condition, Some(Stop::BelowThreshold), peak.time(), text)
+}
+
+/// For an alert that compares no number.
+fn never_held(case: &Case<'_>, node: usize, condition: &str) -> Step {
+    let reasons = case.view.stats(case.task, node).reasons();
+    let error = reasons.iter().max_by_key(|reason| reason.at).map(|reason| &reason.last);
+    let remark = error.map(|error| format!(" On some points it fails: {error}.")).unwrap_or_default();
+    step(
+        Stage::Condition,
+        Some(Stop::BelowThreshold),
+        format!("The condition never held: {condition}.{remark}"),
+    )
+}
+
+/// The group has had a level that neither the topics nor the history show.
+fn unpublished(case: &Case<'_>, group: &GroupSummary, level: Level) -> Vec<Step> {
+    let topics = case.task.alerts.iter().find(|alert| *alert.node == *case.task.names[group.node]);
+    let delivery = match topics.is_some_and(|alert| alert.anonymous.is_some() || alert.named.is_some()) {
+        false => {
+            step(Stage::Delivery, Some(Stop::NoReceiver), "The alert has neither a handler nor a topic.")
+        }
+        true => step(
+            Stage::Delivery,
+            Some(Stop::Unknown),
+            "No topic shows this: the alert may be flapping, or may have been resolved by hand.",
+        ),
+    };
+    vec![step(Stage::Condition, None, format!("It reached {}.", level.name())), delivery]
+}

@@ -1,0 +1,278 @@
+//! Finds the alert of a group in the topics and the history, and says what became of its notifications.
+
+use super::{Case, step, timed_step};
+use crate::names;
+use alert::{Change, Lost, Role};
+use alerting::explain::{Explained, Receiver};
+use alerting::plan::Reason;
+use alerting::{Alert, Alerting, Hold};
+use api_types::{Stage, Step, Stop};
+use engine::summaries::period;
+use model::{Level, TagSet, Time};
+use std::collections::BTreeSet;
+
+pub(super) struct Records<'a> {
+    case: &'a Case<'a>,
+    alerting: &'a Alerting,
+    now: Time,
+    /// The worst one that is firing now.
+    current: Option<&'a Alert>,
+    /// With their numbers, the latest first.
+    changes: Vec<(u64, &'a Change)>,
+}
+
+pub(super) enum Firing<'a> {
+    Current(&'a Alert),
+    /// A change in the history, with its number.
+    Past(u64, &'a Change),
+}
+
+impl Firing<'_> {
+    pub fn id(&self) -> &str {
+        match self {
+            Firing::Current(alert) => &alert.state.id,
+            Firing::Past(_, change) => &change.id,
+        }
+    }
+
+    /// When it reached its level.
+    pub fn time(&self) -> Time {
+        match self {
+            Firing::Current(alert) => alert.phase.event_time,
+            Firing::Past(_, change) => change.time,
+        }
+    }
+}
+
+impl<'a> Records<'a> {
+    pub fn find(case: &'a Case<'a>, alerting: &'a Alerting, now: Time) -> Records<'a> {
+        let is_own = |tags: &TagSet| match case.group() {
+            Some(one) => {
+                one.group.tags.iter().all(|(name, value)| tags.get(name).unwrap_or_default() == value)
+            }
+            None => case
+                .matchers
+                .iter()
+                .all(|(name, matcher)| matcher.matches_value(tags.get(name).unwrap_or_default())),
+        };
+        let node = case.group().map(|one| &case.task.names[one.node]);
+        let nodes = case.task.alerts.iter().filter(|alert| node.is_none_or(|node| *alert.node == **node));
+        let topics: Vec<&str> =
+            nodes.flat_map(|alert| [&alert.anonymous, &alert.named]).flatten().map(|one| &**one).collect();
+        let firing =
+            topics.iter().filter_map(|topic| alerting.topics.get(topic)).flat_map(|topic| topic.firing());
+        let own = firing
+            .map(|(_, alert)| alert)
+            .filter(|alert| alert.source.task == case.task.id && is_own(&alert.tags));
+        let changes =
+            alerting.history.iter().map(|(number, change)| (number, &**change)).filter(|(_, change)| {
+                change.task == case.task.id
+                    && change.topics.iter().any(|topic| topics.contains(&&**topic))
+                    && is_own(&change.tags)
+            });
+        Records {
+            case,
+            alerting,
+            now,
+            current: own.max_by_key(|alert| alert.level()),
+            changes: changes.collect(),
+        }
+    }
+
+    /// The alert that was firing at the time in question.
+    pub fn firing(&self) -> Option<Firing<'a>> {
+        if self.case.is_now {
+            return self.current.map(Firing::Current);
+        }
+        let mut seen = BTreeSet::new();
+        let earlier = self.changes.iter().filter(|(_, change)| change.time <= self.case.at);
+        let past = earlier
+            .filter(|(_, change)| seen.insert(&change.id))
+            .find(|(_, change)| change.level != Level::Ok);
+        let current = self.current.filter(|alert| alert.phase.event_time <= self.case.at);
+        past.map(|(number, change)| self.of_change(*number, change)).or(current.map(Firing::Current))
+    }
+
+    /// The firing that began closest to the time in question, in the period around it.
+    pub fn nearby(&self) -> Option<Firing<'a>> {
+        let (at, period) = (self.case.at, period(self.case.at));
+        let firings = self.changes.iter().filter(|(_, change)| change.level != Level::Ok);
+        let overlaps = |change: &Change| {
+            change.time < period.end && self.recovery(change).is_none_or(|end| end >= period.start)
+        };
+        let near = firings.filter(|(_, change)| overlaps(change));
+        let (number, change) = near.min_by_key(|(_, change)| change.time.abs_diff(at))?;
+        Some(self.of_change(*number, change))
+    }
+
+    /// The receivers' logs know more than the history, unless the alert was held at first.
+    fn of_change(&self, number: u64, change: &'a Change) -> Firing<'a> {
+        let is_current =
+            |alert: &&Alert| *alert.state.id == *change.id && alert.phase.event_time == change.time;
+        let was_held = change.inhibited || !change.silence.is_empty();
+        self.current
+            .filter(|alert| !was_held && is_current(alert))
+            .map_or(Firing::Past(number, change), Firing::Current)
+    }
+
+    /// When the alert was next resolved.
+    fn recovery(&self, change: &Change) -> Option<Time> {
+        let later = self.alerting.history.of_alert(&change.id).map(|(_, other)| other);
+        let mut recoveries = later.filter(|other| other.task == change.task && other.level == Level::Ok);
+        recoveries.find(|other| other.time >= change.time).map(|other| other.time)
+    }
+
+    pub fn steps(&self, firing: &Firing<'_>) -> Vec<Step> {
+        let (level, rest, delivery) = match *firing {
+            Firing::Current(alert) => {
+                (alert.level(), ", and is still firing".to_owned(), self.current_steps(alert))
+            }
+            Firing::Past(number, change) => {
+                let length =
+                    self.recovery(change).map(|end| crate::duration(end.saturating_sub(change.time)));
+                let rest = length.map(|length| format!(", and was resolved after {length}"));
+                (change.level, rest.unwrap_or_default(), self.past_steps(number, change))
+            }
+        };
+        let text = |time: &str| format!("It became {} at {time}{rest}.", level.name());
+        [vec![timed_step(Stage::Condition, None, firing.time(), text)], delivery].concat()
+    }
+
+    fn past_steps(&self, number: u64, change: &Change) -> Vec<Step> {
+        let (history, mut steps) = (&self.alerting.history, Vec::new());
+        if change.inhibited {
+            steps.push(step(Stage::Delivery, Some(Stop::Held), "Another alert inhibited it."));
+        } else if !change.silence.is_empty() {
+            steps.push(self.silenced(&change.silence, "It was held"));
+        }
+        let (was_held, lost) = (!steps.is_empty(), history.lost(number));
+        steps.extend(lost.iter().map(|lost| self.lost(lost)));
+        for (topic, handler) in history.cause(number).iter().flat_map(|cause| &cause.notified) {
+            if !lost.iter().any(|lost| (&lost.topic, &lost.handler) == (topic, handler)) {
+                let (name, when) =
+                    (names::receiver(self.alerting, topic, handler), if was_held { " later" } else { "" });
+                steps.push(step(Stage::Delivery, None, format!("It was sent{when} to {name}.")));
+            }
+        }
+        if !was_held && change.topics.iter().any(|topic| names::is_routed(self.alerting, topic)) {
+            let text = "Its topic goes to the routing tree, which sends alerts that outlast group_wait, unless they are muted or inhibited.";
+            steps.push(step(Stage::Delivery, None, text));
+        }
+        if steps.is_empty() {
+            steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), "No receiver got it."));
+        }
+        steps
+    }
+
+    fn current_steps(&self, alert: &Alert) -> Vec<Step> {
+        let explained = self.alerting.explain(&alert.state.id, self.now);
+        let own = explained
+            .iter()
+            .filter(|one| one.alert.source.task == alert.source.task && one.alert.is_firing());
+        let (mut steps, mut has_receiver) = (Vec::<Step>::new(), false);
+        for topic in own {
+            let receivers = topic
+                .receivers
+                .iter()
+                .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
+            for receiver in receivers {
+                let step = self.receiver_step(topic, receiver);
+                has_receiver |= receiver.reason != Reason::Unwanted;
+                if steps.iter().all(|other| other.text != step.text) {
+                    steps.push(step);
+                }
+            }
+        }
+        if !has_receiver {
+            let topic = &alert.source.topic;
+            let text = match catalog::Task::of_topic(topic) {
+                Some(_) => "No handler of the script accepts it.".to_owned(),
+                None => format!(
+                    "No receiver gets it: the topic {topic} needs a handler or a route that accepts it."
+                ),
+            };
+            steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), text));
+        }
+        steps
+    }
+
+    fn receiver_step(&self, topic: &Explained<'_>, receiver: &Receiver<'_>) -> Step {
+        let (spec, alert) = (&receiver.handler.spec, topic.alert);
+        let name = names::receiver(self.alerting, &receiver.topic, &spec.id);
+        let stopped = |stop: Stop, text: String| step(Stage::Delivery, Some(stop), text);
+        let has_it = |sent: &alerting::log::Sent| sent.level == alert.level() && !receiver.is_behind;
+        if let Some(sent) = receiver.sent.filter(has_it) {
+            return timed_step(Stage::Delivery, None, sent.at, |time| {
+                format!("It was delivered to {name} at {time}.")
+            });
+        }
+        if receiver.reason == Reason::Unwanted {
+            let only = if spec.matching.is_empty() {
+                "other alerts".to_owned()
+            } else {
+                format!("alerts with {}", spec.matching)
+            };
+            return step(Stage::Delivery, None, format!("{name} accepts only {only}."));
+        }
+        if let Some(pending) = receiver.pending.as_ref().filter(|pending| !pending.error.is_empty()) {
+            return stopped(
+                Stop::Refused,
+                format!("The delivery to {name} has failed, and is being retried: {}", pending.error),
+            );
+        }
+        let mut lost = self.alerting.lost(topic.topic, &alert.state.id);
+        if let Some(lost) = lost.find(|lost| lost.topic == receiver.topic && lost.handler == spec.id) {
+            return self.lost(lost);
+        }
+        match receiver.hold.as_ref().or(topic.hold.as_ref()) {
+            Some(Hold::Silenced(id)) => return self.silenced(id, "It is held"),
+            Some(hold) => return stopped(Stop::Held, format!("It is held, because {}.", names::hold(hold))),
+            None => {}
+        }
+        // An escalation is meant to wait.
+        let stop = Some(Stop::Queued).filter(|_| !matches!(receiver.handler.role, Role::Escalate(_)));
+        match (receiver.due.filter(|_| receiver.reason.is_change()), &receiver.pending) {
+            (Some(due), _) => {
+                timed_step(Stage::Delivery, stop, due, |time| format!("It is due for {name} at {time}."))
+            }
+            (None, Some(_)) => step(Stage::Delivery, stop, format!("It is in the queue of {name}.")),
+            (None, None) if self.was_passed(alert, receiver) => {
+                step(Stage::Delivery, None, format!("It was passed to {name}."))
+            }
+            (None, None) => stopped(
+                Stop::NoReceiver,
+                format!("{name} has not got it: a new handler gets only later events."),
+            ),
+        }
+    }
+
+    /// For handlers that keep no record of what they have sent.
+    fn was_passed(&self, alert: &Alert, receiver: &Receiver<'_>) -> bool {
+        let last = self.alerting.history.last(&alert.state.id, &receiver.topic, Time::MAX);
+        let cause = last.and_then(|number| self.alerting.history.cause(number));
+        let key = (receiver.topic.clone(), receiver.handler.spec.id.clone());
+        !matches!(receiver.handler.role, Role::Deliver)
+            || cause.is_some_and(|cause| cause.notified.contains(&key))
+    }
+
+    fn lost(&self, lost: &Lost) -> Step {
+        let name = names::receiver(self.alerting, &lost.topic, &lost.handler);
+        step(
+            Stage::Delivery,
+            Some(Stop::Refused),
+            format!("The delivery to {name} was dropped: {}", lost.why()),
+        )
+    }
+
+    fn silenced(&self, id: &str, what: &str) -> Step {
+        let mut text = format!("{what} by the silence {id}");
+        if let Some(spec) = self.alerting.holds.silences.get(id).map(|silence| &silence.spec) {
+            let details = [spec.matchers.join(" "), spec.author.clone(), spec.comment.clone()];
+            text += &format!(
+                " ({})",
+                Vec::from_iter(details.into_iter().filter(|one| !one.is_empty())).join("; ")
+            );
+        }
+        step(Stage::Delivery, Some(Stop::Silenced), text + ".")
+    }
+}

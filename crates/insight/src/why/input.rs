@@ -1,0 +1,185 @@
+//! Finds the node above an alert at which the points of a group stopped.
+
+use super::{Case, step, timed_step};
+use api_types::{Stage, Step, Stop};
+use engine::summaries::{is_silent, last_point, period};
+use pipeline::graph::GraphNode;
+use pipeline::node::needs::Source;
+use pipeline::nodes::alert::Alert;
+use pipeline::summary::Activity;
+
+struct Walk<'a> {
+    case: &'a Case<'a>,
+    /// By node, whether it was emitting points of the group.
+    emits: Vec<bool>,
+}
+
+/// Why no points reach an alert node.
+pub(super) fn stop(case: &Case<'_>, alert: usize) -> Step {
+    let walk = Walk::new(case);
+    walk.stop_at_or_above(walk.node(alert).parents[0])
+}
+
+/// For a group that other series keep alive: the stop if the matching series pass no `from` node.
+pub(super) fn before_shared_group(case: &Case<'_>, alert: usize) -> Option<Step> {
+    let (walk, above) = (Walk::new(case), case.task.graph.above(alert));
+    let sources = || case.task.sources.iter().filter(|source| above.contains(&source.node));
+    let is_stopped = sources().all(|source| !walk.emits[source.node]);
+    sources().next().filter(|_| is_stopped).map(|source| walk.stop_at_or_above(source.node))
+}
+
+impl<'a> Walk<'a> {
+    fn new(case: &'a Case<'a>) -> Walk<'a> {
+        let mut walk = Walk { case, emits: vec![true] };
+        let latency = case.task.alert_lookback().1;
+        for node in 1..case.task.names.len() {
+            let emits = match case.summary.passed.get(&node) {
+                // It has a record of its input, and emits only events.
+                _ if walk.node(node).downcast::<Alert>().is_some() => false,
+                Some(activity) if is_silent(activity, case.at, latency) => false,
+                // What is left in a window may still be emitted.
+                Some(_) if walk.is_by_matched_tag(node) => true,
+                _ => walk.has_input(node),
+            };
+            walk.emits.push(emits);
+        }
+        walk
+    }
+
+    fn node(&self, node: usize) -> &'a GraphNode {
+        &self.case.task.graph.nodes[node]
+    }
+
+    fn source(&self, node: usize) -> Option<&'a Source> {
+        self.case.task.sources.iter().find(|source| source.node == node)
+    }
+
+    fn arrived(&self, node: usize) -> Activity {
+        self.case.summary.arrived.get(&node).copied().unwrap_or_default()
+    }
+
+    /// Otherwise the node's records include other series.
+    fn is_by_matched_tag(&self, node: usize) -> bool {
+        let Some(by) = self.case.task.operators[node].as_ref().map(|operator| &operator.by_out) else {
+            return false;
+        };
+        let has = |tags: &[model::Name], tag: &str| tags.iter().any(|one| **one == *tag);
+        let mut tags = self.case.matchers.iter().map(|(tag, _)| tag);
+        self.case.matchers.is_empty()
+            || tags.any(|tag| has(&by.tags, tag) || by.all && !has(&by.exclude, tag))
+    }
+
+    fn has_input(&self, node: usize) -> bool {
+        if self.source(node).is_some() {
+            let has_arrived = |node: usize| !is_silent(&self.arrived(node), self.case.at, 0);
+            // The other side of a join need not have the tags.
+            let is_other_side = !self.is_by_matched_tag(node)
+                && self.case.task.sources.iter().any(|other| self.is_by_matched_tag(other.node));
+            return has_arrived(node) || is_other_side;
+        }
+        let mut parents = self.node(node).parents.iter().map(|parent| self.emits[*parent]);
+        if self.node(node).kind.name == "union" {
+            parents.any(|emits| emits)
+        } else {
+            parents.all(|emits| emits)
+        }
+    }
+
+    /// `node` emits nothing.
+    fn stop_at_or_above(&self, mut node: usize) -> Step {
+        while !self.has_input(node) {
+            if let Some(source) = self.source(node) {
+                return self.no_points(source);
+            }
+            let Some(silent) = self.node(node).parents.iter().find(|parent| !self.emits[**parent]) else {
+                break;
+            };
+            node = *silent;
+        }
+        // Other series hide a stop in the nodes directly above.
+        let hidden = |node: &usize| match self.node(*node).parents[..] {
+            [parent] if parent > 0 && !self.is_by_matched_tag(parent) => Some(parent),
+            _ => None,
+        };
+        let suspects: Vec<usize> = std::iter::successors(Some(node), hidden).collect();
+        let failing = suspects.iter().find_map(|node| self.error(*node));
+        let filtering = || suspects.iter().find_map(|suspect| self.filtered(*suspect, node));
+        failing.or_else(filtering).unwrap_or_else(|| self.no_output(node))
+    }
+
+    fn no_points(&self, source: &Source) -> Step {
+        let what = source
+            .measurement
+            .as_ref()
+            .map_or_else(|| "such points".to_owned(), |name| format!("such points of {name}"));
+        let (case, stop) = (self.case, Some(Stop::NoPoints));
+        match last_point(&self.arrived(source.node), case.at) {
+            Some(last) => {
+                timed_step(Stage::Input, stop, last, |time| format!("No {what} have arrived since {time}."))
+            }
+            None if case.at < case.arrivals_since => {
+                timed_step(Stage::Input, Some(Stop::Unknown), case.arrivals_since, |time| {
+                    format!("No points reached the alert. The records of their arrival begin at {time}.")
+                })
+            }
+            None => timed_step(Stage::Input, stop, case.arrivals_since, |time| {
+                format!(
+                    "No {what} have arrived since the records began at {time}. Check the tags, the agent and its database."
+                )
+            }),
+        }
+    }
+
+    /// As a script calls it.
+    fn name(&self, node: usize) -> String {
+        format!("|{}()", self.node(node).kind.name)
+    }
+
+    /// The statistics have only the latest errors, and not their series.
+    fn error(&self, node: usize) -> Option<Step> {
+        let reasons = self.case.view.stats(self.case.task, node).reasons();
+        let recent = reasons.iter().filter(|reason| reason.at >= period(self.case.at).start);
+        let reason = recent.max_by_key(|reason| reason.at)?;
+        let why = if reason.last.is_empty() { &reason.what } else { &reason.last };
+        let stop = if why.contains("missing") { Stop::MissingField } else { Stop::Error };
+        let filter = self.node(node).definition.filter().map(|filter| format!(" Its filter is {filter}."));
+        let text = format!(
+            "Its points stop at {}, which fails: {why}.{}",
+            self.name(node),
+            filter.unwrap_or_default()
+        );
+        Some(step(Stage::Input, Some(stop), text))
+    }
+
+    /// `silent` is the first node whose output is known to have ended.
+    fn filtered(&self, node: usize, silent: usize) -> Option<Step> {
+        let filter = self.node(node).definition.filter()?;
+        Some(self.since(silent, Stop::Filtered, &format!("The filter {filter} drops its points")))
+    }
+
+    fn no_output(&self, node: usize) -> Step {
+        let (name, graph_node) = (self.name(node), self.node(node));
+        match graph_node.kind.name {
+            "query" | "queryFlux" => self.since(node, Stop::NoPoints, "The query returns no rows for it"),
+            "join" => self.since(node, Stop::Waiting, "|join() finds no match for its points"),
+            _ if graph_node.definition.is_stateful() => {
+                self.since(node, Stop::Waiting, &format!("{name} waits for more points, and emits nothing"))
+            }
+            _ => self.since(
+                node,
+                Stop::Error,
+                &format!("{name} drops its points, probably for a missing field"),
+            ),
+        }
+    }
+
+    /// Adds when the node last emitted a point. One without a record is the parent of the alert.
+    fn since(&self, node: usize, stop: Stop, what: &str) -> Step {
+        let passed = &self.case.summary.passed;
+        let activity = passed.get(&node).or_else(|| passed.get(self.node(node).children.first()?));
+        match activity.and_then(|activity| last_point(activity, self.case.at)) {
+            Some(last) => timed_step(Stage::Input, Some(stop), last, |time| format!("{what}, since {time}.")),
+            None => step(Stage::Input, Some(stop), format!("{what}.")),
+        }
+    }
+}

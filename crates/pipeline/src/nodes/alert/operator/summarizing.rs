@@ -1,0 +1,65 @@
+//! Adds the points of an alert to the [readings](crate::summary::Readings) of their groups.
+
+use super::Operator;
+use crate::node::Cx;
+use crate::nodes::alert::memory::Memory;
+use crate::nodes::alert::scope::RowScope;
+use crate::nodes::alert::watched::number_at;
+use crate::state::{AnyStates, States};
+use lambda::Input;
+use model::{Column, Level, Rows, Time};
+use std::sync::Arc;
+
+impl Operator {
+    /// The values for [`Self::summarize`].
+    pub(super) fn watched_values(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<Memory>,
+        rows: &Rows,
+    ) -> Option<Arc<Column>> {
+        let watched = self.watched.as_ref().filter(|_| cx.readings.is_some())?;
+        watched.values(&Input::new(rows, cx.series, cx.env), rows, states)
+    }
+
+    #[inline]
+    pub(super) fn summarize(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &States<Memory>,
+        group: u32,
+        (rows, row): (&Rows, usize),
+        values: Option<&Column>,
+    ) {
+        let Some(readings) = cx.readings.as_deref_mut().and_then(|all| all.touch(group, cx.now)) else {
+            return;
+        };
+        if !readings.has_thresholds {
+            // A barrier may have deleted the group's state.
+            readings.reload(states.is_used(group));
+            readings.has_thresholds = true;
+            if let Some(watched) = &self.watched {
+                let limits = watched.limits(&RowScope { rows, row, series: cx.series }, cx.env);
+                readings.thresholds = limits.map(|limit| limit.map(|limit| limit as f32));
+                readings.is_falling = watched.is_falling;
+            }
+        }
+        if self.watched.is_some() {
+            let value = values.and_then(|values| number_at(values, row));
+            readings.observe(value.map(|value| value as f32), rows.times[row]);
+        }
+    }
+
+    /// `level` is that of the group after a point or batch.
+    pub(super) fn summarize_state(
+        cx: &mut Cx<'_>,
+        states: &States<Memory>,
+        group: u32,
+        level: Level,
+        time: Time,
+    ) {
+        let Some(records) = cx.readings.as_deref_mut() else { return };
+        let pending_since = states.peek(group).and_then(|memory| memory.clocks()?.pending_since(level));
+        records.edit(group, |readings| readings.set_state(level, pending_since, time));
+    }
+}

@@ -1,0 +1,130 @@
+//! Finds, saves and loads the [summaries](crate::summary) of a shard.
+//!
+//! Those of nodes are saved among the traces, under node numbers from [`FIRST_NODE`]. So releases without summaries ignore them,
+//! and delete them with their task. Such a release does not update them either, so a byte after the outline says that they are
+//! current.
+
+#[cfg(test)]
+mod tests;
+
+use super::checkpoint::{ARRIVALS, Error, Sink, Source, number, traces_prefix, with_number};
+use super::{Running, Shard};
+use crate::budget::Budget;
+use crate::fusion::Half;
+use crate::group::GroupTable;
+use crate::nodes::alert::Alert;
+use crate::summary::{Activity, Records, Summary};
+use crate::task::Task;
+use std::sync::Arc;
+
+const FIRST_NODE: u32 = 1 << 31;
+
+/// An empty summary for each node of a task. A node has none if another record says the same.
+pub(super) fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
+    let nodes = &task.graph.nodes;
+    let is_alert = |node: usize| nodes[node].downcast::<Alert>().is_some();
+    let mut leads_to_alert = vec![false; nodes.len()];
+    for (at, node) in nodes.iter().enumerate().rev() {
+        let mut readers = node.children.iter().chain(&node.taps);
+        leads_to_alert[at] = is_alert(at) || readers.any(|reader| leads_to_alert[*reader]);
+    }
+    let summary = |node: usize| {
+        let operator = task.operators[node].as_ref().filter(|_| leads_to_alert[node])?;
+        if is_alert(node) {
+            return Some(Box::new(Summary::Alert(Records::new(budget.clone()))));
+        }
+        let is_source = task.sources.iter().any(|source| source.node == node);
+        let passes_all =
+            operator.half == Some(Half::Window) || is_source && nodes[node].definition.filter().is_none();
+        let feeds_only_alert =
+            matches!(nodes[node].children[..], [child] if is_alert(child)) && nodes[node].taps.is_empty();
+        (!passes_all && !feeds_only_alert).then(|| Box::new(Summary::Output(Records::new(budget.clone()))))
+    };
+    (0..nodes.len()).map(summary).collect()
+}
+
+/// The prefix of the keys of a task's summaries.
+pub(super) fn prefix(task: &str) -> Vec<u8> {
+    [traces_prefix(task), vec![FIRST_NODE.to_be_bytes()[0]]].concat()
+}
+
+impl Shard {
+    /// Keeps summaries within the budget. Must be called after [`Self::with_budget`].
+    pub fn with_summaries(self) -> Shard {
+        Shard { arrivals: self.share.budget().cloned().map(Records::new), ..self }
+    }
+
+    /// When points of each series have arrived, since the series were last freed.
+    pub fn arrivals(&self) -> Option<&Records<Activity>> {
+        self.arrivals.as_ref()
+    }
+
+    pub fn task(&self, id: &str) -> Option<&Arc<Task>> {
+        Some(&self.tasks[self.position(id)?].task)
+    }
+
+    /// The summaries of a task's nodes, each with the number of its node and the table of its groups.
+    pub fn summaries(&self, id: &str) -> Vec<(usize, &Summary, &GroupTable)> {
+        let Some(running) = self.position(id).map(|at| &self.tasks[at]) else { return Vec::new() };
+        let summaries = running.summaries.iter().enumerate();
+        let summaries = summaries.filter_map(|(node, summary)| Some((node, summary.as_deref()?)));
+        summaries.map(|(node, one)| (node, one, &self.spaces[one.space(running.spaces[node])])).collect()
+    }
+
+    pub(super) fn reset_arrivals(&mut self) {
+        self.arrivals = self.arrivals.take().and(self.share.budget().cloned().map(Records::new));
+    }
+
+    pub(super) fn save_arrivals(&mut self, sink: &mut dyn Sink) {
+        if let Some(arrivals) = &mut self.arrivals {
+            arrivals.save(&mut |chunk, bytes| sink.put(with_number(ARRIVALS.to_vec(), chunk), bytes));
+        }
+    }
+
+    pub(super) fn load_arrivals(&mut self, source: &dyn Source) -> Result<(), Error> {
+        let Some(arrivals) = &mut self.arrivals else { return Ok(()) };
+        source.scan(ARRIVALS, &mut |key, value| {
+            arrivals.load(number(key)?, value);
+            Ok(())
+        })
+    }
+}
+
+impl Running {
+    pub(super) fn save_summaries(&mut self, sink: &mut dyn Sink) {
+        for (node, summary) in (FIRST_NODE..).zip(&mut self.summaries) {
+            let Some(summary) = summary else { continue };
+            let key = |chunk| with_number(with_number(traces_prefix(&self.task.id), node), chunk);
+            summary.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
+        }
+    }
+
+    pub(super) fn load_summaries(&mut self, source: &dyn Source) -> Result<(), Error> {
+        source.scan(&prefix(&self.task.id), &mut |key, value| {
+            let node = number(&key[..key.len().saturating_sub(4)])?.wrapping_sub(FIRST_NODE);
+            if let Some(Some(summary)) = self.allocate().summaries.get_mut(node as usize) {
+                summary.load(number(key)?, value);
+            }
+            Ok(())
+        })
+    }
+
+    /// Continues the summaries of the run that it replaces, if the two have the same nodes and groups. `kept` has the nodes that
+    /// keep their state.
+    pub(crate) fn take_summaries(&mut self, old: &mut Running, kept: &[Option<usize>]) {
+        let outline = |running: &Running| -> Vec<_> {
+            let nodes = running.task.graph.nodes.iter().zip(&running.summaries);
+            nodes
+                .map(|(node, summary)| (node.kind.name, node.definition.traced(), summary.is_some()))
+                .collect()
+        };
+        let has_same_groups = self.task.placement == old.task.placement && self.spaces == old.spaces;
+        if old.summaries.is_empty() || !has_same_groups || outline(self.allocate()) != outline(old) {
+            return;
+        }
+        self.summaries = std::mem::take(&mut old.summaries);
+        for (summary, from) in self.summaries.iter_mut().zip(kept) {
+            summary.iter_mut().for_each(|summary| summary.transfer(from.is_some()));
+        }
+    }
+}
