@@ -74,7 +74,7 @@ fn subject_of(command: &str, words: &[&str]) -> Option<&'static str> {
     match (command, words) {
         ("silence", ["end", ..]) => Some("silence"),
         ("table", [verb]) if *verb != "list" => Some("table"),
-        ("library", ["show"] | ["install", ..]) => Some("library"),
+        ("library", ["show" | "install"]) => Some("library"),
         ("alerts" | "ack" | "resolve" | "noisy", _) | ("why", [_, ..]) => Some("label"),
         _ => None,
     }

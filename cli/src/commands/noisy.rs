@@ -55,23 +55,24 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return Ok(writeln!(session.out, "No alert changed its level from {start} to {stop}.")?);
     }
     writeln!(session.out, "From {start} to {stop}")?;
-    table(session.out, "Rule", &report.rules, |one| &one.rule)?;
-    table(session.out, "Alert", &report.alerts, |one| &one.id)?;
+    table(session.out, "Rule", &report.rules)?;
+    table(session.out, "Alert", &report.alerts)?;
     report.notes.iter().try_for_each(|note| Ok(writeln!(session.err, "{note}")?))
 }
 
-fn table(out: &mut dyn Write, heading: &str, rows: &[Noise], name: fn(&Noise) -> &str) -> io::Result<()> {
-    let width = widest(heading.len(), rows.iter().map(name));
+fn table(out: &mut dyn Write, heading: &str, rows: &[Noise]) -> io::Result<()> {
+    let names: Vec<String> = rows.iter().map(Noise::title).collect();
+    let width = widest(heading.len(), names.iter().map(String::as_str));
     write!(out, "\n{heading:<width$}  Notified  Fired  Flapping  Brief")?;
     for saving in rows.iter().take(1).flat_map(|row| &row.savings) {
         write!(out, "{:>7}", format!("+{}", saving.longer_by))?;
     }
-    for row in rows {
+    for (row, name) in rows.iter().zip(&names) {
         let Noise { notifications, firings, flapping, .. } = row;
         write!(
             out,
             "\n{:<width$}{notifications:>10}{firings:>7}{flapping:>10}{:>6}%",
-            name(row),
+            name,
             row.brief_percent()
         )?;
         row.savings.iter().try_for_each(|saving| write!(out, "{:>7}", saving.notifications))?;

@@ -7,7 +7,7 @@ use api::Server;
 use chart::{Chart, Line};
 use console::rule::{Group, Groups, LENGTH, State};
 use engine::summaries::{self, GetSummary, GroupSummary, Purpose, TaskSummary, is_silent, last_point};
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use model::{Level, Name, TagSet, Time};
 use pipeline::Task;
 use pipeline::nodes::alert::Alert as AlertNode;
@@ -56,7 +56,7 @@ pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Group
         let tags = insight::tag_matchers(&matchers).map_err(|error| error.to_string())?;
         Ok((tags, list(server, &task.id, matchers, LENGTH).await?))
     };
-    let (tags, summary) = match found.await {
+    let (tags, mut summary) = match found.await {
         Ok(found) => found,
         Err(why) => return Some(Groups { query, problems: vec![why], ..Groups::default() }),
     };
@@ -66,13 +66,29 @@ pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Group
     problems.extend(
         ungrouped.map(|(tag, _)| format!("The alert is not grouped by {tag}, so that does not filter.")),
     );
-    let shown = server
-        .cpu
-        .acquire()
-        .await
-        .run(|| rows(server.engine.catalog_in_turn().alerting(), task, &summary.groups));
-    let counts = summary.counts.iter().rev().map(|(one, count)| (state(*one), *count)).collect();
+    let shown = server.cpu.acquire().await.run(|| {
+        let catalog = server.engine.catalog_in_turn();
+        end_resolved(catalog.alerting(), task, &mut summary);
+        rows(catalog.alerting(), task, &summary.groups)
+    });
+    let counts = summary.counts.iter().rev().filter(|(_, count)| **count > 0);
+    let counts = counts.map(|(one, count)| (state(*one), *count)).collect();
     Some(Groups { query, problems, counts, shown })
+}
+
+/// A node learns that a user has resolved its alert only with the group's next point.
+fn end_resolved(alerting: &Alerting, task: &Task, summary: &mut TaskSummary) {
+    let resets = alerting.resets.all().iter().filter(|(_, reset)| reset.level == Level::Ok);
+    let alerts = resets.filter_map(|((topic, id), _)| alerting.topics.latest(topic, id));
+    let own = alerts.filter(|alert| alert.source.task == task.id && !alert.is_firing());
+    let resolved: HashSet<(&str, &str)> = own.map(|alert| (&*alert.source.node, &*alert.group)).collect();
+    for one in summary.groups.iter_mut().filter(|one| matches!(one.state, summaries::State::Firing(_))) {
+        if task.names.get(one.node).is_some_and(|node| resolved.contains(&(&**node, &*one.group.id()))) {
+            summary.counts.entry(one.state).and_modify(|count| *count -= 1);
+            one.state = summaries::State::Ok;
+            *summary.counts.entry(one.state).or_default() += 1;
+        }
+    }
 }
 
 /// The firing alerts of some groups with their topics, by the ID of the group.
@@ -119,7 +135,7 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
             pending: readings
                 .pending_since
                 .filter(|_| !is_silent)
-                .map(|since| (now.saturating_sub(since), period)),
+                .map(|since| (now.saturating_sub(since).min(period), period)),
             silent_since: last_point(&readings.activity, now).filter(|_| is_silent),
             alert: alert.map(|(topic, alert)| (topic.to_string(), alert.state.id.clone())),
             hold: alert.and_then(hold).map(|hold| insight::names::hold(&hold)),

@@ -37,6 +37,11 @@ pub async fn show(
     let (set, source) = chosen(server, asked).await?;
     let handlers: Vec<String> =
         handler_request::specs(&server.engine.catalog(), TOPIC).map(|spec| spec.id.to_string()).collect();
+    let delivers = |id: &&String| {
+        let catalog = server.engine.catalog();
+        catalog.alerting().handler(TOPIC, id).is_some_and(|one| matches!(one.role, alert::Role::Deliver))
+    };
+    let testable = handlers.iter().filter(delivers).cloned().collect();
     let existing = (!handlers.is_empty()).then_some((EXISTING, "Existing handlers"));
     let kinds: Vec<_> = existing.into_iter().chain(quick::kinds(server, asked)).collect();
     let kind = kinds.iter().find(|(kind, _)| *kind == asked.query.get("kind")).or(kinds.first());
@@ -47,6 +52,7 @@ pub async fn show(
         is_installed: start::is_installed(server, set),
         topic: TOPIC,
         handlers,
+        testable,
         fields: quick::fields(server, kind, typed),
         kinds,
         refused,

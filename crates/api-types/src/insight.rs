@@ -70,6 +70,12 @@ impl Step {
 }
 
 impl Noise {
+    /// The ID of an alert, after its rule unless it names that. Default IDs are the same in all tasks.
+    pub fn title(&self) -> String {
+        let names_rule = self.id.strip_prefix(&self.rule).is_some_and(|rest| rest.starts_with([' ', '/']));
+        if names_rule { self.id.clone() } else { format!("{} {}", self.rule, self.id).trim_end().to_owned() }
+    }
+
     /// `brief` in percent of the firings.
     pub fn brief_percent(&self) -> u64 {
         self.brief * 100 / self.firings.max(1)

@@ -1,6 +1,7 @@
 //! The keys for AWS: those of the configuration, or else those that the tools of AWS would find.
 
 use super::profile::Profile;
+use super::signature::Keys;
 use super::{Api, Settings, element, signature};
 use crate::Environment;
 use http_client::fetch;
@@ -17,14 +18,6 @@ pub const STS: Api = Api { service: "sts", version: "2011-06-15", url_variable: 
 
 /// Minutes before their end in which keys are replaced.
 const RENEWED_BEFORE: i64 = 5;
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Keys {
-    pub access_key: String,
-    pub secret_key: String,
-    /// Empty for keys that never end.
-    pub session_token: String,
-}
 
 pub struct Credentials {
     settings: Settings,

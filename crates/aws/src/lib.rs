@@ -4,11 +4,12 @@ mod credentials;
 mod profile;
 mod signature;
 
-use credentials::{Cache, Credentials, Keys, OfRole, STS};
+use credentials::{Cache, Credentials, OfRole, STS};
 use http_client::{Fetched, Tls, fetch};
 use jiff::Timestamp;
 use limits::Failure;
 use reqwest::{Client, Url};
+use signature::Keys;
 
 /// The value of an environment variable.
 pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;

@@ -1,6 +1,6 @@
 //! Profiles in the credentials and configuration files that the AWS tools share.
 
-use super::credentials::Keys;
+use super::signature::Keys;
 use std::collections::BTreeMap;
 
 /// Settings that select a source of credentials that is not implemented.

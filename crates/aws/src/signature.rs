@@ -1,9 +1,16 @@
 //! Signs requests to AWS (version 4 of its signatures): forms that are posted to a service.
 
-use super::credentials::Keys;
 use jiff::Timestamp;
 use reqwest::Url;
 use ring::{digest, hmac};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Keys {
+    pub access_key: String,
+    pub secret_key: String,
+    /// Empty for keys that never end.
+    pub session_token: String,
+}
 
 pub const CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 

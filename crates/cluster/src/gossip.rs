@@ -9,7 +9,9 @@
 //! One thread owns all of it (`task`), and shares no runtime with the data path. If it is delayed, foca's
 //! timers run late, and the others take this member for dead.
 
+mod about;
 mod address;
+mod error;
 mod freshness;
 #[cfg(test)]
 mod golden;
@@ -34,8 +36,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot, watch};
 
+pub use about::About;
+pub use error::Error;
 pub use names::{Resolve, SystemResolver};
-pub use options::{About, Error, Options, Timing};
+pub use options::{Options, Timing};
 pub use stats::Stats;
 pub use table::Seen;
 

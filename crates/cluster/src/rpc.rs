@@ -30,8 +30,9 @@ pub use error::Error;
 pub use hello::VERSION;
 pub use identity::{Identity, Names};
 pub use link::{Address, Link, LinkOptions, MemberStats};
-pub use security::{Security, TlsFiles};
+pub use security::Security;
 pub use server::{Server, ServerOptions, ServerStats};
+pub use tls::TlsFiles;
 
 /// Largest message, in bytes. A larger one is refused before it is read.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;

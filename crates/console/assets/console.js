@@ -10,7 +10,7 @@ import { followAlertmanagerLink } from "./alertmanager.js";
 
 followAlertmanagerLink();
 localTimes(document);
-for (const zone of document.querySelectorAll("input[name=zone]")) {
+for (const zone of document.querySelectorAll("input[type=hidden][name=zone]")) {
   if (zone instanceof HTMLInputElement) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone;
 }
 live();

@@ -150,7 +150,7 @@ fn row(receiver: &Receiver) -> Markup {
                 @if let Some(address) = &receiver.address { a href=(address) { (name) } } @else { (name) }
                 @if !settings.is_empty() { div.meta { (short(&settings.join(", "), 120)) } }
             }
-            td { (shown(&receiver.kind)) }
+            td { @if receiver.kind != receiver.name { (shown(&receiver.kind)) } }
             td { (source(&receiver.source)) }
             td.wide { (state(receiver)) }
             td { (test(receiver, html! { button name="do" value="test" { "Test" span.hidden { " " (name) } } })) }

@@ -102,7 +102,7 @@ fn row(task: &str, group: &Group, has_title: bool) -> Markup {
                 (state(group.state, None))
                 @if let Some(hold) = &group.hold { " " span.badge { "Held" } " " span.meta { (short(hold, 100)) } }
                 @if let Some((held, needed)) = group.pending { " " span.meta { (span(held)) " of " (span(needed)) } }
-                @if let Some(since) = group.silent_since { " " span.meta { "no points since " (moment(since)) } }
+                @if let Some(since) = group.silent_since { " " span.meta { "no value since " (moment(since)) } }
             }
             td.number data-label="Value" { @if let Some(value) = group.value { b { (number(value)) } } }
             td {

@@ -22,6 +22,8 @@ pub struct Setup {
     pub topic: &'static str,
     /// The IDs of the handlers that the topic has.
     pub handlers: Vec<String>,
+    /// Those of them that send notifications themselves.
+    pub testable: Vec<String>,
     /// The kinds of receiver to choose from, each with its title.
     pub kinds: Vec<(&'static str, &'static str)>,
     pub fields: Vec<Field>,
@@ -77,9 +79,11 @@ fn form(setup: &Setup) -> Markup {
 fn installed(setup: &Setup) -> Markup {
     html! {
         p.notice role="status" { "The rules are set up. Their alerts go to the handlers of the topic " code { (setup.topic) } "." }
-        @for id in &setup.handlers {
-            form.actions method="post" action=(handler_address(setup.topic, id)) {
-                button.primary name="do" value="test" { "Send a test notification to " (shown(id)) }
+        div.actions {
+            @for id in &setup.testable {
+                form method="post" action=(handler_address(setup.topic, id)) {
+                    button.primary name="do" value="test" { "Send a test notification to " (shown(id)) }
+                }
             }
         }
         h2 { "Rules" }

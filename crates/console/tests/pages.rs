@@ -227,6 +227,7 @@ fn setup(is_installed: bool) -> Markup {
         is_installed,
         topic: "alerts",
         handlers: vec![evil()],
+        testable: vec![evil()],
         kinds: vec![("slack", "Slack")],
         fields: Vec::new(),
         refused: Some(evil()),

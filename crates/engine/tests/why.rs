@@ -16,7 +16,17 @@ const CPU: &str = r#"stream|from().measurement('cpu').where(lambda: "core" == 'a
     |where(lambda: "role" != 'test')
     |alert().id('{{ .TaskName }}/{{ index .Tags "host" }}').warn(lambda: "usage" > 90.0).for(15m).stateChangesOnly()"#;
 
-const OTHERS: [(&str, &str); 5] = [
+const OTHERS: [(&str, &str); 7] = [
+    (
+        "shared",
+        r#"stream|from()|alert().id('{{ index .Tags "host" }}').crit(lambda: "host" == 'high').topic('shared')"#,
+    ),
+    (
+        "two",
+        r#"var hosts = stream|from().groupBy('host')
+        hosts|alert().warn(lambda: "usage" > 80.0)
+        hosts|alert().crit(lambda: "usage" > 99.0)"#,
+    ),
     (
         "eval",
         r#"stream|from().groupBy('host')|eval(lambda: "usage" * 2.0).as('x')|alert().crit(lambda: "x" > 900.0)"#,
@@ -53,7 +63,11 @@ const RECORDED: [Cause; 13] = [
     ("batch", "low", Some("below-threshold"), "v peaked at 88 against a threshold of 90"),
 ];
 
-const CURRENT: [Cause; 4] = [
+const CURRENT: [Cause; 8] = [
+    ("shared", "low", Some("unknown"), "no alert has these tags"),
+    ("two", "high", Some("no-receiver"), "peaked at 95 against a threshold of 99"),
+    ("summarized", "high", Some("queued"), "goes to the topic summaries, which has no handler"),
+    ("refused", "recovered", Some("refused"), "503"),
     ("cpu", "rising", Some("pending"), "of 15m"),
     ("eval", "renamed", Some("missing-field"), "|eval()"),
     ("refused", "high", Some("refused"), "503"),
@@ -70,6 +84,7 @@ fn points(now: Time) -> String {
             ("low", usage(10, 11, 88)),
             ("dipped", usage(5, 14, 95)),
             ("rising", usage(12, 21, 95)),
+            ("recovered", usage(0, 18, 95)),
             ("silenced", 95),
             ("high", 95),
         ];
@@ -136,8 +151,10 @@ async fn every_member_names_each_cause_and_still_does_after_a_restart() {
         let post = handler("pager", "post", json!({ "url": receiver.url() }));
         first.engine.define_handler(topic, post).await.expect("a valid handler");
     }
+    let aggregate = handler("sum", "aggregate", json!({"interval": "1h", "topic": "summaries"}));
+    first.engine.define_handler("summarized", aggregate).await.expect("a valid handler");
     first.engine.put_silence(silence("silenced"), None).await.expect("a valid silence");
-    for task in ["cpu", "unheard", "refused"] {
+    for task in ["cpu", "unheard", "refused", "summarized"] {
         first.define(task, &format!("{CPU}.topic('{task}')")).await;
     }
     for (task, script) in OTHERS {

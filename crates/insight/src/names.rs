@@ -40,7 +40,10 @@ pub fn hold(hold: &Hold) -> String {
     match hold {
         Hold::Acknowledged => "the alert is acknowledged".to_owned(),
         Hold::Silenced(_) => "the alert is silenced".to_owned(),
-        Hold::Inhibited(_) | Hold::InhibitedByRule { .. } => "another alert inhibits it".to_owned(),
+        Hold::Inhibited(inhibitor) => format!("another alert inhibits its category {}", inhibitor.category),
+        Hold::InhibitedByRule { rule, .. } => {
+            format!("another alert inhibits it by rule {} of inhibit_rules", rule + 1)
+        }
         Hold::Muted(intervals) => format!("its route is muted by {}", intervals.join(", ")),
         Hold::Stopped(_) => "its task is stopped".to_owned(),
         Hold::Unconfirmed => "a member is isolated or rejoining".to_owned(),

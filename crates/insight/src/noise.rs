@@ -6,7 +6,7 @@ use alert::history::{CHANGES_MAX, CHANGES_OF_ALERT_MAX};
 use alert::{Change, Labels};
 use alerting::Alerting;
 use api_types::{Noise, NoiseOrder, NoiseReport, Saving};
-use model::{Level, Time};
+use model::{Level, Name, Time};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -109,11 +109,15 @@ fn transition(alerting: &Alerting, number: u64, change: &Change) -> Transition {
     let cause = alerting.history.cause(number);
     let is_held = change.inhibited || !change.silence.is_empty();
     let is_routed = !is_held && change.topics.iter().any(|topic| is_routed(alerting, topic));
+    let lost = alerting.history.lost(number);
+    let is_lost = |(topic, handler): &(Name, Name)| {
+        lost.iter().any(|one| (&one.topic, &one.handler) == (topic, handler))
+    };
     Transition {
         time: change.time,
         from: change.previous_level,
         to: change.level,
-        is_notified: is_routed || cause.is_some_and(|cause| !cause.notified.is_empty()),
+        is_notified: is_routed || cause.is_some_and(|cause| !cause.notified.iter().all(is_lost)),
         is_acknowledged: cause.is_some_and(|cause| cause.is_acknowledged),
     }
 }

@@ -18,6 +18,9 @@ use pipeline::Task;
 use pipeline::nodes::alert::Alert;
 use pipeline::summary::SPAN;
 
+/// The worst groups, among which those of the other alert nodes for the same tags are found.
+const GROUPS_MAX: usize = 32;
+
 /// A question with the evidence.
 struct Case<'a> {
     view: &'a TaskView,
@@ -36,7 +39,7 @@ struct Case<'a> {
 }
 
 impl Case<'_> {
-    /// The group that came closest to firing.
+    /// The group that is being explained.
     fn group(&self) -> Option<&GroupSummary> {
         self.summary.groups.first()
     }
@@ -90,7 +93,7 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
         matchers: matchers.to_vec(),
         at,
         purpose: Purpose::Explain,
-        limit: 1,
+        limit: GROUPS_MAX,
     };
     let (view, summary, freed) =
         tokio::join!(engine.task(id), crate::summary(engine, &request), engine.series_freed_at());
@@ -101,9 +104,11 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
         summary.groups.retain(|one| {
             task.graph.nodes.get(one.node).is_some_and(|node| node.downcast::<Alert>().is_some())
         });
+        let tags = summary.groups.first().map(|one| one.group.tags.clone());
+        summary.groups.retain(|one| Some(&one.group.tags) == tags.as_ref());
         let since = summary.since.or(view.task.last_enabled).unwrap_or(now).clamp(now - SPAN, now);
         let gaps = crate::gaps(engine, &summary);
-        let case = Case {
+        let mut case = Case {
             view: &view,
             task,
             matchers: parsed,
@@ -114,11 +119,12 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
             since,
             arrivals_since: since.max(freed),
         };
-        why.notes = [notes(&case), gaps, engine.diagnose_sources(&view).await].concat();
         why.since = timestamp(since);
-        let tags = case.group().iter().flat_map(|one| one.group.tags.iter()).collect::<Vec<_>>();
-        why.group = tags.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        (why.steps, why.alert) = follow(&case, engine.catalog_in_turn().alerting(), now);
+        why.notes = [gaps, engine.diagnose_sources(&view).await].concat();
+        match before_shared_group(&case) {
+            Some(step) => why.steps.push(step),
+            None => follow_groups(&mut case, engine.catalog_in_turn().alerting(), now, &mut why),
+        }
     } else {
         why.steps = vec![not_running(&view)];
     }
@@ -138,7 +144,7 @@ fn not_running(view: &TaskView) -> Step {
 fn notes(case: &Case<'_>) -> Vec<String> {
     let mut notes = Vec::new();
     let (groups, ungrouped) = (case.summary.counts.values().sum::<usize>(), case.ungrouped_tags());
-    if groups > 1 {
+    if groups > case.summary.groups.len() {
         notes.push(format!(
             "{groups} groups match, and this one came closest to firing. Add a matcher to follow another."
         ));
@@ -152,6 +158,32 @@ fn notes(case: &Case<'_>) -> Vec<String> {
     notes
 }
 
+/// The stop if other series keep the group alive, while those in question do not enter the task.
+fn before_shared_group(case: &Case<'_>) -> Option<Step> {
+    let is_shared = case.at >= case.since && case.is_complete && !case.ungrouped_tags().is_empty();
+    input::before_shared_group(case, case.group().filter(|_| is_shared)?.node)
+}
+
+/// Follows the group through each alert node that has it.
+fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut Why) {
+    why.notes.splice(..0, notes(case));
+    let tags = case.group().into_iter().flat_map(|one| one.group.tags.iter());
+    why.group = tags.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let count = case.summary.groups.len();
+    for _ in 0..count.max(1) {
+        if let Some(group) = case.group().filter(|_| count > 1) {
+            let condition = condition::of_node(&case.task.graph.nodes[group.node]);
+            why.steps.push(step(Stage::Task, None, format!("The alert with the condition {condition}:")));
+        }
+        let (steps, alert) = follow(case, alerting, now);
+        why.steps.extend(steps);
+        if why.alert.is_empty() {
+            why.alert = alert;
+        }
+        case.summary.groups.rotate_left(count.min(1));
+    }
+}
+
 /// The steps, and the ID of the alert if it has fired.
 fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String) {
     let stopped = |step: Step| (vec![step], String::new());
@@ -160,16 +192,11 @@ fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String
     else {
         return stopped(step(Stage::Task, Some(Stop::NoReceiver), "The script has no alert node."));
     };
-    let is_recorded = case.at >= case.since;
-    let is_shared = is_recorded && case.is_complete && !case.ungrouped_tags().is_empty();
-    if let Some(step) = is_shared.then(|| input::before_shared_group(case, alert)).flatten() {
-        return stopped(step);
-    }
     let records = Records::find(case, alerting, now);
     if let Some(firing) = records.firing() {
         return (records.steps(&firing), firing.id().to_owned());
     }
-    if !is_recorded {
+    if case.at < case.since {
         let text = |time: &str| {
             format!("The history shows no alert at that time, and other records begin at {time}.")
         };

@@ -1,6 +1,6 @@
 //! Parses and converts addresses: `host:port`, `:port`, `host`, `[::1]:port`.
 
-use super::options::Error;
+use super::error::Error;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 

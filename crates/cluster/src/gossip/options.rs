@@ -1,45 +1,12 @@
 //! Options of gossip and their validation.
 
+use super::about::About;
 use super::address::{self, Target};
+use super::error::Error;
 use super::names::{Resolve, SystemResolver};
 use super::packet;
-use crate::carrier::MemberId;
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// Longest text in an [`About`], in bytes: a DNS name and a port.
-const TEXT_BYTES_MAX: usize = 263;
-
-/// The description of itself that a member sends to the others.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct About {
-    pub id: MemberId,
-    /// Its host name, such as `kapacitor-1`.
-    pub name: String,
-    /// Host and port of its gossip.
-    pub gossip: String,
-    /// Host and port of its peer RPC.
-    pub rpc: String,
-    /// Address of its API.
-    pub api: String,
-    /// The id in its data directory.
-    pub uuid: String,
-    pub version: String,
-    /// When its process started, in Unix milliseconds.
-    pub started: i64,
-}
-
-impl About {
-    fn texts(&self) -> [&str; 6] {
-        [&self.name, &self.gossip, &self.rpc, &self.api, &self.uuid, &self.version]
-    }
-
-    /// True if no text is longer than allowed.
-    pub(super) fn is_bounded(&self) -> bool {
-        self.texts().iter().all(|text| text.len() <= TEXT_BYTES_MAX)
-    }
-}
 
 /// Intervals and time-outs. The defaults suit a local network: all members see a killed process as down after
 /// about three seconds.
@@ -120,30 +87,6 @@ impl std::fmt::Debug for Options {
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error(
-        "a cluster needs a secret: set [cluster] shared-secret (KAPACITOR_CLUSTER_SHARED_SECRET) to the same \
-         value on all members"
-    )]
-    NoSecret,
-    #[error("[cluster] {option}: {given:?} is not an address: {why}")]
-    Address { option: &'static str, given: String, why: &'static str },
-    #[error("cannot listen for gossip on {address} (UDP), change [cluster] bind-address: {source}")]
-    Bind { address: String, source: std::io::Error },
-    #[error(
-        "this member's metadata does not fit into a gossip packet: use shorter host names in [cluster] and \
-         [rpc] advertise-address and [http] bind-address"
-    )]
-    AboutTooLong,
-    #[error("a cluster id has at most {max} bytes, and this one has {length}", max = packet::CLUSTER_BYTES_MAX)]
-    ClusterIdTooLong { length: usize },
-    #[error("gossip timing: {0}")]
-    Timing(&'static str),
-    #[error("cannot start the gossip thread: {0}")]
-    Thread(std::io::Error),
-}
-
 /// Options that passed [`check`].
 pub(super) struct Checked {
     pub bind: String,
@@ -188,7 +131,7 @@ pub(super) fn check(options: Options, mut about: About) -> Result<Checked, Error
 
 pub(super) fn check_cluster(id: &str) -> Result<(), Error> {
     if id.len() > packet::CLUSTER_BYTES_MAX {
-        return Err(Error::ClusterIdTooLong { length: id.len() });
+        return Err(Error::ClusterIdTooLong { length: id.len(), max: packet::CLUSTER_BYTES_MAX });
     }
     Ok(())
 }

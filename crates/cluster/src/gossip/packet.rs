@@ -3,7 +3,7 @@
 //! A change of the layout needs a new version in the seal. Bodies may be added without one: a member that
 //! does not know a body refuses that datagram and nothing else.
 
-use super::options::About;
+use super::about::About;
 use super::seal::{DATAGRAM_BYTES_MAX, SEAL_BYTES};
 use crate::carrier::MemberId;
 use serde::{Deserialize, Serialize};

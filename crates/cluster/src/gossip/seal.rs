@@ -4,7 +4,7 @@
 //! magic 4 | version 1 | nonce 12 | ciphertext ... | tag 16        magic and version are authenticated
 //! ```
 
-use super::options::Error;
+use super::error::Error;
 use super::stats::Reject;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hkdf;

@@ -1,7 +1,7 @@
 //! The cards of all known members, and whether foca considers them alive.
 
+use super::about::About;
 use super::identity::Identity;
-use super::options::About;
 use super::packet::Card;
 use crate::carrier::MemberId;
 use std::collections::{BTreeMap, HashMap, HashSet};

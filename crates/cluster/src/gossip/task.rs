@@ -1,12 +1,14 @@
 //! The thread that owns the socket, foca and all state. It handles datagrams, timers, resolved names and
 //! commands one after the other.
 
+use super::about::About;
+use super::error::Error;
 use super::freshness::Freshness;
 use super::greeter::Greeter;
 use super::identity::{Identity, unix_ms};
 use super::names::{Names, Resolved};
 use super::notice::Notice;
-use super::options::{About, Checked, Error, Timing};
+use super::options::{Checked, Timing};
 use super::packet::{Body, Card, Envelope};
 use super::seal::Seal;
 use super::side::Side;

@@ -19,6 +19,8 @@ use super::types::{
     position_of, stored_membership, to_log_id,
 };
 
+pub(crate) type Raft = openraft::Raft<Types, Applier>;
+
 /// Entries given to the machine at once, in bytes.
 const APPLY_BYTES_MAX: usize = 4 << 20;
 /// Entries given to the machine at once.

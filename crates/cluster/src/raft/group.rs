@@ -21,6 +21,7 @@ use store::{Log, State};
 use tokio::sync::watch;
 
 use super::apply::Applier;
+use super::apply::Raft;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
 use super::ids::{EntryId, Proposal};
@@ -30,7 +31,7 @@ use super::marks::Marks;
 use super::network::Network;
 use super::settle::settle;
 use super::spool::Spool;
-use super::types::{Raft, Types, from_log_id};
+use super::types::{Types, from_log_id};
 use crate::carrier::{Carrier, MemberId};
 
 /// Proposals that wait for openraft to take them.

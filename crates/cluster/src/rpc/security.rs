@@ -3,20 +3,7 @@
 use super::Error;
 use super::tls::{self, Configs, Tls};
 use ring::hmac;
-use std::path::PathBuf;
 use std::sync::Arc;
-
-/// Paths of PEM files for mutual TLS. The certificate must be valid for both a server and a client,
-/// and hold the member's name (the host part of its advertised address) among its alternative
-/// names.
-#[derive(Clone, Debug)]
-pub struct TlsFiles {
-    /// Authorities that sign members' certificates; nobody else's are accepted.
-    pub ca: PathBuf,
-    /// This member's certificate, followed by intermediate ones.
-    pub cert: PathBuf,
-    pub key: PathBuf,
-}
 
 /// At least one of the two is set. Clones share them.
 #[derive(Clone)]
@@ -30,7 +17,7 @@ impl Security {
     ///
     /// # Errors
     /// [`Error::Unprotected`] with neither a secret nor TLS, and errors of the files.
-    pub fn new(secret: Option<&str>, tls: Option<TlsFiles>) -> Result<Security, Error> {
+    pub fn new(secret: Option<&str>, tls: Option<tls::TlsFiles>) -> Result<Security, Error> {
         let secret = secret.filter(|secret| !secret.is_empty());
         if secret.is_none() && tls.is_none() {
             return Err(Error::Unprotected);

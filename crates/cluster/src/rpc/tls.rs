@@ -1,6 +1,6 @@
 //! Mutual TLS with certificates from files, which are loaded again when they change.
 
-use super::{Error, TlsFiles};
+use super::Error;
 use certificates::Reloading;
 use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::CryptoProvider;
@@ -8,11 +8,23 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// ALPN protocol. TLS itself refuses peers that offer another one.
 const PROTOCOL: &[u8] = b"farad-peer";
+
+/// Paths of PEM files for mutual TLS. The certificate must be valid for both a server and a client,
+/// and hold the member's name (the host part of its advertised address) among its alternative
+/// names.
+#[derive(Clone, Debug)]
+pub struct TlsFiles {
+    /// Authorities that sign members' certificates; nobody else's are accepted.
+    pub ca: PathBuf,
+    /// This member's certificate, followed by intermediate ones.
+    pub cert: PathBuf,
+    pub key: PathBuf,
+}
 
 pub struct Configs {
     pub server: Arc<ServerConfig>,

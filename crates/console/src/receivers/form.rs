@@ -92,7 +92,7 @@ pub fn edit(name: &str, address: &str, revision: &str, all: &[Field], refused: O
         form.box.fields method="post" action=(address) data-mine {
             @if let Some(why) = refused { p.error role="alert" { (shown(why)) } }
             input type="hidden" name="revision" value=(revision);
-            (fields(all, refused.is_some()))
+            (fields(all, true))
             p.meta { "A hidden secret stays as it is unless you replace it. An empty field has the value of the configuration, or its default." }
             button.primary name="do" value="save" { "Save" }
         }

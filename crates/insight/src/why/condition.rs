@@ -5,6 +5,7 @@ use crate::duration;
 use api_types::{Stage, Step, Stop};
 use engine::summaries::{GroupSummary, excess, hours_around};
 use model::{Level, Time};
+use pipeline::graph::GraphNode;
 use pipeline::nodes::alert::Alert;
 use pipeline::summary::{Hour, Peak, Readings};
 use std::ops::Range;
@@ -24,13 +25,24 @@ pub(super) fn was_pending_after(case: &Case<'_>, group: &GroupSummary, fired: Ti
     starts.any(|start| start > fired || fired > case.at)
 }
 
+/// The condition of an alert node's mildest level.
+pub(super) fn of_node(node: &GraphNode) -> String {
+    Level::ALL.iter().find_map(|level| node.definition.condition(*level)).unwrap_or_default()
+}
+
 pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
     let (node, readings) = (&case.task.graph.nodes[group.node], &group.readings);
-    let needed = duration(node.downcast::<Alert>().map_or(0, Alert::pending_period));
+    let period = node.downcast::<Alert>().map_or(0, Alert::pending_period);
+    let needed = duration(period);
     if let Some(since) = pending_since(case, readings) {
-        let held = duration(case.at.saturating_sub(since));
-        let text = |time: &str| {
-            format!("It is pending: the condition has held for {held} of {needed}, since {time}.")
+        let text = |time: &str| match case.at.saturating_sub(since) {
+            held if held >= period => {
+                format!("It has been pending since {time}, and needs one more point to fire.")
+            }
+            held => format!(
+                "It is pending: the condition has held for {} of {needed}, since {time}.",
+                duration(held)
+            ),
         };
         return vec![timed_step(Stage::Condition, Some(Stop::Pending), since, text)];
     }
@@ -44,7 +56,7 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
         return unpublished(case, group, worst);
     }
     let title = node.definition.traced().unwrap_or_default();
-    let condition = Level::ALL.iter().find_map(|level| node.definition.condition(*level)).unwrap_or_default();
+    let condition = of_node(node);
     let peaks = hours_around(readings, case.at).filter_map(|hour| hour.peak);
     let rank = |peak: &Peak| excess(readings, peak.value, peak.threshold);
     let peak = peaks.max_by(|a, b| rank(a).total_cmp(&rank(b)));
@@ -74,9 +86,22 @@ fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
 fn below_threshold(readings: &Readings, title: &str, condition: &str, peak: Peak) -> Step {
     let number = |value: f32| chart::number(value.into(), chart::unit_of(title));
     let (value, verb) = (number(peak.value), if readings.is_falling { "fell to" } else { "peaked at" });
+    let current = readings.threshold().filter(|now| Some(*now) != peak.threshold);
+    let current = current.map(|now| format!(" The threshold is now {}.", number(now))).unwrap_or_default();
     let text = |time: &str| match peak.threshold {
         Some(threshold) if excess(readings, peak.value, peak.threshold) <= 0.0 => {
-            format!("{title} {verb} {value} against a threshold of {}, at {time}.", number(threshold))
+            let threshold = number(threshold);
+            match title {
+                "emitted" => format!(
+                    "It has kept reporting. The fewest points in an interval were {value}, at {time}."
+                ),
+                "state_duration" | "state_count" if peak.value < 0.0 => {
+                    format!("The condition that {title} counts has not held since {time}.")
+                }
+                _ => {
+                    format!("{title} {verb} {value} against a threshold of {threshold}, at {time}.{current}")
+                }
+            }
         }
         _ => format!("{title} {verb} {value} at {time}, but the condition never held: {condition}"),
     };
@@ -97,6 +122,10 @@ fn never_held(case: &Case<'_>, node: usize, condition: &str) -> Step {
 
 /// The group has had a level that neither the topics nor the history show.
 fn unpublished(case: &Case<'_>, group: &GroupSummary, level: Level) -> Vec<Step> {
+    if !case.ungrouped_tags().is_empty() {
+        let text = format!("Its group reached {}, but no alert has these tags.", level.name());
+        return vec![step(Stage::Condition, Some(Stop::Unknown), text)];
+    }
     let topics = case.task.alerts.iter().find(|alert| *alert.node == *case.task.names[group.node]);
     let delivery = match topics.is_some_and(|alert| alert.anonymous.is_some() || alert.named.is_some()) {
         false => {

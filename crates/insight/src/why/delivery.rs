@@ -2,12 +2,12 @@
 
 use super::{Case, step, timed_step};
 use crate::names;
-use alert::{Change, Lost, Role};
+use alert::{Change, Lost, RECEIVER_PREFIX, Role};
 use alerting::explain::{Explained, Receiver};
 use alerting::plan::Reason;
 use alerting::{Alert, Alerting, Hold};
 use api_types::{Stage, Step, Stop};
-use engine::summaries::period;
+use engine::summaries::{GroupSummary, period};
 use model::{Level, TagSet, Time};
 use std::collections::BTreeSet;
 
@@ -44,16 +44,21 @@ impl Firing<'_> {
     }
 }
 
+fn retried(receiver: &str, error: &str) -> Step {
+    let text = format!("The delivery to {receiver} has failed, and is being retried: {error}");
+    step(Stage::Delivery, Some(Stop::Refused), text)
+}
+
 impl<'a> Records<'a> {
     pub fn find(case: &'a Case<'a>, alerting: &'a Alerting, now: Time) -> Records<'a> {
-        let is_own = |tags: &TagSet| match case.group() {
-            Some(one) => {
-                one.group.tags.iter().all(|(name, value)| tags.get(name).unwrap_or_default() == value)
-            }
-            None => case
-                .matchers
-                .iter()
-                .all(|(name, matcher)| matcher.matches_value(tags.get(name).unwrap_or_default())),
+        // Several alerts may come from one group.
+        let is_own = |tags: &TagSet| {
+            let value = |name: &str| tags.get(name).unwrap_or_default();
+            let is_of_group =
+                |one: &GroupSummary| one.group.tags.iter().all(|(name, own)| value(name) == own);
+            let mut matchers =
+                case.matchers.iter().filter(|(name, _)| case.group().is_none() || tags.get(name).is_some());
+            case.group().is_none_or(is_of_group) && matchers.all(|(name, one)| one.matches_value(value(name)))
         };
         let node = case.group().map(|one| &case.task.names[one.node]);
         let nodes = case.task.alerts.iter().filter(|alert| node.is_none_or(|node| *alert.node == **node));
@@ -147,12 +152,24 @@ impl<'a> Records<'a> {
         }
         let (was_held, lost) = (!steps.is_empty(), history.lost(number));
         steps.extend(lost.iter().map(|lost| self.lost(lost)));
+        let (explained, end) = (self.alerting.explain(&change.id, self.now), self.recovery(change));
         for (topic, handler) in history.cause(number).iter().flat_map(|cause| &cause.notified) {
-            if !lost.iter().any(|lost| (&lost.topic, &lost.handler) == (topic, handler)) {
-                let (name, when) =
-                    (names::receiver(self.alerting, topic, handler), if was_held { " later" } else { "" });
-                steps.push(step(Stage::Delivery, None, format!("It was sent{when} to {name}.")));
+            if lost.iter().any(|lost| (&lost.topic, &lost.handler) == (topic, handler)) {
+                continue;
             }
+            let name = names::receiver(self.alerting, topic, handler);
+            let mut receivers = explained.iter().flat_map(|one| &one.receivers);
+            let receiver = receivers.find(|one| (&one.topic, &one.handler.spec.id) == (topic, handler));
+            // A queue keeps the order, so an older notification in it holds this one back.
+            let pending = receiver
+                .and_then(|one| one.pending.as_ref())
+                .filter(|pending| !pending.error.is_empty() && end.is_none_or(|end| pending.since < end));
+            let when = if was_held { " later" } else { "" };
+            steps.push(match pending {
+                Some(pending) => retried(&name, &pending.error),
+                None => step(Stage::Delivery, None, format!("It was sent{when} to {name}.")),
+            });
+            steps.extend(receiver.and_then(|one| self.summary_step(one)));
         }
         if !was_held && change.topics.iter().any(|topic| names::is_routed(self.alerting, topic)) {
             let text = "Its topic goes to the routing tree, which sends alerts that outlast group_wait, unless they are muted or inhibited.";
@@ -176,24 +193,60 @@ impl<'a> Records<'a> {
                 .iter()
                 .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
             for receiver in receivers {
-                let step = self.receiver_step(topic, receiver);
-                has_receiver |= receiver.reason != Reason::Unwanted;
-                if steps.iter().all(|other| other.text != step.text) {
-                    steps.push(step);
+                let is_wanted = receiver.reason != Reason::Unwanted;
+                has_receiver |= is_wanted;
+                let summary = self.summary_step(receiver).filter(|_| is_wanted);
+                for step in [self.receiver_step(topic, receiver)].into_iter().chain(summary) {
+                    if steps.iter().all(|other| other.text != step.text) {
+                        steps.push(step);
+                    }
                 }
             }
         }
         if !has_receiver {
-            let topic = &alert.source.topic;
-            let text = match catalog::Task::of_topic(topic) {
-                Some(_) => "No handler of the script accepts it.".to_owned(),
-                None => format!(
-                    "No receiver gets it: the topic {topic} needs a handler or a route that accepts it."
-                ),
-            };
-            steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), text));
+            steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), self.no_receiver(alert)));
+        }
+        if let Some(ack) = &alert.ack {
+            let author = if ack.author.is_empty() { String::new() } else { format!(" by {}", ack.author) };
+            let text = |time: &str| format!("It was acknowledged{author} at {time}.");
+            steps.push(timed_step(Stage::Delivery, None, ack.time, text));
         }
         steps
+    }
+
+    fn no_receiver(&self, alert: &Alert) -> String {
+        let topic = &alert.source.topic;
+        let groups =
+            self.alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
+        match groups.first().and_then(|((receiver, _), _)| receiver.strip_prefix(RECEIVER_PREFIX)) {
+            Some(receiver) => {
+                format!("Its route leads to the receiver {receiver}, which has no integrations.")
+            }
+            None if catalog::Task::of_topic(topic).is_some() => {
+                "No handler of the script accepts it.".to_owned()
+            }
+            None => {
+                format!("No receiver gets it: the topic {topic} needs a handler or a route that accepts it.")
+            }
+        }
+    }
+
+    /// Where the summaries of an `aggregate` handler go now.
+    fn summary_step(&self, receiver: &Receiver<'_>) -> Option<Step> {
+        let Role::Aggregate(aggregate) = &receiver.handler.role else { return None };
+        let (topic, health) = (&aggregate.topic, self.alerting.health(self.now));
+        let mut own = health.iter().filter(|((of, _), _)| *of == topic);
+        let failing = own.find_map(|((_, handler), health)| Some((*handler, health.error()?)));
+        let (stop, rest) = match failing {
+            Some((handler, error)) => {
+                (Some(Stop::Refused), format!(", whose handler {handler} is failing: {error}"))
+            }
+            None if self.alerting.handlers(topic).is_empty() => {
+                (Some(Stop::NoReceiver), ", which has no handler.".to_owned())
+            }
+            None => (None, ".".to_owned()),
+        };
+        Some(step(Stage::Delivery, stop, format!("Its summary goes to the topic {topic}{rest}")))
     }
 
     fn receiver_step(&self, topic: &Explained<'_>, receiver: &Receiver<'_>) -> Step {
@@ -215,10 +268,7 @@ impl<'a> Records<'a> {
             return step(Stage::Delivery, None, format!("{name} accepts only {only}."));
         }
         if let Some(pending) = receiver.pending.as_ref().filter(|pending| !pending.error.is_empty()) {
-            return stopped(
-                Stop::Refused,
-                format!("The delivery to {name} has failed, and is being retried: {}", pending.error),
-            );
+            return retried(&name, &pending.error);
         }
         let mut lost = self.alerting.lost(topic.topic, &alert.state.id);
         if let Some(lost) = lost.find(|lost| lost.topic == receiver.topic && lost.handler == spec.id) {

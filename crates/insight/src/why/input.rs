@@ -6,7 +6,9 @@ use engine::summaries::{is_silent, last_point, period};
 use pipeline::graph::GraphNode;
 use pipeline::node::needs::Source;
 use pipeline::nodes::alert::Alert;
+use pipeline::nodes::eval::Eval;
 use pipeline::summary::Activity;
+use tick::ast::Span;
 
 struct Walk<'a> {
     case: &'a Case<'a>,
@@ -71,11 +73,14 @@ impl<'a> Walk<'a> {
 
     fn has_input(&self, node: usize) -> bool {
         if self.source(node).is_some() {
-            let has_arrived = |node: usize| !is_silent(&self.arrived(node), self.case.at, 0);
+            let (arrived, at) = (self.arrived(node), self.case.at);
+            // The task has not seen the points from before its start.
+            let has_arrived =
+                !is_silent(&arrived, at, 0) && last_point(&arrived, at) >= Some(self.case.since);
             // The other side of a join need not have the tags.
             let is_other_side = !self.is_by_matched_tag(node)
                 && self.case.task.sources.iter().any(|other| self.is_by_matched_tag(other.node));
-            return has_arrived(node) || is_other_side;
+            return has_arrived || is_other_side;
         }
         let mut parents = self.node(node).parents.iter().map(|parent| self.emits[*parent]);
         if self.node(node).kind.name == "union" {
@@ -142,6 +147,12 @@ impl<'a> Walk<'a> {
         let reason = recent.max_by_key(|reason| reason.at)?;
         let why = if reason.last.is_empty() { &reason.what } else { &reason.last };
         let stop = if why.contains("missing") { Stop::MissingField } else { Stop::Error };
+        if let (Stop::MissingField, Some(eval)) = (stop, self.node(node).downcast::<Eval>()) {
+            let expressions =
+                Vec::from_iter(eval.results().map(|(_, expr)| tick::format_expr(expr))).join(", ");
+            let text = format!("Its points stop at |eval(), because a field is missing in: {expressions}");
+            return Some(step(Stage::Input, Some(stop), text));
+        }
         let filter = self.node(node).definition.filter().map(|filter| format!(" Its filter is {filter}."));
         let text = format!(
             "Its points stop at {}, which fails: {why}.{}",
@@ -162,14 +173,17 @@ impl<'a> Walk<'a> {
         match graph_node.kind.name {
             "query" | "queryFlux" => self.since(node, Stop::NoPoints, "The query returns no rows for it"),
             "join" => self.since(node, Stop::Waiting, "|join() finds no match for its points"),
+            // These are the nodes of a deadman.
+            "stats" | "derivative" if graph_node.span == Span::default() => {
+                self.since(node, Stop::Waiting, "The deadman has not watched it for a whole interval")
+            }
             _ if graph_node.definition.is_stateful() => {
                 self.since(node, Stop::Waiting, &format!("{name} waits for more points, and emits nothing"))
             }
-            _ => self.since(
-                node,
-                Stop::Error,
-                &format!("{name} drops its points, probably for a missing field"),
-            ),
+            _ => {
+                let causes = "a field is missing, or none has arrived since the task started or the group was forgotten";
+                step(Stage::Input, Some(Stop::Unknown), format!("No point has passed {name}: {causes}."))
+            }
         }
     }
 

@@ -19,6 +19,9 @@ const CHUNK: usize = 256;
 
 pub(super) const ARRIVALS: &[u8] = b"r";
 
+/// What is added to the number of a node in the keys of its summary.
+pub(super) const FIRST_SUMMARY: u32 = 1 << 31;
+
 /// Follows the outline, where earlier releases ignore it.
 const HAS_SUMMARIES: u8 = 1;
 
@@ -116,6 +119,10 @@ fn states_prefix(id: &str) -> Vec<u8> {
 
 pub(super) fn traces_prefix(id: &str) -> Vec<u8> {
     [b"h".as_slice(), id.as_bytes(), &[0]].concat()
+}
+
+pub(super) fn summaries_prefix(id: &str) -> Vec<u8> {
+    [traces_prefix(id), vec![FIRST_SUMMARY.to_be_bytes()[0]]].concat()
 }
 
 pub(super) fn with_number(mut key: Vec<u8>, number: u32) -> Vec<u8> {
@@ -263,7 +270,7 @@ impl Shard {
             }
             self.load_states(source, at)?;
             match has_stale_summaries {
-                true => stale.push(super::summaries::prefix(&saved.id)),
+                true => stale.push(summaries_prefix(&saved.id)),
                 false => self.tasks[at].load_summaries(source)?,
             }
             self.tasks[at].load_traces(source)?;

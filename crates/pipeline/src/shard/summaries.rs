@@ -1,13 +1,15 @@
 //! Finds, saves and loads the [summaries](crate::summary) of a shard.
 //!
-//! Those of nodes are saved among the traces, under node numbers from [`FIRST_NODE`]. So releases without summaries ignore them,
+//! Those of nodes are saved among the traces, under node numbers from [`FIRST_SUMMARY`]. So releases without summaries ignore them,
 //! and delete them with their task. Such a release does not update them either, so a byte after the outline says that they are
 //! current.
 
 #[cfg(test)]
 mod tests;
 
-use super::checkpoint::{ARRIVALS, Error, Sink, Source, number, traces_prefix, with_number};
+use super::checkpoint::{
+    ARRIVALS, Error, FIRST_SUMMARY, Sink, Source, number, summaries_prefix, traces_prefix, with_number,
+};
 use super::{Running, Shard};
 use crate::budget::Budget;
 use crate::fusion::Half;
@@ -17,10 +19,8 @@ use crate::summary::{Activity, Records, Summary};
 use crate::task::Task;
 use std::sync::Arc;
 
-const FIRST_NODE: u32 = 1 << 31;
-
 /// An empty summary for each node of a task. A node has none if another record says the same.
-pub(super) fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
+fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
     let nodes = &task.graph.nodes;
     let is_alert = |node: usize| nodes[node].downcast::<Alert>().is_some();
     let mut leads_to_alert = vec![false; nodes.len()];
@@ -41,11 +41,6 @@ pub(super) fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summ
         (!passes_all && !feeds_only_alert).then(|| Box::new(Summary::Output(Records::new(budget.clone()))))
     };
     (0..nodes.len()).map(summary).collect()
-}
-
-/// The prefix of the keys of a task's summaries.
-pub(super) fn prefix(task: &str) -> Vec<u8> {
-    [traces_prefix(task), vec![FIRST_NODE.to_be_bytes()[0]]].concat()
 }
 
 impl Shard {
@@ -91,8 +86,14 @@ impl Shard {
 }
 
 impl Running {
+    pub(super) fn allocate_summaries(&mut self) {
+        if let Some(budget) = self.budget.as_ref().filter(|_| self.has_summaries) {
+            self.summaries = of_nodes(&self.task, budget);
+        }
+    }
+
     pub(super) fn save_summaries(&mut self, sink: &mut dyn Sink) {
-        for (node, summary) in (FIRST_NODE..).zip(&mut self.summaries) {
+        for (node, summary) in (FIRST_SUMMARY..).zip(&mut self.summaries) {
             let Some(summary) = summary else { continue };
             let key = |chunk| with_number(with_number(traces_prefix(&self.task.id), node), chunk);
             summary.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
@@ -100,8 +101,8 @@ impl Running {
     }
 
     pub(super) fn load_summaries(&mut self, source: &dyn Source) -> Result<(), Error> {
-        source.scan(&prefix(&self.task.id), &mut |key, value| {
-            let node = number(&key[..key.len().saturating_sub(4)])?.wrapping_sub(FIRST_NODE);
+        source.scan(&summaries_prefix(&self.task.id), &mut |key, value| {
+            let node = number(&key[..key.len().saturating_sub(4)])?.wrapping_sub(FIRST_SUMMARY);
             if let Some(Some(summary)) = self.allocate().summaries.get_mut(node as usize) {
                 summary.load(number(key)?, value);
             }

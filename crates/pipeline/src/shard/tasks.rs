@@ -63,9 +63,7 @@ impl Running {
                 Some(Box::new(Traces::new(graph.nodes.get(node)?.definition.traced()?, budget)))
             };
             self.traces = (0..operators.len()).map(traces).collect();
-            if let Some(budget) = self.budget.as_ref().filter(|_| self.has_summaries) {
-                self.summaries = super::summaries::of_nodes(&self.task, budget);
-            }
+            self.allocate_summaries();
         }
         self
     }

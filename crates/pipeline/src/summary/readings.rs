@@ -14,7 +14,7 @@ pub struct Readings {
     /// Of the points that have reached the node.
     pub activity: Activity,
     pub latest: Option<f32>,
-    /// From INFO to CRITICAL, as of the first point in the latest minute.
+    /// From INFO to CRITICAL. A computed one is that of the first point in the latest minute.
     pub thresholds: [Option<f32>; 3],
     /// Low values fire.
     pub is_falling: bool,
@@ -44,7 +44,7 @@ pub struct Hour {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Peak {
     pub value: f32,
-    /// That of the mildest level.
+    /// The first one that a worsening value meets.
     pub threshold: Option<f32>,
     second: u32,
 }
@@ -77,9 +77,9 @@ impl Readings {
         self.past.iter().chain([&self.current])
     }
 
-    /// That of the mildest level.
+    /// The first one that a worsening value meets.
     pub fn threshold(&self) -> Option<f32> {
-        self.thresholds.into_iter().flatten().next()
+        self.thresholds.into_iter().flatten().reduce(if self.is_falling { f32::max } else { f32::min })
     }
 
     #[inline]

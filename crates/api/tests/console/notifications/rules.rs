@@ -82,7 +82,7 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
         (&vars["pending"]["value"], &vars["unit"]["value"]),
         (&json!(300_000_000_000_u64), &json!(" %"))
     );
-    shows(&server.get("/console/tasks/telegraf-cpu").await, &["8 min of 5 min"]);
+    shows(&server.get("/console/tasks/telegraf-cpu").await, &["5 min of 5 min"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

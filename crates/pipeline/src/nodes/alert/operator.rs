@@ -262,13 +262,13 @@ impl Operator {
         let events = cx.effects.events.len();
         let mut evaluation = Evaluation::new(&self.rules, &run.rows, cx, states);
         let (mut triggered, mut late) = (Vec::new(), 0);
-        let values = self.watched_values(cx, states, &run.rows);
+        let columns = self.watched_columns(cx, states, &run.rows);
         for (row, &group) in run.groups.iter().enumerate() {
             if !self.accepts(cx, states, group, run.rows.times[row]) {
                 late += 1;
                 continue;
             }
-            self.summarize(cx, states, group, (&run.rows, row), values.as_deref());
+            self.summarize(cx, states, group, (&run.rows, row), &columns);
             // Nearly all points of nearly all alerts end here.
             if evaluation.is_calm(row) && self.is_idle(states, group, context) {
                 self.trace(cx, group, &run.rows, row, Level::Ok, None);
@@ -358,9 +358,9 @@ impl Operator {
         let (level, highest) = self.weigh(cx, states, batch);
         let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
         let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
-        let values = self.watched_values(cx, states, &batch.rows);
+        let columns = self.watched_columns(cx, states, &batch.rows);
         for row in 0..batch.rows.len() {
-            self.summarize(cx, states, batch.group, (&batch.rows, row), values.as_deref());
+            self.summarize(cx, states, batch.group, (&batch.rows, row), &columns);
         }
         Operator::summarize_state(cx, states, batch.group, level, batch.time);
         for row in 0..batch.rows.len() {

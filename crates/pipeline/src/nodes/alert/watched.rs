@@ -33,6 +33,15 @@ pub(super) struct Watched {
     pub is_falling: bool,
 }
 
+/// The numbers of many rows, for [`number_at`].
+#[derive(Default)]
+pub(super) struct Columns<'r> {
+    /// `None` if no row has one.
+    pub values: Option<Arc<Column>>,
+    /// The thresholds that are fields, from INFO to CRITICAL.
+    pub limits: [Option<&'r Column>; 3],
+}
+
 #[derive(Clone, Copy)]
 struct Comparison<'e> {
     value: &'e Expr,
@@ -184,8 +193,15 @@ impl Watched {
         self.limits.each_ref().map(|threshold| threshold.as_ref()?.read(scope, env))
     }
 
-    /// The values of all rows, for [`number_at`]. `None` if no row has one.
-    pub fn values<S>(&self, input: &Input<'_>, rows: &Rows, states: &mut States<S>) -> Option<Arc<Column>> {
+    pub fn columns<'r, S>(&self, input: &Input<'_>, rows: &'r Rows, states: &mut States<S>) -> Columns<'r> {
+        let limits = self.limits.each_ref().map(|limit| match limit {
+            Some(Operand::Field(name)) => rows.column(name).map(|column| &**column),
+            _ => None,
+        });
+        Columns { values: self.values(input, rows, states), limits }
+    }
+
+    fn values<S>(&self, input: &Input<'_>, rows: &Rows, states: &mut States<S>) -> Option<Arc<Column>> {
         match &self.value {
             Operand::Number(_) => None,
             Operand::Field(name) => rows.column(name).cloned(),

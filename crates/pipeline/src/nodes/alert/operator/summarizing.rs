@@ -4,22 +4,23 @@ use super::Operator;
 use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::scope::RowScope;
-use crate::nodes::alert::watched::number_at;
+use crate::nodes::alert::watched::{Columns, number_at};
 use crate::state::{AnyStates, States};
 use lambda::Input;
-use model::{Column, Level, Rows, Time};
-use std::sync::Arc;
+use model::{Level, Rows, Time};
 
 impl Operator {
-    /// The values for [`Self::summarize`].
-    pub(super) fn watched_values(
+    /// The argument of [`Self::summarize`].
+    pub(super) fn watched_columns<'r>(
         &self,
         cx: &Cx<'_>,
         states: &mut States<Memory>,
-        rows: &Rows,
-    ) -> Option<Arc<Column>> {
-        let watched = self.watched.as_ref().filter(|_| cx.readings.is_some())?;
-        watched.values(&Input::new(rows, cx.series, cx.env), rows, states)
+        rows: &'r Rows,
+    ) -> Columns<'r> {
+        let watched = self.watched.as_ref().filter(|_| cx.readings.is_some());
+        watched
+            .map(|watched| watched.columns(&Input::new(rows, cx.series, cx.env), rows, states))
+            .unwrap_or_default()
     }
 
     #[inline]
@@ -29,7 +30,7 @@ impl Operator {
         states: &States<Memory>,
         group: u32,
         (rows, row): (&Rows, usize),
-        values: Option<&Column>,
+        columns: &Columns<'_>,
     ) {
         let Some(readings) = cx.readings.as_deref_mut().and_then(|all| all.touch(group, cx.now)) else {
             return;
@@ -45,7 +46,12 @@ impl Operator {
             }
         }
         if self.watched.is_some() {
-            let value = values.and_then(|values| number_at(values, row));
+            for (threshold, column) in readings.thresholds.iter_mut().zip(columns.limits) {
+                if let Some(column) = column {
+                    *threshold = number_at(column, row).map(|limit| limit as f32);
+                }
+            }
+            let value = columns.values.as_deref().and_then(|values| number_at(values, row));
             readings.observe(value.map(|value| value as f32), rows.times[row]);
         }
     }
