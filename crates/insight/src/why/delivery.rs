@@ -152,7 +152,7 @@ impl<'a> Records<'a> {
         }
         let (was_held, lost) = (!steps.is_empty(), history.lost(number));
         steps.extend(lost.iter().map(|lost| self.lost(lost)));
-        let (explained, end) = (self.alerting.explain(&change.id, self.now), self.recovery(change));
+        let explained = self.alerting.explain(&change.id, self.now);
         for (topic, handler) in history.cause(number).iter().flat_map(|cause| &cause.notified) {
             if lost.iter().any(|lost| (&lost.topic, &lost.handler) == (topic, handler)) {
                 continue;
@@ -160,10 +160,8 @@ impl<'a> Records<'a> {
             let name = names::receiver(self.alerting, topic, handler);
             let mut receivers = explained.iter().flat_map(|one| &one.receivers);
             let receiver = receivers.find(|one| (&one.topic, &one.handler.spec.id) == (topic, handler));
-            // A queue keeps the order, so an older notification in it holds this one back.
-            let pending = receiver
-                .and_then(|one| one.pending.as_ref())
-                .filter(|pending| !pending.error.is_empty() && end.is_none_or(|end| pending.since < end));
+            let unserved = receiver.filter(|one| one.sent.is_none_or(|sent| sent.at < change.time));
+            let pending = unserved.and_then(|one| one.pending.as_ref()).filter(|one| !one.error.is_empty());
             let when = if was_held { " later" } else { "" };
             steps.push(match pending {
                 Some(pending) => retried(&name, &pending.error),
