@@ -303,6 +303,18 @@ async fn a_drain_makes_what_is_due_and_leaves_what_waits() {
 }
 
 #[tokio::test]
+async fn a_drain_does_not_wait_for_a_receiver_that_keeps_failing() {
+    let receiver = Receiver::start(&["503 Service Unavailable\r\ncontent-length: 0\r\n\r\n"; 100]);
+    let rig = Rig::new(fast());
+    let spec = post("p", &receiver.url());
+    for number in 0..20 {
+        rig.submit(number, &format!("e{number}"), Level::Info, &spec);
+    }
+    let drained = tokio::time::timeout(LIMIT, rig.deliverer.drain(10 * LIMIT)).await;
+    assert_eq!(drained.expect("the drain ends by itself").left, 20);
+}
+
+#[tokio::test]
 async fn a_drain_ends_in_time() {
     let receiver = Receiver::start(&["never"]);
     let rig = Rig::new(fast());

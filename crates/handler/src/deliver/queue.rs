@@ -314,8 +314,9 @@ impl State {
                 }
             }
         }
-        // Shutdown does not wait for a rate limit. The outbox keeps the deliveries.
-        let is_held = closing && turn_at.as_ref().is_some_and(|destination| destination.is_limited(now));
+        // Shutdown does not wait for a rate limit, or for a receiver that keeps failing. The outbox keeps the deliveries.
+        let is_limited = turn_at.as_ref().is_some_and(|destination| destination.is_limited(now));
+        let is_held = closing && (is_limited || self.paused.is_some());
         let nothing_due = (self.ready.is_empty() || is_held) && self.in_flight.is_empty();
         if nothing_due && (closing || self.index.is_empty()) {
             self.running = false;
