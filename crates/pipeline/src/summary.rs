@@ -1,7 +1,7 @@
 //! What has happened to each series and group in the last day, to explain why an alert did not fire. Summaries are not state:
 //! nothing that the pipeline computes depends on them, and they have a budget of their own.
 //!
-//! They count in the time of the shard's clock. A record is saved once in [`activity::CELL_MINUTES`], and after rare events.
+//! They count in the time of the shard's clock. Only [`crate::Shard::save`] writes them, unless groups have ended.
 
 mod activity;
 mod readings;
@@ -37,11 +37,13 @@ pub struct Records<T: Record> {
     count: usize,
     budget: Arc<Budget>,
     is_partial: bool,
+    /// The checkpoint has records whose numbers other groups may get.
+    has_ended_groups: bool,
 }
 
 impl<T: Record> Records<T> {
     pub(crate) fn new(budget: Arc<Budget>) -> Records<T> {
-        Records { states: States::default(), count: 0, budget, is_partial: false }
+        Records { states: States::default(), count: 0, budget, is_partial: false, has_ended_groups: false }
     }
 
     /// When the first record was made.
@@ -101,12 +103,15 @@ impl<T: Record> Records<T> {
 
     fn forget(&mut self, keys: &[u32]) {
         keys.iter().for_each(|key| self.states.forget(*key));
+        self.has_ended_groups |= self.states.count() < self.count;
         self.resize(self.states.count());
         self.is_partial = false;
     }
 
-    pub(crate) fn save(&mut self, put: &mut dyn FnMut(u32, Vec<u8>)) {
-        self.states.save(put);
+    pub(crate) fn save(&mut self, is_due: bool, put: &mut dyn FnMut(u32, Vec<u8>)) {
+        if std::mem::take(&mut self.has_ended_groups) || is_due {
+            self.states.save(put);
+        }
     }
 
     /// Ignores a chunk that cannot be read.
@@ -176,10 +181,10 @@ impl Summary {
         }
     }
 
-    pub(crate) fn save(&mut self, put: &mut dyn FnMut(u32, Vec<u8>)) {
+    pub(crate) fn save(&mut self, is_due: bool, put: &mut dyn FnMut(u32, Vec<u8>)) {
         match self {
-            Summary::Output(records) => records.save(put),
-            Summary::Alert(records) => records.save(put),
+            Summary::Output(records) => records.save(is_due, put),
+            Summary::Alert(records) => records.save(is_due, put),
         }
     }
 

@@ -22,6 +22,9 @@ use std::time::{Duration, Instant};
 use store::Marks;
 use tokio::sync::Semaphore;
 
+/// Only some checkpoints have the summaries, which would otherwise add to the bytes of every alert.
+const SUMMARIES_INTERVAL: Duration = Duration::from_secs(300);
+
 /// Points of an entry that run before the events which they led to are published. The events of a large write would
 /// take more memory than a small server has.
 pub const POINTS_AT_ONCE: usize = 5000;
@@ -49,6 +52,7 @@ pub struct RunningShard {
     pub loopback: VecDeque<Arc<Write>>,
     /// The last checkpoint has some of these.
     loopback_saved: bool,
+    summaries_due: Instant,
     pub asked: Asked,
     pub(crate) schedule: Schedule,
     /// Taken by a checkpoint that is on its way. What changes meanwhile stays in the pipeline for the next one
@@ -81,6 +85,7 @@ impl RunningShard {
             decoder: Decoder::new(),
             loopback: VecDeque::new(),
             loopback_saved: false,
+            summaries_due: Instant::now() + SUMMARIES_INTERVAL,
             asked: Asked::default(),
             schedule: Schedule::after(Instant::now(), 0, Duration::ZERO),
             checkpoints: Arc::new(Semaphore::new(1)),
@@ -333,14 +338,19 @@ impl RunningShard {
     }
 
     /// Makes a checkpoint, if anything was applied since the last and that one is not on its way.
-    pub fn checkpoint(&mut self) -> Option<Checkpoint> {
+    /// `is_forced` includes the summaries even if they are not due.
+    pub fn checkpoint(&mut self, is_forced: bool) -> Option<Checkpoint> {
         let index = self.applied();
         if index == self.saved {
             return None;
         }
         let permit = self.checkpoints.clone().try_acquire_owned().ok()?;
         let (begun, mut changes) = (Instant::now(), Changes::default());
-        self.shard.save(&mut changes);
+        let are_summaries_due = is_forced || begun >= self.summaries_due;
+        if are_summaries_due {
+            self.summaries_due = begun + SUMMARIES_INTERVAL;
+        }
+        self.shard.save_changes(&mut changes, are_summaries_due);
         changes.set(POSITION, self.position.encode());
         changes.set(CLOCK, self.clock.to_be_bytes().to_vec());
         let taken = postcard::to_allocvec(&(&self.taken, self.chain)).expect("plain values always encode");
@@ -397,7 +407,7 @@ mod tests {
         let mut running = RunningShard::new(2, 3, shard, at(4), Marks::in_memory(3).unwrap());
         let mut checkpoint_at = |index| {
             running.position = at(index);
-            running.checkpoint()
+            running.checkpoint(false)
         };
         let first = checkpoint_at(9).expect("there is something to save");
         assert_eq!((first.generation, first.base, first.index), (3, 4, 9));

@@ -177,7 +177,7 @@ impl Core {
                         .map(|interval| interval.saturating_add(interval / 32 * (running.number % 8)));
                     if interval
                         .is_none_or(|interval| running.schedule.is_due(now, interval, shards, pinned_bytes))
-                        && let Some(mut checkpoint) = running.checkpoint()
+                        && let Some(mut checkpoint) = running.checkpoint(interval.is_none())
                     {
                         checkpoint.waiting = waiting.clone();
                         self.world.save(checkpoint);

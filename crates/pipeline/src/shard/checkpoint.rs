@@ -162,6 +162,11 @@ pub struct SavedTask {
 impl Shard {
     /// Writes what changed since the last save.
     pub fn save(&mut self, sink: &mut dyn Sink) {
+        self.save_changes(sink, true);
+    }
+
+    /// Like [`Self::save`], but summaries are left for a later save unless `are_summaries_due`.
+    pub fn save_changes(&mut self, sink: &mut dyn Sink, are_summaries_due: bool) {
         for prefix in std::mem::take(&mut self.saved.dropped) {
             sink.delete_prefix(prefix);
         }
@@ -171,7 +176,7 @@ impl Shard {
         outline.extend(self.arrivals.is_some().then_some(HAS_SUMMARIES));
         sink.put(b"m".to_vec(), outline);
         self.save_series(sink);
-        self.save_arrivals(sink);
+        self.save_arrivals(sink, are_summaries_due);
         self.save_groups(sink);
         for running in self.tasks.iter_mut() {
             let id = running.task.id.clone();
@@ -190,7 +195,7 @@ impl Shard {
                 states.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
             }
             running.save_traces(sink);
-            running.save_summaries(sink);
+            running.save_summaries(sink, are_summaries_due);
         }
     }
 

@@ -70,9 +70,9 @@ impl Shard {
         self.arrivals = self.arrivals.take().and(self.share.budget().cloned().map(Records::new));
     }
 
-    pub(super) fn save_arrivals(&mut self, sink: &mut dyn Sink) {
+    pub(super) fn save_arrivals(&mut self, sink: &mut dyn Sink, is_due: bool) {
         if let Some(arrivals) = &mut self.arrivals {
-            arrivals.save(&mut |chunk, bytes| sink.put(with_number(ARRIVALS.to_vec(), chunk), bytes));
+            arrivals.save(is_due, &mut |chunk, bytes| sink.put(with_number(ARRIVALS.to_vec(), chunk), bytes));
         }
     }
 
@@ -92,11 +92,11 @@ impl Running {
         }
     }
 
-    pub(super) fn save_summaries(&mut self, sink: &mut dyn Sink) {
+    pub(super) fn save_summaries(&mut self, sink: &mut dyn Sink, is_due: bool) {
         for (node, summary) in (FIRST_SUMMARY..).zip(&mut self.summaries) {
             let Some(summary) = summary else { continue };
             let key = |chunk| with_number(with_number(traces_prefix(&self.task.id), node), chunk);
-            summary.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
+            summary.save(is_due, &mut |chunk, bytes| sink.put(key(chunk), bytes));
         }
     }
 

@@ -354,14 +354,14 @@ impl Operator {
             Operator::count_late(cx, 1);
             return false;
         }
-        let before = level_of(states, batch.group);
-        let (level, highest) = self.weigh(cx, states, batch);
-        let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
-        let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
         let columns = self.watched_columns(cx, states, &batch.rows);
         for row in 0..batch.rows.len() {
             self.summarize(cx, states, batch.group, (&batch.rows, row), &columns);
         }
+        let before = level_of(states, batch.group);
+        let (level, highest) = self.weigh(cx, states, batch);
+        let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
+        let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
         Operator::summarize_state(cx, states, batch.group, level, batch.time);
         for row in 0..batch.rows.len() {
             let level = if row < highest { before } else { level };

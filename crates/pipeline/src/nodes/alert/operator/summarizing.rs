@@ -5,7 +5,7 @@ use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
 use crate::nodes::alert::scope::RowScope;
 use crate::nodes::alert::watched::{Columns, number_at};
-use crate::state::{AnyStates, States};
+use crate::state::States;
 use lambda::Input;
 use model::{Level, Rows, Time};
 
@@ -36,8 +36,9 @@ impl Operator {
             return;
         };
         if !readings.has_thresholds {
-            // A barrier may have deleted the group's state.
-            readings.reload(states.is_used(group));
+            // A barrier may have deleted the group's state, and a loaded record may be older than that.
+            let is_active = |memory: &Memory| memory.level != Level::Ok || memory.clocks().is_some();
+            readings.reload(states.peek(group).is_some_and(is_active));
             readings.has_thresholds = true;
             if let Some(watched) = &self.watched {
                 let limits = watched.limits(&RowScope { rows, row, series: cx.series }, cx.env);
