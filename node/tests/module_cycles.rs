@@ -7,7 +7,7 @@
 use crate::repository::{folder, none, read, skip_item};
 use std::collections::{BTreeMap, BTreeSet};
 
-const CRATES: &str = "aws cluster engine limits status effects member jobs listeners insight auth api api-console api-types gofmt pipeline";
+const CRATES: &str = "alert aws cluster engine limits status effects member jobs listeners insight auth api api-console api-types gofmt pipeline";
 
 /// The segments of a path. The path of a module is relative to the crate root.
 type Segments = Vec<String>;

@@ -7,7 +7,7 @@ use std::process::Command;
 
 /// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
 /// whose flags it shares.
-const DATA_FLOW: &str = "test-support simulator golden gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files certificates http-client influx aws scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console auth api api-console testkit kapacitor-db cli node";
+const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console auth api api-console pipeline-cases kapacitor-db cli node";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 9] = [
@@ -44,10 +44,8 @@ pub(crate) fn read(path: &Path) -> String {
 }
 
 pub(crate) fn folder(package: &str) -> PathBuf {
-    match package {
-        "node" | "cli" | "proto" => root().join(package),
-        _ => root().join("crates").join(package),
-    }
+    let mut places = ["crates", "testing", ""].into_iter().map(|parent| root().join(parent).join(package));
+    places.find(|place| place.is_dir()).unwrap_or_else(|| panic!("there is no package {package}"))
 }
 
 /// Every file below `dir` with that ending, except in build and hidden folders.
@@ -100,7 +98,7 @@ fn every_package_uses_only_what_stands_upstream() {
             // The tests of `api` cover the console too.
             let is_console = *package == "api" && name == "farad-api-console";
             let for_tests = table == "dev-dependencies"
-                && (["farad-testkit", "farad-test-cluster"].contains(&&*name)
+                && (["farad-pipeline-cases", "farad-test-cluster"].contains(&&*name)
                     || is_backend
                     || is_upgrade
                     || is_console);
@@ -113,7 +111,7 @@ fn every_package_uses_only_what_stands_upstream() {
         }
     }
     // Besides the crates: proto, cli and node.
-    let present = files(&root().join("crates"), "Cargo.toml").len() + 3;
+    let present = ["crates", "testing"].map(|dir| files(&root().join(dir), "Cargo.toml")).concat().len() + 3;
     assert_eq!(packages.len(), present, "a package is missing in DATA_FLOW");
     none(&wrong);
 }

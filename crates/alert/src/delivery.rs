@@ -137,15 +137,6 @@ fn encode(out: &mut String, text: &str) {
     out.push_str(&gofmt::url::escape_except(text, "-._:"));
 }
 
-/// The beginning of a text, at most `bytes_max` bytes. Used for error texts, which come from outside.
-pub fn clip(text: &str, bytes_max: usize) -> &str {
-    let mut end = bytes_max.min(text.len());
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    &text[..end]
-}
-
 /// The approximate memory of an event, which counts in queues. It is the same number on every member.
 pub fn event_bytes(event: &Event) -> u64 {
     const FIXED: usize = 256;
@@ -209,16 +200,7 @@ fn value_bytes(value: &Value) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::{clip, encode};
-
-    #[test]
-    fn clips_between_characters() {
-        for (text, bytes_max, expected) in
-            [("aö", 3, "aö"), ("aö", 2, "a"), ("ö", 1, ""), ("", 5, ""), ("ab", 0, "")]
-        {
-            assert_eq!(clip(text, bytes_max), expected);
-        }
-    }
+    use super::encode;
 
     #[test]
     fn keys_are_plain_ascii() {

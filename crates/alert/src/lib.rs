@@ -24,9 +24,7 @@ mod table;
 
 pub use ack::Ack;
 pub use aggregate::NO_SHARD;
-pub use delivery::{
-    Delivery, DeliveryId, DropReason, clip, event_bytes, is_silent, proposable, without_data,
-};
+pub use delivery::{Delivery, DeliveryId, DropReason, event_bytes, is_silent, proposable, without_data};
 pub use error::Error;
 pub use handler::{Handler, Matching};
 pub use history::{Cause, Change, History, Lost};
@@ -45,3 +43,8 @@ pub use table::{Table, Tracked};
 
 /// Topic and alert ID.
 pub type AlertKey = (model::Name, model::Name);
+
+/// The beginning of a text, at most `bytes_max` bytes.
+pub fn clip(text: &str, bytes_max: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes_max)]
+}

@@ -4,7 +4,7 @@
 
 use crate::spec::{Options, integer};
 use crate::summary::Summary;
-use crate::{Error, HandlerSpec};
+use crate::{Error, HandlerSpec, Matcher, check_handler_id};
 use model::{EventState, Level, Name, TagSet};
 use serde_json::Value;
 use std::sync::Arc;
@@ -138,6 +138,21 @@ impl Aggregate {
 fn no_event() -> EventState {
     let (id, message, details) = (String::new(), String::new(), String::new());
     EventState { id, message, details, time: 0, duration: 0, level: Level::Ok }
+}
+
+impl HandlerSpec {
+    /// Checks id, kind and match expression, and the options of `publish` and `aggregate`. The `handler`
+    /// crate checks all other options.
+    pub fn check(&self) -> Result<(), Error> {
+        check_handler_id(&self.id)?;
+        if self.kind.is_empty() {
+            return Err(Error::NoKind);
+        }
+        if !self.matching.is_empty() {
+            Matcher::compile(&self.matching)?;
+        }
+        Role::of(self).map(|_| ())
+    }
 }
 
 impl Role {

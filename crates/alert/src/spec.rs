@@ -1,7 +1,6 @@
 //! The definition of a handler on a topic.
 
-use crate::role::Role;
-use crate::{Error, Matcher, check_handler_id};
+use crate::Error;
 use model::Name;
 use serde::{Deserialize, Serialize};
 
@@ -32,19 +31,6 @@ impl HandlerSpec {
     /// A handler for every event.
     pub fn new(id: &str, kind: &str, options: Options) -> HandlerSpec {
         HandlerSpec { id: id.into(), kind: kind.into(), options, matching: String::new() }
-    }
-
-    /// Checks id, kind and match expression, and the options of `publish` and `aggregate`. The `handler`
-    /// crate checks all other options.
-    pub fn check(&self) -> Result<(), Error> {
-        check_handler_id(&self.id)?;
-        if self.kind.is_empty() {
-            return Err(Error::NoKind);
-        }
-        if !self.matching.is_empty() {
-            Matcher::compile(&self.matching)?;
-        }
-        Role::of(self).map(|_| ())
     }
 
     /// Approximate bytes of the definition.

@@ -1,6 +1,6 @@
 //! TLS for the API.
 
-use certificates::{Reloading, chain};
+use files::certificates::{Reloading, chain};
 use listeners::Stream;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::PrivateKeyDer;

@@ -6,11 +6,11 @@ use crate::sessions::EndedSessions;
 use crate::{Catalog, Command, codec};
 use alert::DropReason;
 use alerting::outbox::Stored;
-use golden::{Hint, Samples};
 use model::{Event, Identity, Inhibitor, Time};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
+use test_support::golden::{self, Hint, Samples};
 
 /// The number of the event that the sample of a delivery refers to.
 const EVENT: u8 = 200;

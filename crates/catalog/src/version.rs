@@ -86,9 +86,10 @@ mod tests {
             // Each round also evicts changes.
             for _ in 0..alert::history::CHANGES_OF_ALERT_MAX - 10 {
                 let history = &mut catalog.alerting.history;
-                let number = *history.push(golden::values::<alert::Change>().remove(0)).last().unwrap();
+                let number =
+                    *history.push(test_support::golden::values::<alert::Change>().remove(0)).last().unwrap();
                 history.put_cause(number, alert::Cause::default());
-                history.put_lost(number, golden::values());
+                history.put_lost(number, test_support::golden::values());
             }
             for (key, value) in catalog.take_changes() {
                 store.remove(&key);

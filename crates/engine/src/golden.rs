@@ -3,6 +3,7 @@
 use crate::cluster_log::LogQuery;
 use crate::isolation::on_call::Entry;
 use member::calls::{decode_request, encode_request};
+use test_support::golden;
 
 #[test]
 fn formats_are_unchanged() {

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use shard::crashes::Crash;
 use status::ClusterStatus;
 use std::collections::BTreeMap;
+use test_support::golden;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Question {

@@ -1,6 +1,7 @@
 //! Reads files that the configuration names. Opening a pipe would wait for a writer, and a device may never end, so only
 //! regular files up to a length are read. All text that users provide is decoded by [`decode`] or a [`Decoder`].
 
+pub mod certificates;
 mod directory;
 mod document;
 pub mod json;

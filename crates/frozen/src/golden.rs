@@ -4,10 +4,10 @@ use crate::{v2, v3};
 use alert::HandlerSpec;
 use catalog::codec;
 use catalog::retired::{Heard, Sent};
-use golden::{Hint, Samples};
 use model::{Event, EventState, TagSet};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use test_support::golden::{self, Hint, Samples};
 
 #[test]
 fn formats_are_unchanged() {

@@ -99,7 +99,7 @@ fn cases() {
         if std::env::var_os("UPDATE").is_some() {
             std::fs::write(&path, &result).unwrap();
         } else {
-            let diff = testkit::diff::diff(&text, &result);
+            let diff = pipeline_cases::diff::diff(&text, &result);
             assert!(text == result, "{}: UPDATE=1 writes what is there now\n{diff}", path.display());
         }
     }
@@ -128,7 +128,7 @@ fn every_warning_has_both_cases() {
 #[test]
 fn proofs() {
     let update = std::env::var_os("UPDATE").is_some();
-    let checked = testkit::check_file(&folder().join("proof.md"), update).unwrap();
+    let checked = pipeline_cases::check_file(&folder().join("proof.md"), update).unwrap();
     assert!(checked.failures.is_empty(), "{}", checked.failures.join("\n"));
     assert!(checked.cases > 5, "cases were lost");
 }

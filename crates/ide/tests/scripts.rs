@@ -55,7 +55,7 @@ fn errors_are_those_of_the_server() {
     let mut wrong = String::new();
     let cases = |name: &str| name.starts_with("crates/pipeline/cases") && !name.contains("udf.md");
     for (name, script) in SCRIPTS.iter().filter(|(name, _)| cases(name)) {
-        let (started, errors) = (testkit::server::build(script, 1), errors(script));
+        let (started, errors) = (pipeline_cases::server::build(script, 1), errors(script));
         match started {
             // The server never looks at this expression.
             Ok(_) if script.contains("critReset(lambda: 1 + 1.0 > 1)") => {}

@@ -2,8 +2,8 @@
 
 use crate::Outcome;
 use crate::messages::Order;
-use golden::Hint;
 use member::calls::{decode_request, decode_response, encode_request, encode_response};
+use test_support::golden::{self, Hint};
 
 #[test]
 fn formats_are_unchanged() {

@@ -3,6 +3,7 @@
 use crate::addresses::GetAddress;
 use crate::subscriptions::{OpenPorts, Subscribe, Unsubscribe};
 use member::calls::{decode_request, decode_response, encode_request, encode_response};
+use test_support::golden;
 
 #[test]
 fn formats_are_unchanged() {

@@ -7,9 +7,9 @@ use crate::clustered::recovery::GetReplica;
 use crate::clustered::replica::ForceVoter;
 use crate::host::queries::*;
 use crate::wire::{self, Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
-use golden::{Hint, Samples};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use test_support::golden::{self, Hint, Samples};
 
 #[test]
 fn formats_are_unchanged() {

@@ -4,8 +4,8 @@ use crate::codec::{decode, encode};
 use crate::{
     Column, Data, Entry, Event, EventState, Kind, Mask, Origin, Row, Series, SourceRun, TagSet, Value,
 };
-use golden::Samples;
 use std::sync::Arc;
+use test_support::golden::{self, Samples};
 
 /// Series that the log has defined before the entries here.
 const KNOWN_SERIES: u32 = 100_000;

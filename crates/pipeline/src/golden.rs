@@ -11,10 +11,10 @@ use crate::nodes::{self, autoscale, deadman, http_post, influxdb_out, query, sid
 use crate::partition::Placement;
 use crate::task::Restored;
 use crate::{Effects, Server, Shard, Task};
-use golden::{Hint, Samples};
 use model::{Column, Entry, Origin, Series, SourceRun, TagSet, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use test_support::golden::{self, Hint, Samples};
 use tick::Mode;
 
 /// A script for each kind of node, and more for kinds that build different operators. A name begins with the kind.

@@ -398,7 +398,7 @@ pub trait AnyNode: Send + Sync {
 
     /// Declares the type of the node's state as a format. Returns the name of the node's own type.
     #[cfg(test)]
-    fn declare_state(&self, samples: &mut golden::Samples, format: &str) -> &'static str;
+    fn declare_state(&self, samples: &mut test_support::golden::Samples, format: &str) -> &'static str;
 }
 
 fn own<N: Node>(states: &mut dyn AnyStates) -> &mut States<N::State> {
@@ -484,7 +484,7 @@ impl<N: Node> AnyNode for N {
     }
 
     #[cfg(test)]
-    fn declare_state(&self, samples: &mut golden::Samples, format: &str) -> &'static str {
+    fn declare_state(&self, samples: &mut test_support::golden::Samples, format: &str) -> &'static str {
         samples.postcard::<N::State>(format);
         std::any::type_name::<N>()
     }

@@ -7,10 +7,10 @@ use crate::definition::{Definition, Run};
 use crate::entry::{Answered, Chain, Header, Other, TaskEntry, Tick, group, kind};
 use crate::saved;
 use crate::taken::Taken;
-use golden::{Hint, Samples};
 use pipeline::node::{Call, Write};
 use pipeline::partition::Placement;
 use std::sync::Arc;
+use test_support::golden::{self, Hint, Samples};
 
 #[test]
 fn formats_are_unchanged() {

@@ -62,10 +62,8 @@ pub fn environment_variables() -> Facts {
     let programs =
         [("server", "crates"), ("server", "node/src"), ("cli", "cli/src"), ("exporter", "exporter/src")];
     for (reader, directory) in programs {
-        // The first lists the variables that the configuration ignores; only tests use the second.
-        let skipped = ["crates/config/src/environment.rs", "crates/simulator/"];
-        let is_reader =
-            |file: &String| file.contains("/src/") && !skipped.iter().any(|path| file.starts_with(path));
+        // That file lists the variables that the configuration ignores.
+        let is_reader = |file: &String| file.contains("/src/") && file != "crates/config/src/environment.rs";
         for file in files(directory, ".rs").into_iter().filter(is_reader) {
             let code = code(&file);
             let at_run_time = regex.captures_iter(&code).filter(|found| found.get(2).is_none());

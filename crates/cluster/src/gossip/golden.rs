@@ -3,6 +3,7 @@
 use super::identity::Identity;
 use super::packet::Envelope;
 use super::seal::Seal;
+use test_support::golden;
 
 #[test]
 fn formats_are_unchanged() {

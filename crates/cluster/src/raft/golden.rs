@@ -8,10 +8,10 @@ use super::types::{AppendRequest, Entry, Payload, Vote, entry, membership_to, to
 use super::wire::{self, Append, Appended, Offer, Piece};
 use super::wire::{TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use bytes::Bytes;
-use golden::Samples;
 use openraft::raft::{StreamAppendError, TransferLeaderError};
 use std::sync::Arc;
 use store::{Family, State};
+use test_support::golden::{self, Samples};
 
 #[test]
 fn formats_are_unchanged() {

@@ -2,6 +2,7 @@
 
 use super::hello::{Code, HEAD, Hello, Reason, Refusal, Side, Welcome, message, prove};
 use super::{Security, metadata};
+use test_support::golden;
 
 #[test]
 fn formats_are_unchanged() {

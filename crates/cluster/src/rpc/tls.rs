@@ -1,7 +1,7 @@
 //! Mutual TLS with certificates from files, which are loaded again when they change.
 
 use super::Error;
-use certificates::Reloading;
+use files::certificates::{self, Reloading};
 use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};

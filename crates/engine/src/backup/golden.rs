@@ -7,6 +7,7 @@ use member::shard_count;
 use shard::saved::{CLOCK, POSITION, prefix};
 use std::sync::Arc;
 use store::{Batch, DataDir, Family, State};
+use test_support::golden;
 use tokio::sync::{Mutex, mpsc};
 
 const SERVER_ID: &str = "01234567-89ab-4def-8123-456789abcdef";

@@ -4,7 +4,7 @@ use super::checkpoint::{End, Part};
 use super::frames::frame;
 use super::replica::{read_pairs, write_pair};
 use crate::golden::message;
-use golden::Samples;
+use test_support::golden::Samples;
 
 pub fn declare(samples: &mut Samples) {
     message::<Part>(samples, "checkpoint part entry");

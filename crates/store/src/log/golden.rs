@@ -3,10 +3,10 @@
 use super::format::{self, Header, Op, SegmentHeader};
 use super::{Log, Options, Record, segment};
 use crate::{Family, Marks};
-use golden::Samples;
 use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
+use test_support::golden::{self, Samples};
 
 const SALT: u64 = 0x0123_4567_89ab_cdef;
 const SEGMENT_BYTES: usize = 4096;

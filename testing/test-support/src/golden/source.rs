@@ -7,17 +7,19 @@ use std::path::{Path, PathBuf};
 /// The types of constants that name a kind, a version or a key.
 const TAG_TYPES: [&str; 5] = ["u8", "u16", "u32", "&[u8", "[u8;"];
 
-/// The checkout's `crates/` directory, found from the working directory, which Cargo sets to the package under test.
-/// A compiled-in path would be stale in a target directory that several checkouts share.
-pub(crate) fn crates() -> PathBuf {
+/// The checkout, found from the working directory, which Cargo sets to the package under test. A compiled-in path would
+/// be stale in a target directory that several checkouts share.
+pub(crate) fn root() -> PathBuf {
     let start = std::env::current_dir().expect("the working directory exists");
-    let found = start.ancestors().map(|dir| dir.join("crates")).find(|crates| crates.join("golden").is_dir());
-    found.unwrap_or_else(|| panic!("run the tests inside the checkout, not in {}", start.display()))
+    let found = start.ancestors().find(|dir| dir.join("testing/test-support/golden").is_dir());
+    found
+        .unwrap_or_else(|| panic!("run the tests inside the checkout, not in {}", start.display()))
+        .to_owned()
 }
 
 /// The code of a file without its inline tests. `path` is relative to `crates/`.
 pub(crate) fn read(path: &Path) -> String {
-    let text = fs::read_to_string(crates().join(path));
+    let text = fs::read_to_string(root().join("crates").join(path));
     let text = text.unwrap_or_else(|error| panic!("cannot read crates/{}: {error}", path.display()));
     text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default().to_owned()
 }

@@ -4,6 +4,7 @@
 pub mod allocator;
 pub mod chance;
 mod data_dir;
+pub mod golden;
 pub mod http;
 pub mod influxd;
 pub mod kapacitor_db;

@@ -155,8 +155,8 @@ fn undeclared_types_fail() {
     let recorded = Recorded::new(released::declare);
     recorded.rejects(|samples| samples.require_types("model", &[]), "derives Deserialize, but has no golden");
     recorded.rejects(
-        |samples| samples.require_implementors("golden", "fmt::Display", &[]),
-        "golden::file::Sample implements fmt::Display, but has no golden sample",
+        |samples| samples.require_implementors("model::level", "fmt::Display", &[]),
+        "model::level::Level implements fmt::Display, but has no golden sample",
     );
 }
 

@@ -1,7 +1,7 @@
-//! Golden bytes of everything that Farad stores or sends to other members. Only tests use this crate.
+//! Golden bytes of everything that Farad stores or sends to other members.
 //!
 //! The `golden` module of a crate declares its formats to [`check`], which compares them with the samples in
-//! `crates/golden/samples/`. Samples of serde types are generated, so a new variant needs no new test code.
+//! `testing/test-support/golden/`. Samples of serde types are generated, so a new variant needs no new test code.
 //! With `UPDATE=1` in the environment, missing samples are appended. Recorded samples are never rewritten.
 
 mod describe;
@@ -32,13 +32,13 @@ If you only renamed a field or variant, rename it in the sample file too, and le
 /// One inserted variant breaks all samples after it. The first few show the cause.
 const SHOWN_MAX: usize = 10;
 
-/// Checks the formats that `declare` declares against `crates/golden/samples/NAME.txt`.
+/// Checks the formats that `declare` declares against `testing/test-support/golden/NAME.txt`.
 ///
 /// # Panics
 /// If a format has changed or a sample is missing.
 #[track_caller]
 pub fn check(name: &str, declare: impl FnOnce(&mut Samples)) {
-    let path = source::crates().join(format!("golden/samples/{name}.txt"));
+    let path = source::root().join(format!("testing/test-support/golden/{name}.txt"));
     if let Err(problems) = check_file(&path, std::env::var_os("UPDATE").is_some(), declare) {
         panic!("{problems}");
     }

@@ -1,9 +1,9 @@
 //! Compares the formats that a test declares with the recorded samples, and collects what is wrong or missing.
 
-use crate::describe::describe;
-use crate::file::{Sample, hex};
-use crate::generate::{Generator, Hint};
-use crate::source;
+use super::describe::describe;
+use super::file::{Sample, hex};
+use super::generate::{Generator, Hint};
+use super::source;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt::Display;

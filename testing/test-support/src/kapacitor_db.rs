@@ -250,7 +250,7 @@ pub fn task(task: &Task<'_>) -> Vec<u8> {
     [types.concat(), gob::message(65, gob::fields(&fields))].concat()
 }
 
-fn versioned(version: u32, value: &serde_json::Value) -> Item {
+pub fn versioned(version: u32, value: &serde_json::Value) -> Item {
     self::value(json!({"version": version, "value": value}).to_string())
 }
 

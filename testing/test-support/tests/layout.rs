@@ -48,7 +48,7 @@ fn unused_files(package: &Path) -> Vec<PathBuf> {
 fn every_test_file_is_compiled() {
     let package = std::env::current_dir().expect("the working directory exists");
     let root = package.ancestors().nth(2).expect("the repository");
-    let packages = [entries(root), entries(&root.join("crates")), entries(&root.join("tools"))].concat();
+    let packages = ["", "crates", "testing", "tools"].map(|dir| entries(&root.join(dir))).concat();
     assert!(packages.contains(&root.join("crates/engine")));
     let unused: Vec<PathBuf> = packages.iter().flat_map(|package| unused_files(package)).collect();
     assert!(unused.is_empty(), "these files never run; add `mod` lines to tests/main.rs: {unused:#?}");

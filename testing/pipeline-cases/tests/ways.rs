@@ -1,11 +1,11 @@
 //! Runs random points through pipelines of every node. The results must not depend on how the input
 //! is cut, spread over shards or interrupted by a restart.
 
+use pipeline_cases::CaseFile;
+use pipeline_cases::check::check_case;
+use pipeline_cases::run::run;
 use proptest::prelude::*;
 use std::fmt::Write;
-use testkit::CaseFile;
-use testkit::check::check_case;
-use testkit::run::run;
 
 /// Names and scripts.
 const PIPELINES: &[(&str, &str)] = &[

@@ -6,12 +6,12 @@
 
 mod scripts;
 
+use pipeline_cases::server::Error;
+use pipeline_cases::{Observed, Server};
 use scripts::{Script, pick};
 use std::fmt::Write;
 use std::ops::Range;
 use test_support::chance::Chance;
-use testkit::server::Error;
-use testkit::{Observed, Server};
 
 const SEEDS: Range<u64> = 0..60;
 const STEPS: usize = 16;

@@ -31,8 +31,9 @@ fn graphs_are_kapacitors() {
     let lines = include_str!("numbering.tsv").lines();
     for (script, expected) in lines.map(|line| line.split_once('\t').expect("a script and a walk")) {
         let script = script.replace("\\n", "\n");
-        let graph =
-            testkit::server::compile(&script).unwrap_or_else(|error| panic!("{script}: {error}")).graph;
+        let graph = pipeline_cases::server::compile(&script)
+            .unwrap_or_else(|error| panic!("{script}: {error}"))
+            .graph;
         let got = walk(&graph.running_dot("T", &NoFigures, DotView::Attributes));
         if got != expected {
             wrong.push(format!("{script}\n- {expected}\n+ {got}"));

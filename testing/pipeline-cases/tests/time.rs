@@ -1,10 +1,10 @@
 //! Compares barriers, and windows below them, with models that go second by second and point by point.
 
+use pipeline_cases::WAYS;
+use pipeline_cases::server::CLOCK;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use testkit::WAYS;
-use testkit::server::CLOCK;
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -268,7 +268,7 @@ fn thousands_of_groups_get_their_barriers() {
     };
     let script = "stream|from().groupBy('h')|barrier().idle(2s).delete(TRUE)|window().period(1s).every(1s)\
                   |count('v')|log()";
-    let way = testkit::Way { whole: true, ..WAYS[0] };
+    let way = pipeline_cases::Way { whole: true, ..WAYS[0] };
     let ends = |ticks: &str| {
         let input = format!("{}# tick 1s\n{}{ticks}", lines(0, 3000), lines(3000, 6000));
         way.run(script, &input).expect("it runs").logs.len()

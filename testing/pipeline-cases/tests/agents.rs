@@ -1,6 +1,6 @@
 //! An agent that is too slow: its input waits up to a limit, beyond which points are counted.
 
-use testkit::Server;
+use pipeline_cases::Server;
 
 #[test]
 fn what_waits_for_an_agent_is_limited() {

@@ -1,7 +1,7 @@
 //! A parent that is slow because of the script is not idle.
 
-use testkit::Server;
-use testkit::server::CLOCK;
+use pipeline_cases::Server;
+use pipeline_cases::server::CLOCK;
 
 const SECOND: i64 = 1_000_000_000;
 

@@ -1,6 +1,6 @@
 //! Scripts for which a few points may be much work.
 
-use testkit::server::compile;
+use pipeline_cases::server::compile;
 
 #[test]
 fn unions_with_themselves_and_forecasts_are_not_light() {

@@ -1,11 +1,11 @@
 //! Small inputs that could take more memory than a machine has. This test counts what it allocates.
 
 use pipeline::memory::Limit;
+use pipeline_cases::{Server, WAYS};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::fmt::Write;
 use std::slice;
-use testkit::{Server, WAYS};
 
 thread_local! {
     /// Bytes that the thread has allocated and not freed: now, and at most.

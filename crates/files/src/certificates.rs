@@ -101,7 +101,7 @@ pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    files::read_pem(path).map_err(|error| error.to_string())
+    crate::read_pem(path).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

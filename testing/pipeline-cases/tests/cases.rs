@@ -1,13 +1,13 @@
 //! Runs the case files of the pipeline's nodes, each a test of its own:
-//! `cargo test -p farad-testkit --test cases [NAME...]`.
+//! `cargo test -p farad-pipeline-cases --test cases [NAME...]`.
 //!
 //! `UPDATE=1` rewrites the expectations; `CASES=DIR` takes the files of another folder.
 #![allow(clippy::print_stdout)] // It is the output of the test.
 
+use pipeline_cases::{Checked, check_file};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use testkit::{Checked, check_file};
 
 fn main() -> ExitCode {
     let wanted: Vec<String> = std::env::args().skip(1).filter(|arg| !arg.starts_with('-')).collect();
@@ -37,7 +37,7 @@ fn main() -> ExitCode {
 }
 
 fn files() -> Vec<PathBuf> {
-    let own = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../pipeline/cases");
+    let own = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/pipeline/cases");
     let folder = std::env::var_os("CASES").map_or_else(own, PathBuf::from);
     let entries = std::fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let paths = entries.map(|entry| entry.expect("the folder can be read").path());

@@ -1,8 +1,8 @@
 //! What tasks share in a shard, and which groups share a shard.
 
 use pipeline::partition::Placement;
-use testkit::Server;
-use testkit::server::{TASK, build};
+use pipeline_cases::Server;
+use pipeline_cases::server::{TASK, build};
 
 fn by(tags: &[&str]) -> Placement {
     Placement::Tags(tags.iter().map(|&tag| tag.into()).collect())

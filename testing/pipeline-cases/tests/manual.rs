@@ -2,15 +2,15 @@
 //! writes what they do into the page.
 
 use jiff::Timestamp;
+use pipeline_cases::steps::{Step, steps};
+use pipeline_cases::{Observed, Server};
 use serde_json::Value;
 use std::process::Command;
-use testkit::steps::{Step, steps};
-use testkit::{Observed, Server};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/manual/rules/nodes.md");
 
 /// The start of the server's clock, in seconds.
-const START: i64 = testkit::server::CLOCK / 1_000_000_000;
+const START: i64 = pipeline_cases::server::CLOCK / 1_000_000_000;
 
 /// The input of the table of functions: the first four points are in the window.
 const WINDOW: &str = "cpu idle=7 0\ncpu idle=1 10\ncpu idle=3 20\ncpu idle=3 30\ncpu idle=0 60";
@@ -27,7 +27,7 @@ fn the_examples_of_the_nodes_are_true() {
     if std::env::var_os("FARAD_WRITE_MANUAL").is_some() {
         std::fs::write(PAGE, &true_page).expect("the page is written");
     } else if true_page != page {
-        let diff = testkit::diff::diff(&page, &true_page);
+        let diff = pipeline_cases::diff::diff(&page, &true_page);
         panic!("run this test with FARAD_WRITE_MANUAL=1, and read what has changed:\n{diff}");
     }
 }
@@ -47,7 +47,7 @@ fn the_examples_of_the_releases_are_still_true() {
         let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
         assert!(page.contains("\n=> "), "{} has no examples of nodes", archive.display());
         let actual = with_results(&page);
-        assert!(actual == page, "{}:\n{}", archive.display(), testkit::diff::diff(&page, &actual));
+        assert!(actual == page, "{}:\n{}", archive.display(), pipeline_cases::diff::diff(&page, &actual));
     }
 }
 
@@ -120,7 +120,7 @@ fn run(script: &str, points: &str) -> String {
     shown.replace(ours, theirs)
 }
 
-fn take(server: &mut Server, line: &str) -> Result<(), testkit::server::Error> {
+fn take(server: &mut Server, line: &str) -> Result<(), pipeline_cases::server::Error> {
     match steps(line, true)?.remove(0) {
         Step::Lines(line) => {
             let (point, seconds) = line.rsplit_once(' ').expect("a point with a time");
